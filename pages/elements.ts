@@ -14,6 +14,10 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
+export function section(title: string, ...children: readonly Child[]): HTMLElement {
+  return element('section', {}, element('h2', {}, title), ...children);
+}
+
 /** Looks up an element of the page's static HTML. */
 export function byId(id: string): HTMLElement {
   const found = document.getElementById(id);

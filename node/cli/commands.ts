@@ -122,6 +122,7 @@ const firstWords: readonly FirstWord[] = [
       (await import('./node/node.ts')).nodeDuties,
       (await import('./node/node.ts')).nodeDoctor,
       (await import('./node/names.ts')).nodeNames,
+      (await import('./node/audit-page.ts')).nodeAuditPage,
       (await import('./node/compare.ts')).nodeCompare,
       ...(await import('./node/seat.ts')).seatCommands,
       (await import('./node/rules.ts')).nodeRules,

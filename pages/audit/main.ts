@@ -6,7 +6,7 @@
  * and the new report replaces the previous one (`report.ts`). Programs run in a sandboxed worker.
  *
  * `packaging/bundle.ts` bundles this folder into one HTML file. It embeds the worker's source and the
- * descriptions of the error codes.
+ * descriptions of the error codes. `anwansi node audit-page` adds a trust file to it.
  */
 
 import { savedText } from '../../node/base/saved-text.ts';
@@ -25,7 +25,9 @@ import {
   type Trust,
   trustTextLengthMax,
 } from '../../protocol/receipt/trust/trust.ts';
+import { browserText } from '../browser-text.ts';
 import { byId, count, visible } from '../elements.ts';
+import { claimedNetwork } from './claim.ts';
 import {
   type ChosenRole,
   isAccepted,
@@ -34,14 +36,18 @@ import {
   requestCopies,
   roleOf,
 } from './copies.ts';
-import { reportView } from './report.ts';
+import { claimView, reportView } from './report.ts';
 
 declare const workerSource: string;
 
 const proofBytesMax = 512 * 1024 * 1024;
 
+/** The text of the publisher's trust file; empty unless the page was exported. */
+const builtInTrust = decodeURIComponent((byId('built-in-trust') as HTMLMetaElement).content);
+
 let proof: { readonly name: string; readonly bytes: Uint8Array } | null = null;
-let trust: { readonly name: string; readonly trust: Trust } | null = null;
+let trust: { readonly name: string; readonly trust: Trust } | null =
+  builtInTrust === '' ? null : { name: 'Built into this page', trust: parseTrust(builtInTrust) };
 let copies: readonly PageCopy[] = [];
 /** Whether the last report asked for another file. The next drop then adds to the copies. */
 let isFileNeeded = false;
@@ -116,6 +122,8 @@ async function takeProofOrTrust(file: File): Promise<string | null | undefined> 
 }
 
 function takeTrust(name: string, text: string): string | null {
+  // Otherwise a forger could send a trust file along, and get VERIFIED on the publisher's website.
+  if (builtInTrust !== '') return 'was ignored, because this page has its own trust file';
   try {
     trust = { name, trust: parseTrust(text) };
     return null;
@@ -146,13 +154,14 @@ async function audit(): Promise<void> {
   byId('busy').textContent = 'Checking …';
   byId('no-copies').hidden = copies.length === 0;
   buttons.hidden = byId('no-copies').hidden;
-  // Let the browser paint before the next step blocks it.
-  await new Promise((resolve) => setTimeout(resolve, 40));
-  const report = await reportOf(name, bytes, copies).catch((error: unknown) => `${error}`);
+  await painted();
+  const report = await reportOf(name, bytes, trust?.trust ?? null).catch(
+    (error: unknown) => `${error}`,
+  );
   if (turn !== latest) return;
   byId('busy').textContent = '';
   if (typeof report === 'string') {
-    byId('notice').textContent = `No verdict: ${visible(report)}.`;
+    byId('notice').textContent = `No verdict: ${visible(browserText(report))}.`;
     return;
   }
   const { sections, needsTrust } = reportView(
@@ -160,6 +169,7 @@ async function audit(): Promise<void> {
     name,
     'drop your copy on this page to check it',
     trust?.trust ?? null,
+    builtInTrust === '' ? {} : builtInRemedies,
   );
   byId('report').replaceChildren(...sections);
   byId('report').querySelector('.question')?.append(buttons);
@@ -167,6 +177,27 @@ async function audit(): Promise<void> {
   // If only the trust file is missing, show that control next.
   if (needsTrust) sections[0]!.after(byId('trust'));
   sections[0]!.focus();
+  if (report.code === 'AUDIT_NO_TRUST') await showClaim(name, bytes, turn);
+}
+
+const builtInRemedies = {
+  AUDIT_OTHER_NETWORK: 'This page verifies only files from the network that its publisher chose.',
+  AUDIT_TRUST_STALE: 'Ask the publisher of this page to update it.',
+};
+
+/** Lets the browser paint before the next step blocks it. */
+const painted = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 40));
+
+/** The verdict is shown first, because the file of an invented network can take very long to check. */
+async function showClaim(name: string, bytes: Uint8Array, turn: number): Promise<void> {
+  await painted();
+  if (turn !== latest) return;
+  const claimed = await reportOf(name, bytes, claimedNetwork(bytes)).catch(() => null);
+  if (turn !== latest || claimed?.verdict !== 'verified') return;
+  byId('report').after(buttons);
+  buttons.hidden = copies.length === 0;
+  byId('report').querySelector('.question')?.remove();
+  byId('trust').after(...claimView(claimed));
 }
 
 function showButtons({ dependencies }: VerifyReport): void {
@@ -180,15 +211,15 @@ function showButtons({ dependencies }: VerifyReport): void {
 async function reportOf(
   name: string,
   bytes: Uint8Array,
-  given: readonly PageCopy[],
+  trusted: Trust | null,
 ): Promise<VerifyReport> {
   if (!computesRight()) throw new Error('this browser computes a wrong SHA-256; try another one');
   const host = workerHost({ workerSource }, { shims: { 1: shim1, 2: shim2 }, keeper });
   try {
     return await verifyFile(bytes, {
       name,
-      trust: trust?.trust ?? null,
-      ...(await requestCopies(given)),
+      trust: trusted,
+      ...(await requestCopies(copies)),
       host,
     });
   } finally {
@@ -249,4 +280,8 @@ document.addEventListener('drop', (event) => {
   byId('drop').classList.remove('over');
   void take([...(event.dataTransfer?.files ?? [])]);
 });
+if (builtInTrust !== '') {
+  byId('trust').className = 'fixed';
+  byId('trust-title').textContent = 'The network that this page trusts';
+}
 showTrust();

@@ -1,19 +1,19 @@
 /** Displays the verifier's report: the verdict, the result, the question, the assurance and the findings. */
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
-import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
+import type { ReportFinding } from '../../node/client/verify/evidence.ts';
 import { jobParts } from '../../node/client/verify/job-fields.ts';
 import { remainingWarnings } from '../../node/client/verify/report.ts';
-import { capitalized, sentence } from '../../node/client/verify/text.ts';
+import { sentence } from '../../node/client/verify/text.ts';
 import { validatorsOf } from '../../node/client/verify/validators.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
-import { sha256 } from '../../protocol/crypto/hash.ts';
-import { sourceOf } from '../../protocol/receipt/job/question.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import { count, element, visible } from '../elements.ts';
-import { resultView, textView } from './result.ts';
+import { browserRemedy, browserReport } from '../browser-text.ts';
+import { element, section, visible } from '../elements.ts';
+import { factsView } from './facts.ts';
+import { resultView, rowView } from './result.ts';
 import { seatsView } from './seats.ts';
 
 /** The meaning and remedy of each code that an audit can report, injected by the bundler. */
@@ -32,22 +32,27 @@ const verdictWords = {
   'cannot-tell': 'CANNOT TELL',
 } as const;
 
+type Remedies = Readonly<Record<string, string>>;
+
 /** Remedies for this page, replacing those that refer to command-line options. */
-const remedies: Readonly<Record<string, string>> = {
-  AUDIT_NO_TRUST: 'Choose the trust file of its network.',
+const remedies: Remedies = {
+  AUDIT_OTHER_INPUT: 'The result says nothing about your file. Ask the sender which data was used.',
+  AUDIT_POLICY: 'Ask the sender to run the job again with the assurance that you need.',
+  AUDIT_FORMER_SEATS: 'Ask the sender for a copy that the current validators have signed.',
   AUDIT_OTHER_NETWORK: 'Choose the trust file of its network, if you trust that network.',
   AUDIT_PROGRAM_NEEDED: 'Drop it on this page. It was saved beside the receipt, as RECEIPT.wasm.',
   AUDIT_INPUT_NEEDED: 'Drop the missing file on this page.',
   AUDIT_OTHER_FILE: 'If the command was meant to have that file, choose Compare linked files.',
   TABLE_ROWS_NEEDED:
-    'Export that version with `anwansi table export`, and drop the file on this page.',
+    'Ask the table’s owner for an export of that version, and drop it on this page.',
   AUDIT_FOLD_NOT_RUN: 'Try another browser, or the command line.',
 };
 /** What the verdict means, whichever check failed. */
 const refutedWords =
-  'Do not rely on this file: it was changed, or no honest node issued it. Get another one from a node.';
+  'Do not rely on this file: it is damaged or forged. Ask the sender for the original.';
 /** The result comes before the question, so the verdict has to point out an unchecked question. */
-const uncomparedWords = 'Check below that the program and the input are the ones you expect.';
+const openInputWords = 'You have only the sender’s word for which data was used.';
+const openProgramWords = 'Check below that the program is the one you expect.';
 const trustCodes = [
   'AUDIT_NO_TRUST',
   'AUDIT_OTHER_NETWORK',
@@ -62,32 +67,29 @@ const trustCodes = [
  * @param trust - The trust file that it was verified with, if that can have names.
  */
 export function reportView(
-  report: VerifyReport,
+  original: VerifyReport,
   file: string,
   howToGive: string,
   trust: Trust | null = null,
+  ownRemedies: Remedies = {},
 ): ReportView {
-  const { code, result, facts } = report;
-  const { assumptions } = report.display;
+  const report = browserReport(original);
+  const { code, facts } = report;
   const warnings = remainingWarnings(report);
   const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
-  const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));
+  const title = code !== null ? claimTitle : job === null ? 'What it shows' : 'What was asked';
   const sections = [
-    verdictPanel(report),
-    result && resultView(result, file, job?.proved?.rows ?? null),
-    facts.length === 0 ? null : factsView(facts, job, howToGive),
+    verdictPanel(report, { ...remedies, ...ownRemedies }),
+    outcomeView(report, file),
+    warnings.length === 0 ? null : cautionsView(warnings),
+    facts.length === 0 ? null : factsView(report, title, howToGive),
     hashes === null ? null : section('Files', paragraph(hashes), paragraph(checkWords)),
     code === null
       ? section(
           'How sure it is',
-          ...[...assumptions, ...warnings].map(paragraph),
-          element(
-            'p',
-            { className: 'hint' },
-            validatorWords,
-            /epoch|stake|bonds/.test(warnings.join()) ? epochWords : null,
-          ),
+          ...report.display.assumptions.map(paragraph),
+          hint(validatorWords),
         )
       : null,
     job && drawnView(job, trust),
@@ -97,6 +99,36 @@ export function reportView(
     sections: sections.filter((one) => one !== null),
     needsTrust: trustCodes.includes(code ?? ''),
   };
+}
+
+const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));
+const hint = (text: string): HTMLElement => element('p', { className: 'hint' }, text);
+const claimTitle = 'What the file claims (not verified)';
+
+/** Shows the content of a report that relies on the file's own network, without any of its assurances. */
+export function claimView(claimed: VerifyReport): readonly HTMLElement[] {
+  const outcome = outcomeView(claimed, null);
+  outcome?.firstElementChild?.replaceChildren('Claimed result (not verified)');
+  const views = [outcome, factsView(browserReport(claimed), claimTitle, null)].filter(
+    (one) => one !== null,
+  );
+  for (const view of views) view.classList.add('claim');
+  views[0]!.firstElementChild!.after(hint('Anyone could have written this. Do not rely on it.'));
+  return views;
+}
+
+function outcomeView(report: VerifyReport, file: string | null): HTMLElement | null {
+  if (report.kind === 'table-proof' && report.proved?.kind === 'row')
+    return rowView(report.proved.key, report.proved.value);
+  const rows = 'outputs' in report ? report.proved?.rows : null;
+  return report.result && resultView(report.result, file, rows ?? null);
+}
+
+function cautionsView(warnings: readonly string[]): HTMLElement {
+  const epochs = warnings.some((one) => one.includes('epoch')) ? hint(epochWords) : null;
+  const view = section('Cautions', ...warnings.map(paragraph), epochs);
+  view.className = 'cautions';
+  return view;
 }
 
 function drawnView(
@@ -109,124 +141,68 @@ function drawnView(
   if (seatSets.size > 1 || jobs.some(({ lanes }) => lanes === null)) return null;
   const lanes = jobs.flatMap((job) => job.lanes!).map((one, lane) => ({ ...one, lane }));
   const named = validators === null ? [] : validatorsOf(jobParts(jobs[0]!)[0]!, trust);
-  return seatsView(lanes, audit.assurance!.seats, named);
+  return seatsView(lanes, named);
 }
 
-export function section(title: string, ...children: readonly (Node | string)[]): HTMLElement {
-  return element('section', {}, element('h2', {}, title), ...children);
-}
-
-function verdictPanel(report: VerifyReport): HTMLElement {
-  const { verdict, summary, reason, hasFailed } = report;
+function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
+  const { verdict, summary, reason, hasFailed, dependencies } = report;
   const isPublic = verdict === 'verified' && report.isDevelopment;
-  const words = summary ?? codeWords(report);
+  const words = summary ?? codeWords(report, advice);
   // The reason names the file that differs or is missing.
   const detail = verdict === 'cannot-tell' ? visible(sentence(reason!)) : null;
-  const lead = verdict === 'refuted' ? refutedWords : isPublic ? null : words;
-  const hint = lead === words ? detail : words;
-  return element(
+  // An intact history can prove that the owner broke the rules.
+  const isBroken = verdict === 'refuted' && !('faults' in report && report.faults.length > 0);
+  const lead = isBroken ? refutedWords : isPublic ? null : words;
+  const note = lead === words ? detail : words;
+  const open =
+    verdict === 'verified' ? dependencies.filter(({ status }) => status === 'not-compared') : [];
+  const isInputOpen = open.some(({ role, give }) => give === 'input' || role === 'file');
+  const cautions = remainingWarnings(report).length;
+  const panel = element(
     'section',
     { className: `verdict ${isPublic ? 'development' : verdict}`, tabIndex: -1 },
     isPublic ? element('p', {}, element('strong', {}, developmentSentence)) : null,
     element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
     lead === null ? null : element('p', {}, lead),
-    hint === null ? null : element('p', { className: 'hint' }, hint),
-    report.result !== null && report.dependencies.some(({ status }) => status === 'not-compared')
-      ? element('p', {}, uncomparedWords)
+    note === null ? null : hint(note),
+    isInputOpen
+      ? element(
+          'p',
+          { className: 'banner' },
+          element('strong', {}, 'Input not compared'),
+          openInputWords,
+        )
       : null,
+    open.some(({ role }) => role === 'program') ? paragraph(openProgramWords) : null,
+    cautions === 0
+      ? null
+      : element(
+          'p',
+          { className: 'doubtful' },
+          `Read the ${cautions === 1 ? 'caution' : `${cautions} cautions`} below.`,
+        ),
   );
+  panel.classList.toggle('uncompared', isInputOpen);
+  return panel;
 }
 
-function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
-  if (code === 'AUDIT_NO_TRUST' && isDevelopment)
-    return 'It is from a development network, whose keys are public. If that is what you expect, accept development networks.';
+function codeWords({ verdict, code, isDevelopment }: VerifyReport, advice: Remedies): string {
+  if (code === 'AUDIT_NO_TRUST')
+    return isDevelopment
+      ? 'It is from a development network, whose keys are public. If that is what you expect, accept development networks.'
+      : noTrustWords;
   const [meaning, remedy] = codes[code!] ?? [`The code is ${code}.`, ''];
   // All refuted files have the same remedy, which the verdict already states.
-  return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code!] ?? remedy}`;
+  return verdict === 'refuted' ? meaning : `${meaning} ${advice[code!] ?? browserRemedy(remedy)}`;
 }
 
-const epochWords =
-  ' Validators can join or leave after each period, called an epoch. While they serve, they have a deposit (bond) at stake.';
+const noTrustWords =
+  'This page needs the trust file of the network. Ask an organization that you trust and that runs one of its validators for that file, or for a link to its own audit page. Do not take either from the sender of this file.';
+const epochWords = 'Validators can join or leave after each period, called an epoch.';
 const validatorWords =
   'Validators are the computers that run the network. They collude if they cooperate to report the same wrong result.';
 
-/** Details that only identify something by its hash. They are collapsed. */
-const isIdentifier = (detail: string): boolean =>
-  /^(content id |[\d,]+ items? with the root |\d+ bytes of rows, SHA-256 )\w+$/.test(detail);
-
-/** Settings that do not change the meaning of any cell. They are collapsed too. */
-const isRoutine = ({ name, text }: Fact): boolean =>
-  name === 'read with' && text === '{"oneItem":true}';
-
-function identifiersView(facts: readonly Fact[], job: JobReport): HTMLElement {
-  const { audit, result } = job;
-  const lines = [
-    ...facts.flatMap(({ name, details = [] }) =>
-      details.filter(isIdentifier).map((one) => `${capitalized(name)}: ${one}`),
-    ),
-    ...facts.filter(isRoutine).map(({ name, text }) => `${capitalized(name)}: ${text}`),
-    ...(result ? [`Result: ${count(result.length, 'byte')}, SHA-256 ${hex(sha256(result))}`] : []),
-    ...(audit.jobId ? [`Job: ${hex(audit.jobId)}`] : []),
-  ];
-  return element(
-    'details',
-    {},
-    element('summary', {}, 'Technical details'),
-    ...lines.map((line) => element('div', { className: 'hint' }, line)),
-  );
-}
-
-const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
-
-function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: string): HTMLElement {
-  const cells = facts
-    .filter((fact) => !isRoutine(fact))
-    .flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
-      element('dt', {}, capitalized(name)),
-      element(
-        'dd',
-        {},
-        element(
-          'span',
-          { className: doubtful === true ? 'doubtful' : '' },
-          visible(give === undefined ? text : `${text}; ${howToGive}`),
-        ),
-        ...details
-          .filter((one) => job === null || name === 'query' || !isIdentifier(one))
-          .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
-        lines === undefined
-          ? null
-          : element(
-              'pre',
-              { className: 'source' },
-              ...lines.map((line) => element('div', {}, `${line}\n`)),
-            ),
-      ),
-    ]);
-  const view = section(
-    job === null ? 'What it shows' : 'What was asked',
-    element('dl', {}, ...cells),
-  );
-  view.className = 'question';
-  const source = job && sourceView(job);
-  if (source !== null) view.append(source);
-  if (job !== null) view.append(identifiersView(facts, job));
-  return view;
-}
-
-function sourceView({ audit: { question, receipt } }: JobReport): HTMLElement | null {
-  const source = question?.program.bundled === null ? sourceOf(receipt!.program) : null;
-  if (source === null) return null;
-  const caveat =
-    'The author could have embedded any text. To confirm what ran, build the program yourself and compare it.';
-  return element(
-    'details',
-    {},
-    element('summary', {}, `The ${source.isWhole ? 'source' : 'functions'} inside the program`),
-    question!.program.comparison === 'same' ? null : element('p', { className: 'hint' }, caveat),
-    textView(source.text, '`anwansi verify --source` saves the complete source.'),
-  );
-}
+const checkWords = 'To check a folder, save the result, and compare the SHA-256 hash of each file.';
 
 const statusWords = {
   ok: 'ok',

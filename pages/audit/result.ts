@@ -3,7 +3,7 @@
 import { utf8Text } from '../../node/base/text.ts';
 import { formatResult } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
-import { count, element, visible } from '../elements.ts';
+import { count, element, section, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 
 /** Maximum number of characters shown. The saved file has the full text. */
@@ -17,13 +17,17 @@ const lineCountMax = 4;
 /** Maximum length of a result that is formatted as a number. */
 const digitCountMax = 60;
 
-/** @param table - The rows of the result, if the job was a query. */
+/**
+ * @param receiptName - Null for an unverified result, which cannot be saved.
+ * @param table - The rows of the result, if the job was a query.
+ */
 export function resultView(
   result: Uint8Array,
-  receiptName: string,
+  receiptName: string | null,
   table: SqlResult | null,
 ): HTMLElement {
   const [view, ending] = table === null ? viewOf(result) : [tableView(table), 'json'];
+  if (receiptName === null) return section('Result', ...view);
   const link = (words: string, content: Uint8Array | string, type: string): HTMLElement => {
     // Never a type that a browser would open as a page.
     const blob = new Blob([content as BlobPart], { type: 'application/octet-stream' });
@@ -39,6 +43,42 @@ export function resultView(
     ...view,
     element('p', { className: 'actions' }, csv, link('Save the result', result, ending)),
   );
+}
+
+/** A row of a network table, with a column for each field. @param value - JSON; null if there is no row. */
+export function rowView(key: string, value: string | null): HTMLElement {
+  if (value === null)
+    return section(
+      'Row',
+      element('p', {}, `The table has no row with the key ${visible(JSON.stringify(key))}.`),
+    );
+  const [parsed] = (jsonOf(`[${value}]`) ?? [value]) as readonly unknown[];
+  const fields = isContainer(parsed) && !Array.isArray(parsed) ? Object.entries(parsed) : [];
+  const hasColumns = fields.length > 0 && fields.length <= openCountMax;
+  const cells = hasColumns ? fields : [['Value', parsed] as const];
+  const table = element(
+    'table',
+    {},
+    element(
+      'tr',
+      {},
+      ...['Row key', ...cells.map(([name]) => name)].map((name) =>
+        element('th', { scope: 'col' }, visible(name)),
+      ),
+    ),
+    element(
+      'tr',
+      {},
+      element('th', { scope: 'row' }, visible(key)),
+      ...cells.map(([, cell]) => element('td', {}, tree(null, cell))),
+    ),
+  );
+  const view = section(
+    'Row',
+    element('div', { className: 'rows', tabIndex: 0, role: 'region', ariaLabel: 'The row' }, table),
+  );
+  view.className = 'result';
+  return view;
 }
 
 /** A result in the form that suits it, without the buttons to save it. */

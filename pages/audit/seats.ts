@@ -20,7 +20,6 @@ const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: strin
 
 export function seatsView(
   lanes: readonly LaneReport[],
-  seatCount: number,
   named: readonly NamedValidator[],
 ): HTMLElement {
   const slots = lanes.flatMap(({ lane, seats }) => seats.map((slot) => ({ ...slot, lane })));
@@ -44,16 +43,16 @@ export function seatsView(
       ` ${outcomes.map(({ words }) => words).join(lanes.length === 1 ? ' in one attempt, and ' : ', ')}${lanes.length === 1 && outcomes.length > 1 ? ' in another' : ''}`,
     );
   });
-  const parts = lanes.length === 1 ? '' : `, for the ${lanes.length} parts of the job`;
+  // The guarantee counts those that agreed on one part, so a count of all who were asked would contradict it.
+  const introduction =
+    lanes.length === 1
+      ? 'These validators were asked to compute it. Only those that agreed count toward the result.'
+      : `The work had ${lanes.length} parts, and validators were chosen for each part separately.`;
   return element(
     'section',
     { className: 'drawn' },
     element('h2', {}, 'Who computed it'),
-    element(
-      'p',
-      {},
-      `${drawn.length} of ${count(seatCount, 'validator')} were chosen at random${parts}.`,
-    ),
+    element('p', {}, introduction),
     element('ul', {}, ...rows),
   );
 }

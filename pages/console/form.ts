@@ -6,6 +6,7 @@ import type { RunEvent } from '../../node/client/jobs/generator.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
+import { browserText } from '../browser-text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import type { JobPanel } from './job.ts';
 import { failureText } from './labels.ts';
@@ -136,7 +137,10 @@ const numeric = { inputMode: 'numeric', pattern: '0|[1-9][0-9]*', title: 'A whol
 function eventWords(event: RunEvent): string {
   switch (event.kind) {
     case 'prepared':
-      return [`Cut into ${count(event.items, 'item')}.`, ...event.notes.map(visible)].join(' ');
+      return [
+        `Cut into ${count(event.items, 'item')}.`,
+        ...event.notes.map(browserText).map(visible),
+      ].join(' ');
     case 'submitting':
       return 'Submitting the job …';
     case 'renewed':

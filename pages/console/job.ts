@@ -135,10 +135,9 @@ function sentenceOf(job: JobView): string {
   return awaits === null || provisional !== null ? sentence : `${sentence} ${visible(awaits)}`;
 }
 
-function factsOf({ program, parameters, items, subtasks, id }: JobView): string {
+function factsOf({ program, items, subtasks, id }: JobView): string {
   const facts = [
     program?.name == null ? null : `Program ${visible(program.name)}`,
-    parameters ? `parameters ${visible(parameters)}` : null,
     items === null ? null : count(items, 'item'),
     subtasks === null ? null : count(subtasks, 'subtask'),
     `id ${id.slice(0, 12)}`,

@@ -4,6 +4,7 @@ import { jobNameMax } from '../../node/base/interfaces.ts';
 import { plainText } from '../../node/base/text.ts';
 import type { JobView } from '../../node/client/http/http.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
+import { browserRemedy, browserText } from '../browser-text.ts';
 import { visible } from '../elements.ts';
 
 /** The meaning and remedy of each code, injected by the bundler. */
@@ -28,7 +29,7 @@ export const stateWords: Readonly<Record<JobView['state'], StateWords>> = {
   cancelled: { name: 'cancelled', sentence: 'The job was canceled before it started.' },
 };
 
-/** A job's title: its name (by default its query), its command line, or its program and parameters. */
+/** A job's title: its name (by default its query), its command line, or its program and id. */
 export function jobTitle({ id, name, program, parameters }: JobView): string {
   if (name != null) return visible(name);
   // Long parameters arrive truncated, so they cannot be parsed as JSON.
@@ -36,7 +37,7 @@ export function jobTitle({ id, name, program, parameters }: JobView): string {
   const words = args
     ?.match(/"(?:[^"\\]|\\.)*"/g)
     ?.map((word) => word.replace(/^"([^\s\\]+)"$/, '$1'));
-  const title = words ?? [program?.name ?? `Job ${id.slice(0, 8)}`, parameters ?? ''];
+  const title = words ?? [program?.name ?? 'Job', id.slice(0, 8)];
   return visible(plainText(title.join(' '), jobNameMax));
 }
 
@@ -47,12 +48,12 @@ export function failureText(error: unknown): string {
 }
 
 export function failureSentence(code: string | null, message: string): string {
-  const [first = '', ...rest] = visible(message);
-  const remedy = codes[code ?? '']?.[1] ?? '';
+  const [first = '', ...rest] = visible(browserText(message));
+  const remedy = browserRemedy(codes[code ?? '']?.[1] ?? '');
   const sentence = `${first.toUpperCase()}${rest.join('')}`.replace(/[.!]?$/, '.');
   // Omit remedies meant for the command line, and remedies that the message already includes.
   const isKnown = sentence.toLowerCase().includes(remedy.toLowerCase());
-  return isKnown || /--|`/.test(remedy) ? sentence : `${sentence} ${remedy}`;
+  return isKnown || remedy.includes('`') ? sentence : `${sentence} ${remedy}`;
 }
 
 /** The time of day of an event, on the reader's clock. */

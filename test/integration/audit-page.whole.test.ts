@@ -19,6 +19,7 @@ import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
+import { nodeAuditPage } from '../../node/cli/node/audit-page.ts';
 import { runSql, sql } from '../../node/client/index.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
@@ -35,11 +36,13 @@ import { flipped } from '../fixtures/browser/mutants.ts';
 import { program } from '../fixtures/programs/assemble.ts';
 import { unpackRelease } from '../fixtures/released-3/unpack.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 import { devWorld } from '../support/ledger/world.ts';
 import { ask } from '../support/nodes/api.ts';
 import { impostor } from '../support/receipt/impostor.ts';
 import { renewalScene } from '../support/receipt/renewal-scene.ts';
 import { scene } from '../support/receipt/scene.ts';
+import { everyKind } from '../support/released/every-kind.ts';
 import { fixtures } from '../support/released/released.ts';
 import { tableScene } from '../support/tables/scene.ts';
 
@@ -198,7 +201,10 @@ describe('the page', () => {
     await page.click('#trust-dev');
     await expect
       .poll(() => verdictOf(page), timeLimit)
-      .toMatch(/^VERIFIED\n.*\nKey\n"a"\nValue\n\{"cents":50,.*at most 1e-6/s);
+      .toMatch(/^VERIFIED\n.*\nRow\nRow key\tcents.*\na\s+50\s.*at most 1e-6/s);
+    expect(await verdictOf(page)).not.toMatch(/\w{40}/);
+    await page.click('text=Technical details');
+    expect(await verdictOf(page)).toMatch(/\nOwner: \w{64}\nVersion: \d, root \w{59}/);
     expect(await report(page, file(honest.done))).toMatch(/^VERIFIED\n.*\nAfter\nversion 2, /s);
     expect(await report(page, file(honest.failed))).toMatch(
       /^VERIFIED: failed\n.*TABLE_STEP_THREW/s,
@@ -260,13 +266,77 @@ describe('the page', () => {
   browse('verifies the answer of a machine, and compares its program', async () => {
     const page = await openPage();
     const shown = await report(page, saved('trust.json'), saved('answer.proof'));
-    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a newer trust file/s);
+    expect(shown).toMatch(/^VERIFIED\n.*a newer trust file.*\nAnswer\n5\n.*at most 1e-9/s);
     const other = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
     expect(await report(page, other)).toMatch(
       /^CANNOT TELL\n(?!.*\nAnswer\n).*NOT the same as mean/s,
     );
     await page.close();
   });
+
+  browse(
+    'shows the claim of every kind of file as unverified, and never a flag or a bond',
+    async () => {
+      for (const [{ read }, name] of Object.values(everyKind)) {
+        const page = await openPage();
+        const bytes = read(name);
+        const unwanted = /--[a-z]|deposit|\bbond\b/;
+        await report(page, { name, bytes });
+        await page.locator('.claim.question').waitFor();
+        expect(await verdictOf(page), name).toMatch(
+          /^CANNOT TELL\n.*\(not verified\)\nAnyone could/s,
+        );
+        expect(await verdictOf(page), name).not.toMatch(/VERIFIED|How sure|Save the/);
+        expect(await page.textContent('main'), name).not.toMatch(unwanted);
+        const trust = { name: 'trust.json', bytes: read('net/trust.json') };
+        await page.setInputFiles('#file', {
+          name: trust.name,
+          mimeType: '',
+          buffer: Buffer.from(trust.bytes),
+        });
+        await page.locator('.verdict.development').waitFor();
+        expect(await page.locator('.claim').count()).toBe(0);
+        expect(await page.textContent('main'), name).not.toMatch(unwanted);
+        for (const other of [
+          { name, bytes: bytes.subarray(0, -9) },
+          ...(name.includes('.receipt')
+            ? [{ name: 'sales.csv', bytes: utf8('zip,total\na,1\nb,2,3\n') }]
+            : []),
+        ]) {
+          expect(await report(page, { name, bytes }, other), name).not.toMatch(/^VERIFIED/);
+          expect(await page.textContent('main'), name).not.toMatch(unwanted);
+        }
+        await page.close();
+      }
+    },
+  );
+
+  browse(
+    'verifies with its built-in trust file, and with no other, once it is exported',
+    async () => {
+      const file = JSON.parse(readFileSync(released('trust.json'), 'utf8'));
+      const names = file.seats.map(({ publicKey }: { publicKey: string }) => ({
+        key: publicKey,
+        name: '"><img src=x>$\'',
+        url: '',
+      }));
+      await writeFile(join(directory, 'named.json'), JSON.stringify({ ...file, names }));
+      const exported = async (words: string) =>
+        (await runWords([nodeAuditPage], `node audit-page ${words}`.split(' '), { directory }))
+          .exitCode;
+      for (const words of ['own.html', 'own.html --trust dev', 'named.json --trust named.json'])
+        expect(await exported(words), words).toBe(2);
+      expect(await exported('own.html --trust named.json')).toBe(0);
+      const page = await openPage(pathToFileURL(join(directory, 'own.html')).href);
+      expect(await report(page, 'primes.receipt')).toMatch(/^VERIFIED\n.*<img src=x>\$'/s);
+      expect(await page.locator('img, #trust-dev:visible').count()).toBe(0);
+      expect(await report(page, saved('trust.json'), saved('job.receipt'))).toMatch(
+        /^CANNOT TELL\n.*its publisher chose/,
+      );
+      expect(await page.innerText('#notice')).toContain('trust.json was ignored');
+      await page.close();
+    },
+  );
 
   browse('names a missing file, and accepts it in a second drop', async () => {
     const page = await openPage();
@@ -411,7 +481,9 @@ describe('the page', () => {
   browse('compares the input, and forgets it with the next receipt', async () => {
     const page = await openPage();
     expect(await report(page, 'trust.json', 'mean.receipt')).toContain('\nnot compared; ');
+    expect(await page.innerText('.verdict.uncompared')).toContain('Input not compared');
     expect(await report(page, 'readings.csv')).toMatch(/^VERIFIED\n.*\nthe same as readings\.csv/s);
+    expect(await page.locator('.uncompared, .banner').count()).toBe(0);
     expect(await report(page, 'hamlet.txt')).toMatch(/^CANNOT TELL\n.*NOT the same as hamlet/s);
     await page.click('#no-copies');
     await expect.poll(() => verdictOf(page), timeLimit).toMatch(/^VERIFIED\n/);
@@ -431,7 +503,7 @@ describe('the page', () => {
     expect(await page.locator('#chosen').innerText()).toBe(name);
     expect(await page.locator('img').count()).toBe(0);
     expect(await page.title()).toBe('Anwansi audit');
-    expect(shown).toContain('6 of 7 validators were chosen at random.');
+    expect(shown.match(/\d of (the )?7 validators/g)).toHaveLength(1);
     expect(await page.locator('.drawn .dissenting').count()).toBe(2);
     expect(new Set(shown.match(/Validator \d/g)).size).toBe(6);
     expect(await page.locator('.drawn li').count()).toBe(6);

@@ -385,6 +385,10 @@ describe('the page', () => {
     );
     await page.reload();
     expect(await first.innerText()).toBe('grep -c "a b"');
+    job.parameters = '{"version":2,"notations":"---"}';
+    await page.reload();
+    expect(await first.innerText()).not.toContain('notations');
+    expect(await page.textContent('#key-about')).not.toContain('seat.key');
     await page.close();
   });
 

@@ -54,6 +54,8 @@ describe.each([
         /^input +not compared/,
         /^ +1 item with the root [0-9a-f]{64}$/,
         /^date +20\d\d-.* UTC$/,
+        /^submitter +[0-9a-f]{64}$/,
+        /^ +not a validator's key/,
         /^result +\d+ bytes/,
         /^ +\| "?13\.25/,
         /^Computed independently by 2 of the 4 validators, chosen at random, with identical results\. The result is correct unless both colluded\.$/,

@@ -40,11 +40,11 @@ function warningsAbout(signers: Signers): readonly string[] {
     const { seats: needed, tokens } = takeover!;
     const cost =
       tokens === 0n
-        ? 'new validators need no bond'
-        : `adding that many takes ${tokens} tokens in bonds (validators from the genesis have none)`;
+        ? ''
+        : `, and adding that many takes ${tokens} tokens in bonds (validators from the genesis have none)`;
     warnings.push(
       `${joined} of the ${seats} validators joined after your trust file was written. ` +
-        `Anyone who controls ${counted(needed, 'validator')} can take over the network, and ${cost}.`,
+        `Anyone who controls ${counted(needed, 'validator')} can take over the network${cost}.`,
     );
   }
   if (lastEpoch !== null)

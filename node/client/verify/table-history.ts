@@ -72,16 +72,15 @@ export function evidenceOfHistory(
   // A refuted report shows only the title, and anybody can use the same name for a table.
   const address = proved === null ? ` (${hex(table)})` : '';
   const context =
-    proved === null ? `, owned by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}` : '';
+    proved === null
+      ? `, owned by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
+      : '';
   return {
     ...common,
     parts: parts.map((part) => ({ ...part, accounts: [{ role: 'owner', key: head.owner }] })),
     title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
     bounds: [{ kind: 'state', terms }],
-    question: [
-      { name: 'table', text: `${name}, ${hex(table)}` },
-      ...programRows(history, compare),
-    ],
+    question: [{ name: 'table', text: `${name}, ${hex(table)}` }, ...programRows(history, compare)],
     outcome: proved && historyOutcome(proved, trust),
   };
 }

@@ -1,0 +1,113 @@
+/** Shows the labeled rows of a report, with their hashes under the technical details. */
+import type { JobReport } from '../../node/client/verify/chain.ts';
+import type { Fact } from '../../node/client/verify/evidence.ts';
+import { capitalized } from '../../node/client/verify/text.ts';
+import type { VerifyReport } from '../../node/client/verify/verify.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { sourceOf } from '../../protocol/receipt/job/question.ts';
+import { count, element, section, visible } from '../elements.ts';
+import { textView } from './result.ts';
+
+/** Details that only identify something by its hash. They are collapsed. */
+const isIdentifier = (detail: string): boolean =>
+  /^(content id |[\d,]+ items? with the root |\d+ bytes of rows, SHA-256 )\w+$/.test(detail);
+
+/** Settings that do not change the meaning of any cell. They are collapsed too. */
+const isRoutine = ({ name, text }: Fact): boolean =>
+  name === 'read with' && text === '{"oneItem":true}';
+
+const accountRows = /^(submitter|owner|writer)$/;
+/** The rows of a proof in which a long word is a hash. Values and answers are never shortened. */
+const hashRows = /^(table|version|before|after|from|to|program|batch|machine|for)$/;
+
+/** Omits a hash that follows a name or a version, and shortens one that stands alone. */
+function briefText({ name, text }: Fact, job: JobReport | null): string {
+  const isAccount = accountRows.test(name);
+  if (!isAccount && (job !== null || !hashRows.test(name))) return text;
+  // An impostor cannot match 24 digits of a key.
+  return text
+    .replace(/, (root )?[a-z\d]{59,64}(?=(,[^"]*)?$)/, '')
+    .replace(/^([a-z\d]{24})[a-z\d]{35,40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
+}
+
+function identifiersView(facts: readonly Fact[], job: JobReport | null): HTMLElement | null {
+  const { audit, result } = job ?? {};
+  const lines = [
+    ...facts.flatMap(({ name, details = [] }) =>
+      details.filter(isIdentifier).map((one) => `${capitalized(name)}: ${one}`),
+    ),
+    ...facts
+      .filter((fact) => isRoutine(fact) || briefText(fact, job) !== fact.text)
+      .map(({ name, text }) => `${capitalized(name)}: ${text}`),
+    ...(result ? [`Result: ${count(result.length, 'byte')}, SHA-256 ${hex(sha256(result))}`] : []),
+    ...(audit?.jobId ? [`Job: ${hex(audit.jobId)}`] : []),
+  ];
+  if (lines.length === 0) return null;
+  return element(
+    'details',
+    {},
+    element('summary', {}, 'Technical details'),
+    ...lines.map((line) => element('div', { className: 'hint' }, line)),
+  );
+}
+
+/** @param howToGive - Tells the reader how to supply a copy; null if that would not help. */
+export function factsView(
+  report: VerifyReport,
+  title: string,
+  howToGive: string | null,
+): HTMLElement {
+  const job = 'outputs' in report ? report : null;
+  // The key and the value of a table's row have a section of their own.
+  const facts = report.facts.filter(
+    ({ name }) => report.kind !== 'table-proof' || (name !== 'key' && name !== 'value'),
+  );
+  const cells = facts
+    .filter((fact) => !isRoutine(fact))
+    .map((fact) => ({ ...fact, text: briefText(fact, job) }))
+    .flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
+      element('dt', {}, capitalized(name)),
+      element(
+        'dd',
+        {},
+        element(
+          'span',
+          { className: doubtful === true ? 'doubtful' : '' },
+          visible(give === undefined || howToGive === null ? text : `${text}; ${howToGive}`),
+        ),
+        ...details
+          .filter((one) => name === 'query' || !isIdentifier(one))
+          .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
+        lines === undefined
+          ? null
+          : element(
+              'pre',
+              { className: 'source' },
+              ...lines.map((line) => element('div', {}, `${line}\n`)),
+            ),
+      ),
+    ]);
+  const view = section(
+    title,
+    element('dl', {}, ...cells),
+    job && sourceView(job),
+    identifiersView(facts, job),
+  );
+  view.className = 'question';
+  return view;
+}
+
+function sourceView({ audit: { question, receipt } }: JobReport): HTMLElement | null {
+  const source = question?.program.bundled === null ? sourceOf(receipt!.program) : null;
+  if (source === null) return null;
+  const caveat =
+    'The author could have embedded any text. To confirm what ran, build the program yourself and compare it.';
+  return element(
+    'details',
+    {},
+    element('summary', {}, `The ${source.isWhole ? 'source' : 'functions'} inside the program`),
+    question!.program.comparison === 'same' ? null : element('p', { className: 'hint' }, caveat),
+    textView(source.text, 'The rest is too long to show.'),
+  );
+}
