@@ -9,13 +9,19 @@ const clauseStart = /[.;:] |, or | \(then /g;
 const advice =
   /\b(add|change|choose|compare|declare|describe|give|name|pass|put|raise|run|say|select|set|update|use|verify) (.{0,200}[ (`])?--[a-z]|`[a-z ]+ --[a-z]/i;
 
+/** A clause that quotes a name or a cell reports a finding, even if a file's name looks like advice. */
+const quotation = /(?<!--quote) "/;
+
 /** Drops the clauses that advise a flag. The first clause says what happened, and always stays. */
 export function browserText(message: string): string {
   const masked = message.replace(quoted, (text) => '_'.repeat(text.length));
   const starts = [0, ...[...masked.matchAll(clauseStart)].map(({ index }) => index)];
   const kept = starts
     .map((start, at) => [start, starts[at + 1]] as const)
-    .filter((range, at) => at === 0 || !advice.test(masked.slice(...range)))
+    .filter(
+      (range, at) =>
+        at === 0 || quotation.test(message.slice(...range)) || !advice.test(masked.slice(...range)),
+    )
     .map((range) => message.slice(...range))
     .join('');
   return message.endsWith('.') && !kept.endsWith('.') ? `${kept}.` : kept;

@@ -15,20 +15,21 @@ const isIdentifier = (detail: string): boolean =>
 
 /** Settings that do not change the meaning of any cell. They are collapsed too. */
 const isRoutine = ({ name, text }: Fact): boolean =>
-  name === 'read with' && text === '{"oneItem":true}';
+  name === 'read with' && text === '{"allColumns":true}';
 
 const accountRows = /^(submitter|owner|writer)$/;
 /** The rows of a proof in which a long word is a hash. Values and answers are never shortened. */
 const hashRows = /^(table|version|before|after|from|to|program|batch|machine|for)$/;
 
-/** Omits a hash that follows a name or a version, and shortens one that stands alone. */
+/** Omits content ids and the keys of named things, and shortens a key that stands alone. */
 function briefText({ name, text }: Fact, job: JobReport | null): string {
   const isAccount = accountRows.test(name);
   if (!isAccount && (job !== null || !hashRows.test(name))) return text;
   // An impostor cannot match 24 digits of a key.
   return text
     .replace(/, (root )?[a-z\d]{59,64}(?=(,[^"]*)?$)/, '')
-    .replace(/^([a-z\d]{24})[a-z\d]{35,40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
+    .replace(/^[a-z\d]{59}[,;] /, '')
+    .replace(/^([a-z\d]{24})[a-z\d]{40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
 }
 
 function identifiersView(facts: readonly Fact[], job: JobReport | null): HTMLElement | null {

@@ -51,7 +51,7 @@ const remedies: Remedies = {
 const refutedWords =
   'Do not rely on this file: it is damaged or forged. Ask the sender for the original.';
 /** The result comes before the question, so the verdict has to point out an unchecked question. */
-const openInputWords = 'You have only the sender’s word for which data was used.';
+const openInputWords = 'Only your own copy can confirm which data was used.';
 const openProgramWords = 'Check below that the program is the one you expect.';
 const trustCodes = [
   'AUDIT_NO_TRUST',
@@ -79,10 +79,11 @@ export function reportView(
   const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
   const title = code !== null ? claimTitle : job === null ? 'What it shows' : 'What was asked';
+  const cautions = warnings.length === 0 ? null : cautionsView(warnings);
   const sections = [
     verdictPanel(report, { ...remedies, ...ownRemedies }),
     outcomeView(report, file),
-    warnings.length === 0 ? null : cautionsView(warnings),
+    job && cautions,
     facts.length === 0 ? null : factsView(report, title, howToGive),
     hashes === null ? null : section('Files', paragraph(hashes), paragraph(checkWords)),
     code === null
@@ -92,7 +93,8 @@ export function reportView(
           hint(validatorWords),
         )
       : null,
-    job && drawnView(job, trust),
+    // The cautions about a proof qualify its error bound, so they follow it.
+    job === null ? cautions : drawnView(job, trust),
     findingsView(report.findings),
   ];
   return {
@@ -157,6 +159,7 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
   const open =
     verdict === 'verified' ? dependencies.filter(({ status }) => status === 'not-compared') : [];
   const isInputOpen = open.some(({ role, give }) => give === 'input' || role === 'file');
+  const subject = open.some(({ give }) => give === 'input') ? 'Input' : 'Linked files';
   const cautions = remainingWarnings(report).length;
   const panel = element(
     'section',
@@ -169,7 +172,7 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
       ? element(
           'p',
           { className: 'banner' },
-          element('strong', {}, 'Input not compared'),
+          element('strong', {}, `${subject} not compared`),
           openInputWords,
         )
       : null,
@@ -197,7 +200,7 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport, advice: Remed
 }
 
 const noTrustWords =
-  'This page needs the trust file of the network. Ask an organization that you trust and that runs one of its validators for that file, or for a link to its own audit page. Do not take either from the sender of this file.';
+  'This page needs the trust file of the network. Get that file, or a link to a page that has it built in, from a validator’s operator whom you trust. Do not take either from the sender.';
 const epochWords = 'Validators can join or leave after each period, called an epoch.';
 const validatorWords =
   'Validators are the computers that run the network. They collude if they cooperate to report the same wrong result.';

@@ -56,26 +56,17 @@ export function rowView(key: string, value: string | null): HTMLElement {
   const fields = isContainer(parsed) && !Array.isArray(parsed) ? Object.entries(parsed) : [];
   const hasColumns = fields.length > 0 && fields.length <= openCountMax;
   const cells = hasColumns ? fields : [['Value', parsed] as const];
-  const table = element(
-    'table',
-    {},
-    element(
-      'tr',
-      {},
-      ...['Row key', ...cells.map(([name]) => name)].map((name) =>
-        element('th', { scope: 'col' }, visible(name)),
-      ),
-    ),
-    element(
-      'tr',
-      {},
-      element('th', { scope: 'row' }, visible(key)),
-      ...cells.map(([, cell]) => element('td', {}, tree(null, cell))),
-    ),
-  );
+  // Unlike the cells of an HTML table, these wrap on a narrow screen.
+  const cell = (name: string, content: Node | string): HTMLElement =>
+    element('div', {}, element('dt', {}, visible(name)), element('dd', {}, content));
   const view = section(
     'Row',
-    element('div', { className: 'rows', tabIndex: 0, role: 'region', ariaLabel: 'The row' }, table),
+    element(
+      'dl',
+      { className: 'table-row' },
+      cell('Row key', visible(key)),
+      ...cells.map(([name, field]) => cell(name, tree(null, field))),
+    ),
   );
   view.className = 'result';
   return view;

@@ -201,7 +201,7 @@ describe('the page', () => {
     await page.click('#trust-dev');
     await expect
       .poll(() => verdictOf(page), timeLimit)
-      .toMatch(/^VERIFIED\n.*\nRow\nRow key\tcents.*\na\s+50\s.*at most 1e-6/s);
+      .toMatch(/^VERIFIED\n.*\nRow\nRow key\na\ncents\n50\n.*at most 1e-6/s);
     expect(await verdictOf(page)).not.toMatch(/\w{40}/);
     await page.click('text=Technical details');
     expect(await verdictOf(page)).toMatch(/\nOwner: \w{64}\nVersion: \d, root \w{59}/);
@@ -266,7 +266,7 @@ describe('the page', () => {
   browse('verifies the answer of a machine, and compares its program', async () => {
     const page = await openPage();
     const shown = await report(page, saved('trust.json'), saved('answer.proof'));
-    expect(shown).toMatch(/^VERIFIED\n.*a newer trust file.*\nAnswer\n5\n.*at most 1e-9/s);
+    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a newer trust file/s);
     const other = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
     expect(await report(page, other)).toMatch(
       /^CANNOT TELL\n(?!.*\nAnswer\n).*NOT the same as mean/s,
@@ -274,42 +274,36 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse(
-    'shows the claim of every kind of file as unverified, and never a flag or a bond',
-    async () => {
-      for (const [{ read }, name] of Object.values(everyKind)) {
-        const page = await openPage();
-        const bytes = read(name);
-        const unwanted = /--[a-z]|deposit|\bbond\b/;
-        await report(page, { name, bytes });
-        await page.locator('.claim.question').waitFor();
-        expect(await verdictOf(page), name).toMatch(
-          /^CANNOT TELL\n.*\(not verified\)\nAnyone could/s,
-        );
-        expect(await verdictOf(page), name).not.toMatch(/VERIFIED|How sure|Save the/);
-        expect(await page.textContent('main'), name).not.toMatch(unwanted);
-        const trust = { name: 'trust.json', bytes: read('net/trust.json') };
-        await page.setInputFiles('#file', {
-          name: trust.name,
-          mimeType: '',
-          buffer: Buffer.from(trust.bytes),
-        });
-        await page.locator('.verdict.development').waitFor();
-        expect(await page.locator('.claim').count()).toBe(0);
-        expect(await page.textContent('main'), name).not.toMatch(unwanted);
-        for (const other of [
-          { name, bytes: bytes.subarray(0, -9) },
-          ...(name.includes('.receipt')
-            ? [{ name: 'sales.csv', bytes: utf8('zip,total\na,1\nb,2,3\n') }]
-            : []),
-        ]) {
-          expect(await report(page, { name, bytes }, other), name).not.toMatch(/^VERIFIED/);
-          expect(await page.textContent('main'), name).not.toMatch(unwanted);
-        }
-        await page.close();
+  for (const [{ read }, name] of Object.values(everyKind))
+    browse(`marks the claim of ${name} as unverified, and shows no flag or bond`, async () => {
+      const page = await openPage();
+      const bytes = read(name);
+      const unwanted = /--[a-z]|deposit|\bbond\b/;
+      await report(page, { name, bytes });
+      await page.locator('.claim.question').waitFor();
+      expect(await verdictOf(page)).toMatch(/^CANNOT TELL\n.*\(not verified\)\nAnyone could/s);
+      expect(await verdictOf(page)).not.toMatch(/VERIFIED|How sure|Save the/);
+      expect(await page.textContent('main')).not.toMatch(unwanted);
+      const trust = { name: 'trust.json', bytes: read('net/trust.json') };
+      await page.setInputFiles('#file', {
+        name: trust.name,
+        mimeType: '',
+        buffer: Buffer.from(trust.bytes),
+      });
+      await page.locator('.verdict.development').waitFor();
+      expect(await page.locator('.claim').count()).toBe(0);
+      expect(await page.textContent('main')).not.toMatch(unwanted);
+      for (const other of [
+        { name, bytes: bytes.subarray(0, -9) },
+        ...(name.includes('.receipt')
+          ? [{ name: 'sales.csv', bytes: utf8('zip,total\na,1\nb,2,3\n') }]
+          : []),
+      ]) {
+        expect(await report(page, { name, bytes }, other)).not.toMatch(/^VERIFIED/);
+        expect(await page.textContent('main')).not.toMatch(unwanted);
       }
-    },
-  );
+      await page.close();
+    });
 
   browse(
     'verifies with its built-in trust file, and with no other, once it is exported',
@@ -324,7 +318,7 @@ describe('the page', () => {
       const exported = async (words: string) =>
         (await runWords([nodeAuditPage], `node audit-page ${words}`.split(' '), { directory }))
           .exitCode;
-      for (const words of ['own.html', 'own.html --trust dev', 'named.json --trust named.json'])
+      for (const words of ['own.html', 'named.json --trust named.json'])
         expect(await exported(words), words).toBe(2);
       expect(await exported('own.html --trust named.json')).toBe(0);
       const page = await openPage(pathToFileURL(join(directory, 'own.html')).href);

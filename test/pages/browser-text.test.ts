@@ -18,6 +18,7 @@ test.each([
 test.each([
   'look: the column "a; add --type" is read as NULL',
   'look: the submitter chose --null 0, which hides 3 cells',
+  'look: use --x.csv, line 2 has "NA", which is read as NULL',
   'use --x replaces a module',
 ])('keeps: %s', (message) => {
   expect(browserText(message)).toBe(message);
