@@ -13,18 +13,18 @@ const advice =
 const quotation = /(?<!--quote) "/;
 
 /** Drops the clauses that advise a flag. The first clause says what happened, and always stays. */
-export function browserText(message: string): string {
-  const masked = message.replace(quoted, (text) => '_'.repeat(text.length));
+export function browserText(text: string): string {
+  const masked = text.replace(quoted, (found) => '_'.repeat(found.length));
   const starts = [0, ...[...masked.matchAll(clauseStart)].map(({ index }) => index)];
   const kept = starts
     .map((start, at) => [start, starts[at + 1]] as const)
     .filter(
       (range, at) =>
-        at === 0 || quotation.test(message.slice(...range)) || !advice.test(masked.slice(...range)),
+        at === 0 || quotation.test(text.slice(...range)) || !advice.test(masked.slice(...range)),
     )
-    .map((range) => message.slice(...range))
+    .map((range) => text.slice(...range))
     .join('');
-  return message.endsWith('.') && !kept.endsWith('.') ? `${kept}.` : kept;
+  return text.endsWith('.') && !kept.endsWith('.') ? `${kept}.` : kept;
 }
 
 /** The remedy of an error code; empty if it needs a flag. */

@@ -39,7 +39,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
-import { describeSubmitters, type Submitter } from './submitters.ts';
+import { describeSubmitters, type ProvedSubmitter } from './submitters.ts';
 import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
 
 /** The fields of a report that every kind of file has. */
@@ -74,7 +74,7 @@ export type CommonReport = {
   /** The signers of all parts together; null if no quorum signed any. */
   readonly signers: Signers | null;
   /** Who submitted the jobs, or owns the table. Empty unless verified, and for state and answer proofs. */
-  readonly submitters: readonly Submitter[];
+  readonly submitters: readonly ProvedSubmitter[];
   /** Who computed or signed it; null unless it is verified with a trust file that has names. */
   readonly validators: VouchingValidators | null;
   /** The part with the latest epoch, for `renewTrust`; null unless verified. */

@@ -6,7 +6,7 @@ import type { Fact, SignedPart } from './evidence.ts';
 import { participation } from './validators.ts';
 
 /** An account that submitted a job or a table's batch, or that owns the table that a proof is about. */
-export type Submitter = {
+export type ProvedSubmitter = {
   readonly role: 'submitter' | 'owner';
   /** The public key, in hexadecimal. */
   readonly key: string;
@@ -35,7 +35,7 @@ export function describeSubmitters(
   parts: readonly SignedPart[],
   trust: Trust | null,
   isVerified: boolean,
-): readonly { readonly submitter: Submitter; readonly fact: Fact }[] {
+): readonly { readonly submitter: ProvedSubmitter; readonly fact: Fact }[] {
   const all = parts.flatMap(({ accounts = [] }) => accounts);
   const distinct = new Map(all.map((one) => [`${one.role} ${hex(one.key)}`, one]));
   const found = isVerified && all.length > 0 ? participation(parts, trust) : null;
