@@ -82,12 +82,13 @@ const bans: readonly (readonly [word: RegExp, instead: string])[] = [
   [/(?<![\w.])\d[\d_]*\.\d|(?<![\w.])\d[\d_]*[eE]-?\d|\bparseFloat\b|\btoFixed\b/, 'Ratio, bigint'],
 ];
 
-/** Files that classify or trim the message of a library that offers no code, and that library. */
+/** Files that classify or trim a message that has no suitable field, and the source of that message. */
 const messageReaders: Readonly<Record<string, string>> = {
   'node/cli/frame/frame.ts': 'commander',
   'node/network/network.ts': 'libp2p',
   'node/operator/config.ts': 'smol-toml',
   'node/storage/error.ts': 'LevelDB',
+  'pages/browser-text.ts': 'the commands, whose warnings include advice about flags',
 };
 
 /** Searching, rewriting or comparing the `message` or `hint` of an error. */

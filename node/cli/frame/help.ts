@@ -18,7 +18,7 @@ const sharedOptions = ['json', 'quiet', 'verbose'];
 const advancedOptions = new Set(
   `adversary budget comment confirm data-dir date-format decimal decompress detach env escape expect-workers
   fault faulty fee-max fuel fuel-combine fuel-fold fuel-render header-line memory name nodes null ok-status quote
-  price-limit raw-strings rounds rules seed since spare subtasks token-file unchecked upload`.split(
+  next price-limit raw-strings renew rounds rules seed since source spare subtasks token-file unchecked upload`.split(
     /\s+/,
   ),
 );

@@ -1,19 +1,19 @@
 /** Checks what a reader requires of a file that is otherwise verified. */
+
 import { unreachable } from '../../../protocol/assert.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { oneLine, spanText } from '../../base/text.ts';
+import type { VerifyReport } from './any-report.ts';
+import type { JobReport } from './chain.ts';
 import { VerifyError } from './error.ts';
 import { type Dependency, type ReportFinding, reportFinding } from './evidence.ts';
 import { remainingWarnings } from './report.ts';
 import type { Requirements, VerifyCondition, VerifyRequest } from './request.ts';
 import { dateText } from './text.ts';
-import type { VerifyReport } from './verify.ts';
-
-type Outcome = CheckOutcome<true>;
 
 const conditions: Readonly<
-  Record<VerifyCondition, (report: VerifyReport, request: VerifyRequest) => Outcome>
+  Record<VerifyCondition, (report: VerifyReport, request: VerifyRequest) => CheckOutcome<true>>
 > = { success: checkSuccess, inputs: checkInputs, 'no-warnings': checkWarnings };
 
 /** An empty variable in a script must not switch a requirement off. @throws VerifyError */
@@ -37,7 +37,7 @@ export function requirementFindings(
   request: VerifyRequest,
 ): readonly ReportFinding[] {
   const { query, submitter, maxAgeMs, require = [] } = request.requirements ?? {};
-  const outcomes: Outcome[] = [];
+  const outcomes: CheckOutcome<true>[] = [];
   if (query !== undefined) outcomes.push(checkQuery(report, query));
   if (submitter !== undefined) outcomes.push(checkSubmitter(report, submitter));
   if (maxAgeMs !== undefined) outcomes.push(checkAge(timeOf(report), request.host.nowMs, maxAgeMs));
@@ -45,14 +45,17 @@ export function requirementFindings(
   return outcomes.map((outcome) => reportFinding('requirement', outcome));
 }
 
+function firstJob(report: VerifyReport): JobReport | undefined {
+  return report.kind === 'chain' ? report.steps[0] : 'outputs' in report ? report : undefined;
+}
+
 /** Other white space is left alone, because it can be part of a name or a string. */
 function trimmedQuery(text: string): string {
   return text.replace(/^[ \t\r\n]+|(?<![ \t\r\n;])[ \t\r\n;]+$/g, '');
 }
 
-function checkQuery(report: VerifyReport, wanted: string): Outcome {
-  const job = report.kind === 'chain' ? report.steps[0]! : report;
-  const ran = 'sql' in job ? job.sql?.query : null;
+function checkQuery(report: VerifyReport, wanted: string): CheckOutcome<true> {
+  const ran = firstJob(report)?.sql?.query;
   if (typeof ran !== 'string')
     return cannotTell('AUDIT_OTHER_QUERY', 'the file does not prove that a query ran');
   const asSubmitted = wanted.replace(/^\ufeff/, '').replaceAll('\r\n', '\n');
@@ -62,7 +65,7 @@ function checkQuery(report: VerifyReport, wanted: string): Outcome {
 }
 
 /** The owner counts only where nobody submitted anything, as in the proof of a row. */
-function checkSubmitter(report: VerifyReport, wanted: string): Outcome {
+function checkSubmitter(report: VerifyReport, wanted: string): CheckOutcome<true> {
   const senders = report.submitters.filter(({ role }) => role === 'submitter');
   const submitters = senders.length > 0 ? senders : report.submitters;
   if (submitters.length === 0)
@@ -98,14 +101,14 @@ function timeOf(report: VerifyReport): number {
   }
 }
 
-function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): Outcome {
+function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome<true> {
   const [date, limit] = [dateText(timeMs), spanText(maxAgeMs)];
   return nowMs - timeMs <= maxAgeMs
     ? holds(`it is from ${date}, at most ${limit} ago`, true)
     : cannotTell('AUDIT_TOO_OLD', `it is from ${date}, more than ${limit} ago`);
 }
 
-function checkSuccess(report: VerifyReport): Outcome {
+function checkSuccess(report: VerifyReport): CheckOutcome<true> {
   if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', 'the file proves a failure');
   const isTransition = report.kind === 'table-proof' && report.proved!.kind === 'transition';
   return report.result !== null || isTransition
@@ -116,16 +119,19 @@ function checkSuccess(report: VerifyReport): Outcome {
 /** Every other role counts as input, so that a new one is not overlooked. */
 const codeRoles: readonly Dependency['role'][] = ['program', 'engine', 'writer'];
 
-function checkInputs({ dependencies }: VerifyReport): Outcome {
-  const open = dependencies
+function checkInputs(report: VerifyReport, { copies }: VerifyRequest): CheckOutcome<true> {
+  const open = report.dependencies
     .filter(({ role, status }) => status !== 'same' && !codeRoles.includes(role))
     .map(({ role, description }) => `${role} ${description}`.trim());
+  // The sender's side file and a node's rows are not copies of the reader.
+  if ((firstJob(report)?.proved?.tables.length ?? 0) > (copies.rows?.length ?? 0))
+    open.push('a table of the network, which needs your export');
   return open.length === 0
     ? holds('all inputs were compared', true)
     : cannotTell('AUDIT_NOT_COMPARED', `not compared with a copy of yours: ${open.join('; ')}`);
 }
 
-function checkWarnings(report: VerifyReport, { trust }: VerifyRequest): Outcome {
+function checkWarnings(report: VerifyReport, { trust }: VerifyRequest): CheckOutcome<true> {
   // A reader who accepts any development network knows that its keys are public.
   const warnings = trust?.kind === 'dev' ? remainingWarnings(report) : report.display.warnings;
   return warnings.length === 0

@@ -19,32 +19,20 @@
 
 import { unreachable } from '../../../protocol/assert.ts';
 import { cannotTell } from '../../../protocol/receipt/verdict.ts';
-import { type AnswerFields, answerEvidence } from './answer.ts';
-import { type ChainFields, chainEvidence, outputEvidence } from './chain.ts';
+import { answerEvidence } from './answer.ts';
+import type { AnyFields, UnknownFields, VerifyReport } from './any-report.ts';
+import { chainEvidence, outputEvidence } from './chain.ts';
 import { VerifyError } from './error.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
-import type { JobFields } from './job.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
-import { type CommonReport, conclude } from './report.ts';
+import { conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { requirementFindings, validateRequirements } from './requirements.ts';
-import { type StateFields, stateEvidence } from './state.ts';
-import { type TableFields, tableEvidence } from './table.ts';
-import { type TableHistoryFields, tableHistoryEvidence } from './table-history.ts';
+import { stateEvidence } from './state.ts';
+import { tableEvidence } from './table.ts';
+import { tableHistoryEvidence } from './table-history.ts';
 
-type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
-
-type AnyFields =
-  | JobFields
-  | ChainFields
-  | StateFields
-  | TableFields
-  | TableHistoryFields
-  | AnswerFields
-  | UnknownFields;
-
-/** What a file proves and how sure that is. `kind` says which further fields there are. */
-export type VerifyReport = CommonReport & AnyFields;
+export type { VerifyReport };
 
 /**
  * Any bytes give a report.

@@ -89,6 +89,7 @@ test('accepts honest jobs, and returns the result and the input of each table', 
     [2, 3].map((items) => ({ root: sha256(utf8(`${name} ${items}`)), items }));
   expect(checkStages(claim, honest)).toEqual({
     fault: null,
+    warnings: [],
     result,
     rowOrder: 'sorted',
     labels: stages.map(({ label }) => label),
