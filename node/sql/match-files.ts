@@ -49,6 +49,11 @@ export function tablesLike<Table extends { readonly name: string }>(
   return tables.filter(({ name }) => stemOf(name) === stemOf(path));
 }
 
+/** Whether a file, or the folder in which it was found, has a name like the table's. */
+export function resembles(file: InputFile, { name }: { readonly name: string }): boolean {
+  return [file.path, ...(file.isFound ? [rootOf(file)] : [])].map(stemOf).includes(stemOf(name));
+}
+
 function stemOf(path: string): string {
   const base = (partsOf(path)[0] ?? '').normalize('NFKC').toLowerCase();
   return base.replace(/\.(gz|zstd?)$/, '').replace(/\.[a-z]+$/, '');

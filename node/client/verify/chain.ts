@@ -112,15 +112,17 @@ async function linkedJobs(
   for (let at = 1; at < files.length; at++) jobs.push(await step(at));
   const { input: given } = request.copies;
   const first = given && jobs.some(isQuery) ? await step(0) : null;
-  const inputs =
+  const { inputs, cautions } =
     first && isQuery(first)
       ? await inputsByStep(
           given!,
           [first, ...jobs].map(({ fields }) => fields),
         )
-      : [given];
+      : { inputs: [given], cautions: [] };
   const copies = { ...request.copies, input: inputs[0] };
-  jobs.unshift(await resultEvidence(files[0]!.bytes, { ...request, copies }));
+  const { outcome, ...start } = await resultEvidence(files[0]!.bytes, { ...request, copies });
+  const warnings = [...(outcome?.warnings ?? []), ...cautions];
+  jobs.unshift({ ...start, outcome: outcome && { ...outcome, warnings } });
   const outputs = jobs.map((job) => outputsOf(job, request));
   const saved = jobs.map((job, at) => savedOf(job, at, request));
   const compared = await comparisons(request, outputs, saved);

@@ -92,6 +92,7 @@ async function jobEvidence(
   const warnings = (): readonly string[] => [
     ...overlapWarnings(bytes, audit),
     ...(described.warnings ?? []),
+    ...side.cautions,
     ...cautions,
   ];
   return {

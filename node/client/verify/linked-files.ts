@@ -74,14 +74,22 @@ export async function fileRows(
   return rows;
 }
 
-/** A command may not find a file that the submitter has moved into a folder. */
+/** A command may miss a file that the submitter has moved, or find an input where it expects none. */
 export function movedFileCautions(
   linked: readonly { readonly name: string }[],
-  { files }: LinkedCopies,
+  { files, inputs }: LinkedCopies,
 ): readonly string[] {
-  const moved = linked
-    .map(({ name }) => name)
-    .filter((name) => copiesNamed(name, files, linked).some((file) => !hasPath(file, name)));
+  const isInPlace = (file: InputFile, name: string): boolean =>
+    file.isFound
+      ? file.name.replace(/^\.\//, '') === name.replace(/^\.\//, '')
+      : hasPath(file, name);
+  const isMoved = (name: string): boolean => {
+    const own = copiesNamed(name, files, linked);
+    return own.length === 0
+      ? inputs.some((file) => mayPassFor(name, file))
+      : !own.every((file) => isInPlace(file, name));
+  };
+  const moved = linked.map(({ name }) => name).filter(isMoved);
   if (moved.length === 0) return [];
   return [
     `Only the content and the file name of ${fewNames(moved)} were compared. The submitter chose the folder, so check that the program looks there.`,

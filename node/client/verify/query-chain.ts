@@ -3,12 +3,12 @@ import { mark } from '../../../protocol/assert.ts';
 import { cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import type { InputFile } from '../../program/input.ts';
-import { filesOfTable } from '../../sql/match-files.ts';
+import { filesOfTable, resembles } from '../../sql/match-files.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
 import { describeJob, type JobFields, resultEvidence } from './job.ts';
 import type { InputSource, SavedResult, VerifyRequest } from './request.ts';
 import { findSaved, type SavedCopy } from './saved-result.ts';
-import { namedPaths } from './text.ts';
+import { fewNames, namedPaths } from './text.ts';
 
 /** The names of the tables that a job read; empty unless it is a query. */
 export function tableNames({ sql, staged }: JobFields): readonly string[] {
@@ -18,12 +18,15 @@ export function tableNames({ sql, staged }: JobFields): readonly string[] {
 
 /**
  * Gives each query of a chain the reader's files that have the names of its tables. The first query also
- * gets all other files.
+ * gets all other files, so a later query could take one that was meant for it. That gives a caution.
  */
 export async function inputsByStep(
   input: InputSource,
   steps: readonly JobFields[],
-): Promise<readonly (InputSource | undefined)[]> {
+): Promise<{
+  readonly inputs: readonly (InputSource | undefined)[];
+  readonly cautions: readonly string[];
+}> {
   const files = await input.files(false);
   const named = steps.map((step, at) => {
     const followsQuery = at === 0 || steps[at - 1]!.proved?.rows;
@@ -32,11 +35,22 @@ export async function inputsByStep(
     );
   });
   const isUnnamed = (file: InputFile): boolean => !named.some((some) => some.has(file));
-  return named.map((some, at) => {
+  const inputs = named.map((some, at) => {
     const own = files.filter((file) => some.has(file) || (at === 0 && isUnnamed(file)));
     const name = own.length === files.length ? input.name : namedPaths(own).join(', ');
     return own.length === 0 ? undefined : { name, files: async () => own };
   });
+  const taken = files.filter((file) => !named[0]!.has(file) && !isUnnamed(file));
+  const mayLackFiles = (name: string): boolean =>
+    filesOfTable(name, files).length === 0 &&
+    (taken.some((file) => resembles(file, { name })) ||
+      !files.some((file) => resembles(file, { name })));
+  const open = taken.length > 0 && inputs[0] ? tableNames(steps[0]!).filter(mayLackFiles) : [];
+  const cautions = open.map(
+    (name) =>
+      `The submitter gave ${fewNames(taken.map(({ path }) => path))} to a later query, and not to the table ${oneLine(name)} of the first.`,
+  );
+  return { inputs, cautions };
 }
 
 /** Verifies a query, one of whose tables must be the previous result. @see spec/protocol/outputs.md O10 */

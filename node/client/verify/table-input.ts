@@ -1,10 +1,12 @@
 /** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
+
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { auditTableProof, tableTerms } from '../../../protocol/receipt/table/audit.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
 import { oneLine } from '../../base/text.ts';
+import { tablesLike } from '../../sql/match-files.ts';
 import { TableError } from '../tables/error.ts';
 import {
   type InputVersion,
@@ -31,9 +33,16 @@ export type SideFileEvidence = {
   readonly tables: readonly NetworkTable[];
   readonly parts: readonly SignedPart[];
   readonly bounds: readonly ErrorBound[];
+  readonly cautions: readonly string[];
 };
 
-export const noSideFile: SideFileEvidence = { findings: [], tables: [], parts: [], bounds: [] };
+export const noSideFile: SideFileEvidence = {
+  findings: [],
+  tables: [],
+  parts: [],
+  bounds: [],
+  cautions: [],
+};
 
 function refused(outcome: CheckOutcome<unknown>): SideFileEvidence {
   return { ...noSideFile, findings: [reportFinding(sideFileCheck, outcome)] };
@@ -84,23 +93,41 @@ export async function sideFileEvidence(
   const tables = versions.map((version, at) => ({
     ...version,
     label: `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`,
-    page: exported.value!.get(version) ?? fetchedPages(version, request),
+    page: exported.value!.get(version)?.page ?? fetchedPages(version, request),
   }));
-  return { findings: [], tables, parts, bounds };
+  const cautions = versions
+    .filter((version) => !exported.value!.get(version)?.isConfirmed)
+    .map(
+      (version) =>
+        `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
+    );
+  return { findings: [], tables, parts, bounds, cautions };
 }
+
+/** `isConfirmed`: the reader's file has the name of the table, or there is no other table. */
+type MatchedExport = Pick<InputVersion, 'page'> & { readonly isConfirmed: boolean };
 
 async function readExports(
   versions: readonly SavedVersion[],
   { copies, host }: VerifyRequest,
-): Promise<CheckOutcome<ReadonlyMap<SavedVersion, InputVersion['page']>>> {
-  const pages = new Map<SavedVersion, InputVersion['page']>();
+): Promise<CheckOutcome<ReadonlyMap<SavedVersion, MatchedExport>>> {
+  const pages = new Map<SavedVersion, MatchedExport>();
   for (const file of copies.rows ?? []) {
     const made = await versionOfRows(objectTexts(file, host.signal));
     const same = versions.filter(({ root }) => sameBytes(root, made.root));
     const wanted = versions.map(versionText).join(' or ');
     if (same.length === 0)
       return cannotTell('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
-    for (const version of same) pages.set(version, made.page);
+    const alike = tablesLike(file.path, versions);
+    if (alike.length > 0 && !alike.some((one) => same.includes(one)))
+      return cannotTell(
+        'AUDIT_OTHER_TABLE',
+        `${file.path} has the rows of ${versionText(same[0]!)}, not of ${versionText(alike[0]!)}`,
+      );
+    for (const version of same.filter((one) => !pages.get(one)?.isConfirmed)) {
+      const isConfirmed = versions.length === 1 || (alike.length === 1 && alike[0] === version);
+      pages.set(version, { page: made.page, isConfirmed });
+    }
   }
   return holds('each export has the rows of a proved version', pages);
 }

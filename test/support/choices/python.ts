@@ -64,6 +64,14 @@ async function submit(options: ScriptOptions): Promise<Submission> {
 export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
   ...commandCases,
   {
+    name: 'a cut that a verifier without the engine cannot check',
+    fields: ['--cut'],
+    expect: 'caution',
+    says: /cannot run the program/,
+    honest: { input: { a: '1\n2\n3\n' } },
+    chosen: { input: twoFiles },
+  },
+  {
     name: 'the source',
     fields: [],
     expect: 'refused',

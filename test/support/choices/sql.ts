@@ -106,6 +106,29 @@ export const choices: Choice[] = [
     }),
   },
   {
+    name: 'further files in the only table',
+    fields: ['--table'],
+    expect: 'caution',
+    says: /added forecast.csv to the table costs/,
+    reports: changing(first, {
+      files: { 'costs.csv': 'id,amount\n1,900\n', 'forecast.csv': 'id,amount\n2,400\n' },
+    }),
+  },
+  {
+    name: 'unused columns that make a table too large for file order',
+    fields: [],
+    expect: 'caution',
+    says: /different order/,
+    reports: changing(
+      {
+        form: 'sorted',
+        query: 'select (select sum(amount) from costs b where b.id = a.id) from costs a',
+        tables: { costs: `id,amount,note\n${`1,2,${'x'.repeat(9_000)}\n`.repeat(30)}` },
+      },
+      { options: { allColumns: true } },
+    ),
+  },
+  {
     name: 'the names of columns',
     fields: [],
     expect: 'refused',
@@ -194,7 +217,7 @@ export const choices: Choice[] = [
     harmless: 'all give the same rows, which test/node/sql/stages/generated.test.ts checks',
   },
   {
-    name: 'reading unused columns, and joining all rows into one item',
+    name: 'joining all rows into one item',
     fields: [],
     harmless: 'the same statements run on the same cells',
   },

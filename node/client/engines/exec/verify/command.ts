@@ -7,7 +7,7 @@
  * - the environment, the accepted exit statuses and the memory limit, unless they are the defaults;
  * - a cut for which the checks of `../input.ts` and `../cut-check.ts` warn, given the reader's input.
  *
- * The check of the cut runs the command on a sample, so it is skipped on a host without an executor.
+ * The check of the cut runs the command on a sample, and a host that cannot do so says that instead.
  * Python scripts run as commands, so they get the same cautions.
  */
 import { isNumberedForm, programForm } from '../../../../../protocol/input/form.ts';
@@ -78,7 +78,7 @@ export async function commandCautions(
     ...settingCautions(command),
     ...movedFileCautions(command.files, command.copies.linked),
     ...inputCautions(command.work, command.compared),
-    ...(cut === null ? [] : [submitterWarning(cut)]),
+    ...(cut === null ? [] : [cut]),
   ];
 }
 
@@ -100,6 +100,9 @@ function settingCautions({ work, setting, ownVariable }: ProvedCommand): readonl
   ].filter((caution) => caution !== false);
 }
 
+const cutNotChecked =
+  'This verifier cannot run the program, so it did not check whether the result depends on how the input was cut.';
+
 async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<string | null> {
   const {
     work,
@@ -109,12 +112,13 @@ async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<str
   } = command;
   if (matched === undefined || !hasSeveralParts(setting, copies.work!.items)) return null;
   const executor = await host.executor?.();
-  if (executor === undefined) return null;
-  const { files } = executor;
+  let isSkipped = false;
   let programPath: string | undefined;
   const sandbox: CutTrial['sandbox'] = async () => {
-    const program = await command.program();
-    if (program === null) return null;
+    const program = executor && (await command.program());
+    isSkipped = !program;
+    if (!executor || !program) return null;
+    const { files } = executor;
     programPath = await files.write(program);
     return { executor, files, programPath, parameters: work.parameters, signal: host.signal };
   };
@@ -126,12 +130,13 @@ async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<str
     render: fuelCallMax,
   };
   try {
-    return await command.checkCut(setting, {
+    const warning = await command.checkCut(setting, {
       item: async () => matched.largestItem,
       sandbox,
       limits,
     });
+    return isSkipped ? cutNotChecked : warning && submitterWarning(warning);
   } finally {
-    if (programPath !== undefined) await files.remove(programPath);
+    if (programPath !== undefined) await executor!.files.remove(programPath);
   }
 }

@@ -7,7 +7,7 @@ import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 
-/** The options that cannot change a result. Any other option is a caution. */
+/** These options change no cell, and the row order has its own check. Any other is a caution. */
 const harmlessOptions = ['oneItem', 'allColumns'];
 
 const unplanned =

@@ -103,6 +103,7 @@ export async function stagedEvidence(
       facts: rerun ? [{ name: 'run again', text: rerun.because }] : [],
       warnings: [
         ...queryCautions(sql, query.tables),
+        ...side.cautions,
         ...query.warnings.map(commandCaution),
         ...compared.cautions,
       ],

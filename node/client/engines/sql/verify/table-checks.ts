@@ -12,13 +12,13 @@ import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
 import { plannerFeatures } from '../../../../sql/features.ts';
 import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
-import { tablesLike } from '../../../../sql/match-files.ts';
+import { resembles, tablesLike } from '../../../../sql/match-files.ts';
 import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
 import { hasDefaultOrder } from '../../../../sql/row-order.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import type { VersionedQuery } from '../../../../sql/versions.ts';
-import { namedPaths } from '../../../verify/text.ts';
+import { fewNames, namedPaths } from '../../../verify/text.ts';
 import { commandCaution } from './cautions.ts';
 
 /** The reader's files that have the content of a table, as they were read. */
@@ -55,7 +55,12 @@ export function checkMatches(
   return {
     ...cells,
     findings: [...names.findings, ...cells.findings],
-    cautions: [...names.cautions, ...cells.cautions, ...orderCautions(lowered, tables, rowOrder)],
+    cautions: [
+      ...names.cautions,
+      ...tables.flatMap(addedFileCautions),
+      ...cells.cautions,
+      ...orderCautions(lowered, tables, rowOrder, request),
+    ],
   };
 }
 
@@ -96,6 +101,17 @@ function checkNames(tables: readonly CheckedTable[]): TableChecks {
   return { findings: [], cautions: [caution] };
 }
 
+/** Where some files have the table's name, the reader does not expect the others to be part of it. */
+function addedFileCautions(table: CheckedTable): readonly string[] {
+  const named = new Set(table.named.map(({ path }) => path));
+  const files = table.match?.files ?? [];
+  const added = files.filter((file) => !named.has(file.path) && !resembles(file, table));
+  if (added.length === 0 || added.length === files.length) return [];
+  return [
+    `The submitter added ${fewNames(added.map(({ path }) => path))} to the table ${oneLine(table.name)}, besides the files of that name.`,
+  ];
+}
+
 /** @see spec/protocol/stages.md I19 */
 function checkCells(
   { uses }: LoweredQuery,
@@ -124,11 +140,17 @@ function orderCautions(
   query: LoweredQuery,
   tables: readonly CheckedTable[],
   rowOrder: RowOrder | null,
+  { options }: VersionedQuery,
 ): readonly string[] {
   mark('I20');
   if (!plannerFeatures(query.versions).stages) return [];
   const sizes = tables.map(({ name, match }) => ({ name, bytes: match?.bytes ?? 0 }));
-  if (tables.every(({ match }) => !match) || hasDefaultOrder(query, sizes, rowOrder)) return [];
+  // Unused columns make tables larger, and the command reads them only for data sets.
+  const hasDataSet = tables.some(({ match }) => match?.files.some((file) => 'dataSet' in file));
+  const least =
+    options.allColumns && !hasDataSet ? sizes.map(({ name }) => ({ name, bytes: 0 })) : sizes;
+  const isDefault = [sizes, least].every((some) => hasDefaultOrder(query, some, rowOrder));
+  if (isDefault || tables.every(({ match }) => !match)) return [];
   return [
     'The submitter’s plan may read the rows in a different order than the default plan for your files. This can change the result wherever the query leaves the order open, such as for ties, or for LIMIT without ORDER BY.',
   ];
