@@ -102,7 +102,8 @@ function timeOf(report: VerifyReport): number {
 }
 
 function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome<true> {
-  const [date, limit] = [dateText(timeMs), spanText(maxAgeMs)];
+  const date = dateText(timeMs);
+  const limit = spanText(maxAgeMs);
   return nowMs - timeMs <= maxAgeMs
     ? holds(`it is from ${date}, at most ${limit} ago`, true)
     : cannotTell('AUDIT_TOO_OLD', `it is from ${date}, more than ${limit} ago`);

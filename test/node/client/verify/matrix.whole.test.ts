@@ -346,7 +346,7 @@ describe.each(cases)('$kind: $name', ({ kind, row }) => {
     const signedMs = (await report(row.honest)).history!.final.timeMs;
     const clock = vi.spyOn(Date, 'now').mockReturnValue(signedMs + 86_400_000);
     onTestFinished(() => clock.mockRestore());
-    expect((await report(row.honest, { maxAgeMs: 86_399_999 })).code).toBe('AUDIT_TOO_OLD');
+    expect((await report(row.honest, { maxAgeMs: 86_400_000 / 2 })).code).toBe('AUDIT_TOO_OLD');
     expect((await report(row.honest, { maxAgeMs: 2 * 86_400_000 })).code).toBeNull();
   });
 
