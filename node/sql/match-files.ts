@@ -16,20 +16,33 @@ export function rootOf({ path, name }: InputFile): string {
  * The files whose path or folder matches the most trailing components of the name, without duplicates.
  */
 export function filesNamed(table: string, files: readonly InputFile[]): readonly InputFile[] {
-  const wanted = partsOf(table);
-  const score = (path: string): number => {
-    const parts = partsOf(path);
-    const other = wanted.findIndex(
-      (pattern, at) => at >= parts.length || !fits(pattern, parts[at]!),
-    );
-    return other < 0 ? wanted.length : other;
-  };
+  const score = (path: string): number => matchedDepth(table, path);
   const scores = files.map((file) =>
     Math.max(score(file.path), file.isFound ? score(rootOf(file)) : 0),
   );
   const best = scores.reduce((most, one) => Math.max(most, one), 1);
   const found = files.filter((_, at) => scores[at] === best);
   return [...new Map(found.map((file) => [file.path, file])).values()];
+}
+
+/** The number of trailing components of a path that match a table's name. */
+function matchedDepth(table: string, path: string): number {
+  const wanted = partsOf(table);
+  const parts = partsOf(path);
+  const other = wanted.findIndex((pattern, at) => at >= parts.length || !fits(pattern, parts[at]!));
+  return other < 0 ? wanted.length : other;
+}
+
+/** Whether a name selects these files in several places, as `sales.csv` also selects `old/sales.csv`. */
+export function isScattered(table: string, files: readonly GivenFile[]): boolean {
+  const placeOf = (file: InputFile): string => {
+    const isByFolder =
+      file.isFound && matchedDepth(table, rootOf(file)) >= matchedDepth(table, file.path);
+    const path = isByFolder ? rootOf(file) : file.path;
+    return partsOf(path).slice(matchedDepth(table, path)).join('/');
+  };
+  const places = new Set(files.filter(({ dataSet }) => dataSet === undefined).map(placeOf));
+  return places.size > 1 && !/\*\*|[?[{]/.test(table);
 }
 
 /** A file of the user, with the name of its data set if it is from one. */

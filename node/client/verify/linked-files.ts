@@ -80,9 +80,7 @@ export function movedFileCautions(
   { files, inputs }: LinkedCopies,
 ): readonly string[] {
   const isInPlace = (file: InputFile, name: string): boolean =>
-    file.isFound
-      ? file.name.replace(/^\.\//, '') === name.replace(/^\.\//, '')
-      : hasPath(file, name);
+    file.name.replace(/^\.\//, '') === name.replace(/^\.\//, '');
   const isMoved = (name: string): boolean => {
     const own = copiesNamed(name, files, linked);
     return own.length === 0

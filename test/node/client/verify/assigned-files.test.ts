@@ -1,9 +1,16 @@
 // Goal: a submitter cannot silently give the reader's file another role than its name says.
 // Method: the same files under their right names and under others, for exports, folders and chains.
+
 import { expect, test } from 'vitest';
+import { compareQuery } from '../../../../node/client/engines/sql/verify/query-input.ts';
+import { verify } from '../../../../node/client/index.ts';
+import type { JobReport } from '../../../../node/client/verify/chain.ts';
 import { movedFileCautions } from '../../../../node/client/verify/linked-files.ts';
 import { inputsByStep } from '../../../../node/client/verify/query-chain.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
+import { isScattered } from '../../../../node/sql/match-files.ts';
+import { utf8 } from '../../../../protocol/bytes.ts';
+import { queryReceipt } from '../../../support/receipt/query-scene.ts';
 import { released3, undecided } from '../../../support/released/stored-files.ts';
 
 const { copy, read, report } = released3;
@@ -55,4 +62,29 @@ test.each([
   const input = { name: '', files: async () => [file('jan.csv'), file('feb.csv')] };
   const { cautions } = await inputsByStep(input, [step(first), step(second)] as never);
   expect(cautions).toHaveLength(count);
+});
+
+test.each([
+  ['sales.csv', 'sales.csv old/sales.csv', true],
+  ['*.csv', 'a.csv old/b.csv', true],
+  ['*.csv', 'new/a.csv new/b.csv', false],
+  ['rates/*/r.csv', 'rates/year=1/r.csv rates/year=2/r.csv', false],
+  ['**/*.csv', 'a.csv deep/down/b.csv', false],
+])('the table %s over %s is read from several places: %s', (table, paths, expected) => {
+  expect(isScattered(table, paths.split(' ').map(file))).toBe(expected);
+});
+
+test('a linked table cannot leave out the columns in the names of its folders', async () => {
+  const rates = 'id,rate\n1,2\n';
+  const query = "select sum(rate) from orders natural join 'rates/*/r.csv'";
+  const tables = { orders: 'id,year\n1,2023\n1,2024\n', 'rates/*/r.csv': rates };
+  const receipt = await queryReceipt({ form: 'job', query, tables });
+  const { sql } = (await verify(receipt, { trust: 'dev' })) as JobReport;
+  const statusIn = async (folder: string) => {
+    const files = [{ ...memoryFile(`rates/${folder}/r.csv`, utf8(rates)), name: 'r.csv' }];
+    const copies = { name: '', files, tables: [], results: new Map() };
+    return (await compareQuery(sql!, copies, {} as never)).linked[0]!.status;
+  };
+  expect(await statusIn('plain')).toBe('same');
+  expect(await statusIn('year=2023')).not.toBe('same');
 });

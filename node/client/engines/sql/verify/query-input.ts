@@ -250,7 +250,9 @@ async function compareLinked(
   const nameOf = (files: readonly InputFile[]): string => label ?? namedPaths(files).join(', ');
   for (const files of candidates)
     try {
-      const own = await smallTable(request, { name: table.name, files }, signal);
+      // A path in the query decides which folders become columns.
+      const placed = /[*/\\]/.test(table.name) ? namedBelow(table.name, files) : files;
+      const own = await smallTable(request, { name: table.name, files: placed }, signal);
       const hasColumns = describeTable(own) === describeTable(table);
       if (!hasColumns || !sameBytes(own.rows, table.rows)) continue;
       const match = {

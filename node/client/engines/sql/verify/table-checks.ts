@@ -12,7 +12,7 @@ import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
 import { plannerFeatures } from '../../../../sql/features.ts';
 import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
-import { resembles, tablesLike } from '../../../../sql/match-files.ts';
+import { isScattered, resembles, tablesLike } from '../../../../sql/match-files.ts';
 import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
 import { hasDefaultOrder } from '../../../../sql/row-order.ts';
@@ -105,6 +105,10 @@ function checkNames(tables: readonly CheckedTable[]): TableChecks {
 function addedFileCautions(table: CheckedTable): readonly string[] {
   const named = new Set(table.named.map(({ path }) => path));
   const files = table.match?.files ?? [];
+  if (files.length > 1 && isScattered(table.name, table.named))
+    return [
+      `The table ${oneLine(table.name)} was read from several places: ${fewNames(namedPaths(files))}. Check that all of them belong to it.`,
+    ];
   const added = files.filter((file) => !named.has(file.path) && !resembles(file, table));
   if (added.length === 0 || added.length === files.length) return [];
   return [
@@ -147,9 +151,10 @@ function orderCautions(
   const sizes = tables.map(({ name, match }) => ({ name, bytes: match?.bytes ?? 0 }));
   // Unused columns make tables larger, and the command reads them only for data sets.
   const hasDataSet = tables.some(({ match }) => match?.files.some((file) => 'dataSet' in file));
-  const least =
-    options.allColumns && !hasDataSet ? sizes.map(({ name }) => ({ name, bytes: 0 })) : sizes;
-  const isDefault = [sizes, least].every((some) => hasDefaultOrder(query, some, rowOrder));
+  const smallWithLargest = (largest: CheckedTable): typeof sizes =>
+    tables.map((one) => ({ name: one.name, bytes: Number(one === largest) }));
+  const others = options.allColumns && !hasDataSet ? tables.map(smallWithLargest) : [];
+  const isDefault = [sizes, ...others].every((some) => hasDefaultOrder(query, some, rowOrder));
   if (isDefault || tables.every(({ match }) => !match)) return [];
   return [
     'The submitter’s plan may read the rows in a different order than the default plan for your files. This can change the result wherever the query leaves the order open, such as for ties, or for LIMIT without ORDER BY.',
