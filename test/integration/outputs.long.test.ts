@@ -60,7 +60,7 @@ test.runIf(hasCmark())(
     await run(`job receipt ${job} --out receipt --api ${api}`);
     const verdict = async () => (await run('verify receipt --trust dev --output html')).exitCode;
     expect(await verdict()).toBe(5);
-    const { exitCode, err } = await run(fetching);
+    const { exitCode, err } = await run(`${fetching} -v`);
     expect([exitCode, err]).toEqual([0, expect.stringMatching(/\d+ of the files already existed/)]);
     expect(await verdict()).toBe(0);
     let bytes = 0;
