@@ -42,7 +42,7 @@ import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { elementSum } from '../../../support/spec/stage-cases.ts';
 import { closeItem, type OpenItem, randomChoices, shuffled } from './local.ts';
 
-reachEveryLine('stages');
+reachEveryLine('stages', { I22: 'staged-copies.test.ts reruns the stages' });
 const { directory, remove } = newPlace();
 afterAll(remove);
 const slow = { timeout: 240_000 };
