@@ -91,12 +91,16 @@ export function watchDistance(ping: Ping): Distance {
   let echoes = 0;
   let lateInRow = 0;
   let checks = 0;
+  let pings = 0;
   return {
     isDistant: () => lateInRow > 0 && lateInRow >= Math.min(echoes, recentPingCount),
     check: (mustPing) => {
       const isOpen = echoes === 0 || (lateInRow > 0 && lateInRow < recentPingCount);
       if (++checks < restCheckCount && !isOpen && !mustPing) return;
+      // Each ping is remembered until its echo, which a hostile peer never sends.
+      if (pings - echoes >= recentPingCount) return;
       checks = 0;
+      pings += 1;
       void ping().then((tookMs) => {
         echoes += 1;
         lateInRow = tookMs > nearMsMax ? lateInRow + 1 : 0;

@@ -98,6 +98,13 @@ test('a peer becomes distant when its round trip grows, but not through a few la
   expect(await isDistantAfter(1)).toBe(false);
 });
 
+test('a peer that never echoes gets a limited number of pings', () => {
+  const ping = vi.fn(() => new Promise<number>(() => {}));
+  const { check } = watchDistance(ping);
+  for (let left = 1_000; left > 0; left--) check(true);
+  expect(ping).toHaveBeenCalledTimes(recentPingCount);
+});
+
 test('a slow peer gets two requests at a time, and a fast one more than at first', async () => {
   const window = requestWindow();
   const runningAtStart = async (answerMs: number) => {
