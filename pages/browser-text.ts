@@ -35,7 +35,7 @@ export function browserRemedy(remedy: string): string {
 /** A report as pages show it. Queries, arguments, source code and values stay exactly as they are. */
 export function browserReport<Report extends CommonReport>(report: Report): Report {
   const { reason, facts, dependencies, display, findings } = report;
-  const messageRows = new Set(['caution', 'source', ...dependencies.map(({ role }) => role)]);
+  const messageRows = new Set(['source', ...dependencies.map(({ role }) => role)]);
   const reworded = (fact: Fact): Fact => ({
     ...fact,
     text: browserText(fact.text),

@@ -85,7 +85,11 @@ export async function verifyAndPrint(
   });
   await beforePrinting(report);
   const job = report.kind === 'chain' ? report.steps[0]! : report;
-  if ('outputs' in job) await saveProved(job, targets, output);
+  // A requirement is judged for the whole chain, so its first step does not show it.
+  const isUnmet = report.findings.some(
+    ({ check, code }) => check === 'requirement' && code !== null,
+  );
+  if ('outputs' in job) await saveProved(isUnmet ? { ...job, result: null } : job, targets, output);
   printReport(report, targets.out, output);
   if (request.copies.table === undefined) await mentionSideFile(request.name, output);
   // Version 0.2 reported these findings as errors, and scripts may still look for the error codes.

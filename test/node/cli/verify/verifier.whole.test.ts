@@ -49,6 +49,10 @@ test.each([
   ['tables.receipt --table tables.receipt.table --rows bank.jsonl --rows frozen.jsonl', 0],
   ['pages.receipt --table pages.receipt.table', 0],
   ['seat.proof --out saved', 2],
+  ['job.receipt --require=success --max-age=36500d', 0],
+  ['job.receipt --max-age=1s', 5],
+  ['job.receipt --submitter=Acme', 5],
+  ['seat.proof --require=success', 5],
 ])('%s', async (line, exitCode) => {
   const paths = line
     .split(' ')

@@ -2,7 +2,7 @@
 // job that read anything else.
 // Method: run the commands on a network of four, with the saved file and with a changed one.
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runOn } from '../../../../node/cli/job/run.ts';
@@ -87,6 +87,9 @@ test('follows a result into a join and out of it, and lists the other table', as
   expect(out).toContain('and on the other tables listed for it');
   const compared = await check('one --next join --input f.csv names.csv');
   expect([compared.exitCode, compared.out.includes('not compared')]).toEqual([0, false]);
+  await check('one --next join --require inputs --out unmet');
+  await check('one --next join --require success --out met');
+  expect(['unmet', 'met'].filter((name) => existsSync(join(directory, name)))).toEqual(['met']);
   expect(await codeOf('one --next last')).toBe('AUDIT_OTHER_INPUT');
   await query('other', joined('changed.csv'));
   expect(await codeOf('one --next other')).toBe('AUDIT_OTHER_INPUT');

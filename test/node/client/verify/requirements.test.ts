@@ -24,6 +24,8 @@ test.each<[file: string, code: string | null, options: VerifyOptions]>([
   ['early.receipt', 'AUDIT_OTHER_SUBMITTER', { submitter: other }],
   ['early.receipt', 'AUDIT_OTHER_SUBMITTER', { submitter: 'Acme Bank' }],
   ['seat.proof', 'AUDIT_OTHER_SUBMITTER', { submitter: own }],
+  ['early.receipt', null, { maxAgeMs: 2 ** 50 }],
+  ['early.receipt', 'AUDIT_TOO_OLD', { maxAgeMs: 1 }],
   ['early.receipt', null, { require: ['success'] }],
   ['transition.receipt', null, { require: ['success'] }],
   ['row.proof', 'AUDIT_NO_SUCCESS', { require: ['success'] }],
