@@ -54,6 +54,20 @@ export function filesOfTable(table: string, files: readonly GivenFile[]): readon
   return own.length > 0 ? own : filesNamed(table, files);
 }
 
+/** Like {@link filesOfTable}, but `sales.csv` leaves `old/sales.csv` to a table of that name. */
+export function ownFiles(
+  table: string,
+  tables: readonly { readonly name: string }[],
+  files: readonly GivenFile[],
+): readonly InputFile[] {
+  const found = filesOfTable(table, files);
+  if (!isScattered(table, found)) return found;
+  const ending = `${partsOf(table).join('/')}/`;
+  const longer = tables.filter(({ name }) => partsOf(name).join('/').startsWith(ending));
+  const taken = new Set(longer.flatMap(({ name }) => filesNamed(name, found)));
+  return taken.size === found.length ? found : found.filter((file) => !taken.has(file));
+}
+
 /** The tables that have the name of a file or folder, apart from its location, extension and letter case. */
 export function tablesLike<Table extends { readonly name: string }>(
   path: string,

@@ -88,3 +88,19 @@ test('a linked table cannot leave out the columns in the names of its folders', 
   expect(await statusIn('plain')).toBe('same');
   expect(await statusIn('year=2023')).not.toBe('same');
 });
+
+test.each(['job', 'sorted'] as const)(
+  'one file name in two folders is two tables (%s)',
+  async (form) => {
+    const query = "select sum(a.n - b.n) from 'sales.csv' a join 'old/sales.csv' b on a.id = b.id";
+    const tables = { 'sales.csv': 'id,n\n1,5\n', 'old/sales.csv': 'id,n\n1,2\n' };
+    const receipt = await queryReceipt({ form, query, tables });
+    const codeWith = async (texts: string[]) => {
+      const input = Object.keys(tables).map((name, at) => ({ name, data: utf8(texts[at]!) }));
+      return (await verify(receipt, { trust: 'dev', input, require: ['inputs', 'no-warnings'] }))
+        .code;
+    };
+    expect(await codeWith(Object.values(tables))).toBeNull();
+    expect(await codeWith(Object.values(tables).reverse())).not.toBeNull();
+  },
+);

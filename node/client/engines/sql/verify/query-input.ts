@@ -12,7 +12,7 @@ import { fewNotes, type InputFile, type JobInput, pathsOf } from '../../../../pr
 import { pickVersions } from '../../../../sql/features.ts';
 import { smallTable, sqlInput } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
-import { filesOfTable, namedBelow, rootOf, tablesLike } from '../../../../sql/match-files.ts';
+import { namedBelow, ownFiles, rootOf, tablesLike } from '../../../../sql/match-files.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import type { LinkedTable, SqlTable } from '../../../../sql/table.ts';
@@ -50,11 +50,12 @@ export type NamedCopy = { readonly files: readonly InputFile[]; readonly label: 
 
 export function namedCopy(
   name: string,
+  queried: readonly { readonly name: string }[],
   { files, tables, results }: Omit<QueryCopies, 'name'>,
 ): NamedCopy {
   const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
   if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
-  const named = { files: filesOfTable(name, files), label: null };
+  const named = { files: ownFiles(name, queried, files), label: null };
   return named.files.length > 0 ? named : (results.get(name) ?? named);
 }
 
@@ -93,7 +94,7 @@ export async function compareQuery(
   };
   const given = dataAmong(copies.files, request);
   const all = [question.input, ...question.linked];
-  const named = all.map(({ name }) => namedCopy(name, { ...copies, files: given }));
+  const named = all.map(({ name }) => namedCopy(name, all, { ...copies, files: given }));
   const claimed = new Set(
     named.flatMap(({ files, label }) => (label === null ? files : [])).map(({ path }) => path),
   );

@@ -70,7 +70,7 @@ export async function compareStagedTables(
     if (found !== null) results.set(table.name, found);
   }
   const files = dataAmong(copies.files, request);
-  const named = tables.map(({ name }) => namedCopy(name, { ...copies, files, results }));
+  const named = tables.map(({ name }) => namedCopy(name, tables, { ...copies, files, results }));
   const claimed = new Set(
     named.flatMap((copy) => (copy.label === null ? copy.files : [])).map(({ path }) => path),
   );
