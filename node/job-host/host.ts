@@ -20,6 +20,7 @@ import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
+import type { LawFinder } from '../client/verify/request.ts';
 import { type FileSink, isPrefix } from '../outputs/files.ts';
 import { checkFolder, folderSink } from '../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
@@ -66,3 +67,6 @@ export function openHost(options: HostOptions): JobHost {
     removeFile: (path) => rm(path, { force: true }),
   };
 }
+
+export const findBrokenLaw: LawFinder = async (...given) =>
+  (await import('./laws.ts')).findBrokenLaw(...given);

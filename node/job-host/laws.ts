@@ -1,9 +1,12 @@
 /** Rejects a program that breaks the laws before its job is submitted, and caches the result. */
+
 import { join } from 'node:path';
 import type { Emit } from '../client/jobs/events.ts';
 import type { JobOptions, Submitter } from '../client/jobs/prepare.ts';
+import type { LawFinder } from '../client/verify/request.ts';
 import type { DataUser } from '../data-sets/open.ts';
 import { cacheFolder } from '../operator/paths.ts';
+import { admittedProgram } from '../program/admitted.ts';
 import { JobError } from '../program/job-error.ts';
 import { isPythonProgram } from '../program/kind.ts';
 import { forgetful, lawsBefore, type ReportCache, rememberedIn } from '../program/laws/cache.ts';
@@ -51,6 +54,19 @@ export async function checkJobLaws(
   const elapsedMs = Math.round(performance.now() - startedAt);
   emit({ kind: 'laws-checked', status: { ...status, report }, elapsedMs });
 }
+
+/** The same check for a verifier, which trusts no cache. */
+export const findBrokenLaw: LawFinder = async (
+  { program, parameters, input },
+  executor,
+  signal,
+) => {
+  const status = await lawsBefore(
+    { program: admittedProgram(program), parameters: new TextDecoder().decode(parameters), input },
+    { executor, files: executor.files, remembered: forgetful, signal },
+  );
+  return status?.report.verdict === 'refuted' ? status.report.example!.law : null;
+};
 
 /** Environment variables that determine a user's folders. */
 const homeNames = ['HOME', 'USERPROFILE', 'LOCALAPPDATA'];

@@ -45,6 +45,11 @@ export function isLinkerVersion(linker: number): linker is LinkerVersion {
   return linker === 1 || linker === 2;
 }
 
+/** Whether an input may have no output file. Version 1 of the linker gives an empty one instead. */
+export function mayOmitFiles({ cut, combine, extension }: CommandSetting): boolean {
+  return cut === 'each' && combine === 'files' && extension === '';
+}
+
 const originSection = 'anwansi.origin';
 
 export function packOrigin(

@@ -12,6 +12,7 @@ import { executorHost } from '../../client/verify/host.ts';
 import { reexecute } from '../../client/verify/reexecute.ts';
 import type { Reexecution, VerifyHost } from '../../client/verify/request.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
+import { findBrokenLaw } from '../../job-host/host.ts';
 import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/compare.ts';
 import { isPlainPath, isPrefix } from '../../outputs/files.ts';
 import { ClientError } from '../../program/error.ts';
@@ -33,6 +34,7 @@ export function commandHost(node: NodeValues, context: Context): CommandHost {
     ...executorHost(sandbox, context.signal),
     suite: nativeSuite,
     python: pythonTools,
+    findBrokenLaw,
     fetchPage: async (version, index) => {
       if (!opened.has(version)) opened.set(version, openOnNode(version, node, context));
       return (await opened.get(version)!).page(index);

@@ -2,6 +2,8 @@
 import { invalidOptions } from '../../program/job-error.ts';
 import type { HostOptions, JobHost, StoredBytes } from './host.ts';
 
+export const findBrokenLaw = undefined;
+
 export function openHost({ emit }: HostOptions): JobHost {
   const unavailable = async (): Promise<never> => {
     throw invalidOptions(

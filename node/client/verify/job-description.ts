@@ -1,4 +1,5 @@
 /** The interface through which an engine says what a job was asked, and the description of any other job. */
+
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import type { Question } from '../../../protocol/receipt/job/question.ts';
@@ -15,6 +16,7 @@ import {
   type JobCopies,
 } from './job-copies.ts';
 import type { CopyRole } from './kinds.ts';
+import { lawCautions } from './law-cautions.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { compareProgramCopy, type JobProgram, programDependency } from './program.ts';
 import type { VerifyRequest } from './request.ts';
@@ -79,7 +81,10 @@ export async function describeProgram(
     ...compared,
     program,
     rows,
-    cautions: async (proved) => inputCautions(proved, compared),
+    cautions: async (proved) => [
+      ...inputCautions(proved, compared),
+      ...(await lawCautions({ work: proved, copies, compared }, request)),
+    ],
   };
 }
 

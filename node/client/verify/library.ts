@@ -74,11 +74,13 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
       `verify has no option ${unknown}; it has ${optionNames.join(', ')}`,
     );
   // Loaded on demand: most users of this package never parse a query.
-  const [{ verifyFile }, { executorHost }, { reportDocument }] = await Promise.all([
-    import('./verify.ts'),
-    import('./host.ts'),
-    import('./document.ts'),
-  ]);
+  const [{ verifyFile }, { executorHost }, { reportDocument }, { findBrokenLaw }] =
+    await Promise.all([
+      import('./verify.ts'),
+      import('./host.ts'),
+      import('./document.ts'),
+      import('#job-host'),
+    ]);
   const { executor = threadExecutor(), signal = new AbortController().signal } = options;
   const report = await verifyFile(await bytesOf(file, null), {
     name: 'the file',
@@ -86,7 +88,7 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
     copies: await copiesOf(options, signal),
     requirements: options,
     supplied: await Promise.all(listOf(options.supplied).map((one) => bytesOf(one, 'program'))),
-    host: { ...executorHost(async () => executor, signal), python: pythonTools },
+    host: { ...executorHost(async () => executor, signal), python: pythonTools, findBrokenLaw },
   });
   return Object.defineProperty(report, 'toJSON', { value: () => reportDocument(report) });
 }

@@ -8,7 +8,7 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/verdict.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
-import type { InputFile } from '../../program/input.ts';
+import type { InputFile, JobInput } from '../../program/input.ts';
 import type { LinkedModules } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
 import type { PythonTools } from '../../python/receipt/no-tools.ts';
@@ -103,6 +103,13 @@ export type Requirements = {
   readonly require?: readonly VerifyCondition[] | undefined;
 };
 
+/** Resolves to the name of a law that a short check refutes, or null. */
+export type LawFinder = (
+  job: Pick<FoldWork, 'program' | 'parameters'> & { readonly input: JobInput | null },
+  executor: FiledExecutor,
+  signal: AbortSignal,
+) => Promise<string | null>;
+
 /** What differs between Node, a web page and the standalone verifier. */
 export type VerifyHost = {
   readonly suite: CryptoSuite;
@@ -114,6 +121,8 @@ export type VerifyHost = {
   readonly stepExecutor: () => Promise<StepExecutor & Pick<FiledExecutor, 'count'>>;
   /** A sandbox that can also map items. Absent where programs run in web workers. */
   readonly executor?: () => Promise<FiledExecutor>;
+  /** Absent in web pages and in the standalone verifier. */
+  readonly findBrokenLaw?: LawFinder | undefined;
   readonly linkedModules: () => Promise<LinkedModules>;
   /** Absent where the Python engine cannot be built. */
   readonly python?: PythonTools | undefined;

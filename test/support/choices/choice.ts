@@ -39,7 +39,8 @@ export const commonChoices: readonly Choice[] = [
   {
     name: 'the grouping of items',
     fields: ['--subtasks', '--expect-workers', '--since'],
-    harmless: 'a commutative and associative combine gives one result for every grouping',
+    harmless:
+      'a lawful combine gives one result for every grouping, and the verifier checks the laws',
   },
   {
     name: 'the limits of fuel',

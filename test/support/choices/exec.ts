@@ -133,6 +133,14 @@ export const commandCases: readonly ChoiceCase<CommandOptions>[] = [
     chosen: { file: swapped },
   },
   {
+    name: 'the order of linked files',
+    fields: [],
+    expect: 'caution',
+    says: /order of the embedded files/,
+    honest: { file: { c: '1', d: '2' } },
+    chosen: { file: { d: '2', c: '1' } },
+  },
+  {
     name: 'a linked file in place of the input',
     fields: ['--file'],
     expect: 'refused',
@@ -164,6 +172,14 @@ async function submit(options: CommandOptions): Promise<Submission> {
 
 export const choices: Choice[] = choicesOf<CommandOptions>(submit, [
   ...commandCases,
+  {
+    name: 'the linker',
+    fields: [],
+    expect: 'caution',
+    says: /version 1 of the linker/,
+    honest: { setting: { cut: 'each', combine: 'files' } },
+    chosen: { setting: { cut: 'each', combine: 'files', linker: 1 } },
+  },
   {
     name: 'the module',
     fields: [],

@@ -1,8 +1,10 @@
 /** The choices of a submitter of a program. */
+
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { mapItem, openProgram } from '../../../node/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
+import { type CombineName, eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import type { Choice } from './choice.ts';
 import { choicesOf, type Submission } from './submission.ts';
 
@@ -23,6 +25,12 @@ function withValue(program: Uint8Array, parameters: string, item: Uint8Array | b
   return { program, parameters, value: mapped.value };
 }
 
+function combining(name: CombineName): Submission {
+  const program = eightByteProgram(name);
+  const input = { numbers: '111111112222222277777777' };
+  return { ...withValue(program, '', utf8('11111111')), input, reader: { program } };
+}
+
 export const choices: Choice[] = choicesOf<Partial<Submission>>(
   async (options) => ({ ...prices, ...options }),
   [
@@ -33,6 +41,14 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       says: /different program/,
       honest: { reader: { program: mean } },
       chosen: { program: await example('mean-c') },
+    },
+    {
+      name: 'the grouping, for a program that breaks a law',
+      fields: [],
+      expect: 'caution',
+      says: /breaks a law/,
+      honest: combining('sum'),
+      chosen: combining('average'),
     },
     {
       name: 'the parameters',

@@ -64,6 +64,29 @@ async function submit(options: ScriptOptions): Promise<Submission> {
 export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
   ...commandCases,
   {
+    name: 'line endings, which seed the random numbers',
+    fields: [],
+    expect: 'caution',
+    says: /changes its random numbers/,
+    chosen: { source: script.replace('\n', '\r\n') },
+  },
+  {
+    name: 'a module as data',
+    fields: [],
+    expect: 'caution',
+    says: /helper.py as data/,
+    honest: { added: helper },
+    chosen: { added: {}, file: helper },
+  },
+  {
+    name: 'data as a module',
+    fields: [],
+    expect: 'caution',
+    says: /rates as a module/,
+    honest: { file: { 'rates/eur': '1' } },
+    chosen: { file: {}, added: { 'rates/eur': '1' } },
+  },
+  {
     name: 'a cut that a verifier without the engine cannot check',
     fields: ['--cut'],
     expect: 'caution',
@@ -147,7 +170,7 @@ export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
     fields: ['--file'],
     expect: 'caution',
     says: /imported lib.python314.zip/,
-    honest: { engine: 1, file: { 'lib/utils.py': '' } },
+    honest: { engine: 1, file: { 'lib/notes.txt': '' } },
     chosen: { file: { 'lib/python314.zip/email/utils.py': '' } },
   },
   {

@@ -1,9 +1,11 @@
 /** Verifies the receipt of a job that nobody ran: its seats sign a given value. */
+
 import { executorHost } from '../../../node/client/verify/host.ts';
 import { moduleSource } from '../../../node/client/verify/program.ts';
 import type { CommonReport } from '../../../node/client/verify/report.ts';
 import { verifyFile } from '../../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../../node/executor/thread.ts';
+import { findBrokenLaw } from '../../../node/job-host/laws.ts';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
 import { encodeEnvelope } from '../../../node/python/receipt/envelope.ts';
 import { programInput } from '../../../node/reader/program-input.ts';
@@ -91,7 +93,7 @@ export async function reportOf(submission: Submission): Promise<CommonReport> {
       file: opened(file),
       program: program && moduleSource({ name: 'your program', bytes: program }),
     },
-    host: executorHost(async () => executor, new AbortController().signal),
+    host: { ...executorHost(async () => executor, new AbortController().signal), findBrokenLaw },
   });
 }
 

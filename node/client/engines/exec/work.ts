@@ -29,6 +29,7 @@ import {
   type CommandSetting,
   commandParameters,
   type LinkerVersion,
+  mayOmitFiles,
   type SideFile,
 } from '../../../wasi/origin.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
@@ -137,7 +138,6 @@ export async function linkedWork(
     return warning;
   };
   const paths = named.map((file) => file.name);
-  const mayOmitFiles = convertsFiles && setting.extension === '';
   return {
     ...work,
     parameters,
@@ -145,7 +145,7 @@ export async function linkedWork(
     data,
     isLawful: true,
     preflight,
-    resultNote: (result) => (mayOmitFiles ? unwrittenNote(name, paths, result) : null),
+    resultNote: (result) => (mayOmitFiles(setting) ? unwrittenNote(name, paths, result) : null),
     explain,
   };
 }
@@ -160,12 +160,12 @@ async function programOf(
   { file, since }: CommandRequest,
   context: EngineContext,
 ): Promise<Program> {
-  const { cut, combine, extension, header, decompress } = setting;
+  const { cut, header, decompress } = setting;
   const files = await sideFiles(file, 'file', context);
   const link = (linker: LinkerVersion): Promise<Program> =>
     commandProgram(module, { ...setting, linker }, files);
   if (header || decompress || cut === 'none') return link(2);
-  if (cut !== 'each' || combine !== 'files' || extension !== '') return link(1);
+  if (!mayOmitFiles(setting)) return link(1);
   const earlier = await earlierReceipts(since, context);
   if (earlier === null) return link(2);
   const first = await link(1);

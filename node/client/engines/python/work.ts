@@ -10,16 +10,15 @@
  *
  * The source is public: validators and readers of the receipt see it.
  */
-import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
-import { parameterBytesMax } from '../../../../protocol/params.ts';
+import { joinBytes } from '../../../../protocol/bytes.ts';
 import { ClientError } from '../../../program/error.ts';
 import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
-import { loaderSource } from '../../../python/loader.ts';
+import { passedSource } from '../../../python/loader.ts';
 import { sourceVariable } from '../../../python/release.ts';
 import type { ScriptJob } from '../../../python/script.ts';
 import { requireText } from '../../../python/source.ts';
-import { commandParameters, type SideFile } from '../../../wasi/origin.ts';
+import type { SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
@@ -60,15 +59,8 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
   const text = requireText(name, script.bytes);
   const warning = clockWarning(text);
   if (warning !== null) context.emit({ kind: 'warning', text: warning });
-  let source = text;
-  const call = {
-    args: [setting.name, name, ...args],
-    env: [...env, `${sourceVariable}=${source}`],
-  };
-  if (utf8(commandParameters(call)).length > parameterBytesMax) {
-    added.push(script);
-    source = loaderSource(name);
-  }
+  const source = passedSource(text, { args: [setting.name, name, ...args], env });
+  if (source !== text) added.push(script);
   const job = { name, source, args, env, setting, files, added, keepsFiles: keepsFiles(request) };
   const { program, parameters } = await linkedScript(job, request, context);
   checkLength(parameters, context);

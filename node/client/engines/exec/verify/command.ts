@@ -17,6 +17,7 @@ import { programInput } from '../../../../reader/program-input.ts';
 import {
   type CommandSetting,
   commandCall,
+  mayOmitFiles,
   memoryMiBRange,
   programOrigin,
 } from '../../../../wasi/origin.ts';
@@ -38,6 +39,8 @@ export type ProvedCommand = {
   readonly work: FoldWork;
   readonly setting: CommandSetting;
   readonly files: readonly { readonly name: string }[];
+  /** Those of `files` that are in the working folder, in the order in which it lists them. */
+  readonly linked: ProvedCommand['files'];
   readonly copies: JobCopies;
   readonly compared: InputComparison;
   /** A variable that the engine sets itself. */
@@ -55,7 +58,14 @@ export async function describeCommandJob(
   const setting = copies.work && programOrigin(copies.work.program);
   if (setting === null) return null;
   const compared = await describeProgram(copies, request, openCommandInput);
-  const command = { setting, files: setting.files, copies, compared, checkCut };
+  const command = {
+    setting,
+    files: setting.files,
+    linked: setting.files,
+    copies,
+    compared,
+    checkCut,
+  };
   return {
     ...compared,
     cautions: (work) =>
@@ -82,7 +92,7 @@ export async function commandCautions(
   ];
 }
 
-function settingCautions({ work, setting, ownVariable }: ProvedCommand): readonly string[] {
+function settingCautions({ work, setting, linked, ownVariable }: ProvedCommand): readonly string[] {
   const call = commandCall(work.parameters, setting);
   const variables = (call?.env ?? [])
     .map((one) => one.split('=', 1)[0]!)
@@ -95,6 +105,11 @@ function settingCautions({ work, setting, ownVariable }: ProvedCommand): readonl
       `The submitter set ${fewNames(variables)} in the environment, which can change what the program and its libraries do.`,
     failures.length > 0 &&
       `The submitter accepted exit status ${fewNames(failures.map(String))} as success, so the result may lack the output of runs that failed.`,
+    linked.some(({ name }, at) => at > 0 && name <= linked[at - 1]!.name) &&
+      'The submitter chose the order of the embedded files, in which the program lists them.',
+    setting.linker === 1 &&
+      mayOmitFiles(setting) &&
+      'The job used version 1 of the linker, which gives an empty file where the command writes nothing.',
     setting.memoryMiB < memoryMiBRange.max &&
       `The submitter lowered the memory limit to ${setting.memoryMiB} MiB. A program that carries on without enough memory can give a different result.`,
   ].filter((caution) => caution !== false);

@@ -1,16 +1,19 @@
 /** Cautions about a verified Python job in which other code may have run than the reader expects. */
+
 import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
+import { passedSource } from '../../../../python/loader.ts';
 import { unpackModules } from '../../../../python/modules.ts';
 import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
 import type { RecipeParts } from '../../../../python/recipe.ts';
 import { isImportPath, sourceVariable } from '../../../../python/release.ts';
 import { commandName } from '../../../../python/script-layout.ts';
 import { standardModules } from '../../../../python/standard-modules.ts';
-import type { SideFile } from '../../../../wasi/origin.ts';
+import { commandCall, type SideFile } from '../../../../wasi/origin.ts';
 import { inputCautions, submitterWarning } from '../../../verify/input-cautions.ts';
 import type { InputComparison, JobCopies } from '../../../verify/job-copies.ts';
+import { lawCautions } from '../../../verify/law-cautions.ts';
 import { movedFileCautions } from '../../../verify/linked-files.ts';
-import type { VerifyHost } from '../../../verify/request.ts';
+import type { VerifyRequest } from '../../../verify/request.ts';
 import { fewNames } from '../../../verify/text.ts';
 import { commandCautions } from '../../exec/verify/command.ts';
 import { scriptCutCheck } from '../cut-check.ts';
@@ -28,7 +31,7 @@ type ProvedPython = {
 export async function pythonCautions(
   recipe: ScriptRecipe | RecipeParts,
   job: ProvedPython,
-  host: VerifyHost,
+  request: VerifyRequest,
 ): Promise<readonly string[]> {
   const { work, program, source, copies, compared } = job;
   if (!('summary' in recipe))
@@ -36,11 +39,13 @@ export async function pythonCautions(
       ...(await moduleCautions(recipe.files)),
       ...movedFileCautions(recipe.files, copies.linked),
       ...inputCautions(work, compared),
+      ...(await lawCautions(job, request)),
     ];
   const command = {
     ...job,
     setting: { ...recipe.setting, name: commandName },
     files: [...recipe.added, ...recipe.files],
+    linked: recipe.files,
     ownVariable: sourceVariable,
     checkCut: scriptCutCheck((name) => `--${name}`),
     program: async () =>
@@ -50,12 +55,36 @@ export async function pythonCautions(
   return [
     ...(source === null
       ? ['The job does not have exactly one script, so its code is unknown.']
-      : []),
+      : seedCautions(source, work)),
+    ...roleCautions(recipe),
     ...importCautions(recipe, job),
     ...(await moduleCautions(recipe.added)),
-    ...(await commandCautions(command, host)),
+    ...(await commandCautions(command, request.host)),
     ...misread.map(submitterWarning),
   ];
+}
+
+/** The parameters seed the random numbers, so they must follow from what the report shows. */
+function seedCautions(source: string, { parameters }: FoldWork): readonly string[] {
+  const { args, env } = commandCall(parameters, { name: commandName })!;
+  const expected = passedSource(source, { args, env: env.slice(0, -1) });
+  if (env.at(-1) === `${sourceVariable}=${expected}`) return [];
+  return ['The script was not passed as Anwansi passes it, which changes its random numbers.'];
+}
+
+/** The reader's copies do not say which of them are modules and which are data. */
+function roleCautions({ added, files }: ScriptRecipe): readonly string[] {
+  const isCode = ({ name }: SideFile): boolean => /\.(py|whl)$/.test(name);
+  const topOf = ({ name }: SideFile): string => name.split('/')[0]!;
+  const packages = new Set(added.filter(isCode).map(topOf));
+  const data = [...new Set(added.map(topOf))].filter((name) => !packages.has(name));
+  const code = files.filter(isCode).map(({ name }) => name);
+  return [
+    code.length > 0 &&
+      `The submitter embedded ${fewNames(code)} as data, which the script cannot import.`,
+    data.length > 0 &&
+      `The submitter added ${fewNames(data)} as a module, so it is not in the script's working folder.`,
+  ].filter((caution) => caution !== false);
 }
 
 /** Where data could have been imported. Only a matching copy of the input shows the paths of its items. */

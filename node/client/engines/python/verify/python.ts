@@ -62,7 +62,7 @@ export async function describePythonJob(
       if (facts.question === null) return [];
       const { source } = facts.question;
       const proved = { work, program: job.program.value!, source, copies, compared };
-      return pythonCautions(job.recipe!, proved, request.host);
+      return pythonCautions(job.recipe!, proved, request);
     },
   };
 }

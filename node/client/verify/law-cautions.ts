@@ -1,0 +1,38 @@
+/** Repeats the submitter's check of the laws. Without them, the grouping of items decides the result. */
+
+import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
+import { identify } from '../../../protocol/receipt/job/question.ts';
+import { programOutput } from '../../program/output.ts';
+import { programInput } from '../../reader/program-input.ts';
+import { pageFiles } from '../tables/input.ts';
+import type { InputComparison, JobCopies } from './job-copies.ts';
+import type { VerifyRequest } from './request.ts';
+
+type ProvedProgram = {
+  readonly work: FoldWork;
+  readonly copies: JobCopies;
+  readonly compared: InputComparison;
+};
+
+/** Runs only for a reader who has compared the program and its input, and so relies on both. */
+export async function lawCautions(
+  { work, copies, compared }: ProvedProgram,
+  { copies: own, host }: VerifyRequest,
+): Promise<readonly string[]> {
+  const { program, parameters } = work;
+  const isGenerated = copies.work!.items === 0;
+  const isCompared = own.program !== undefined && (isGenerated || compared.input.status === 'same');
+  if (!isCompared || copies.work!.items === 1) return [];
+  // Anwansi writes the `combine` of a program that declares its output, and tests its examples.
+  if (programOutput(program) !== null || identify(program).bundled !== null) return [];
+  const files = [...copies.given.tables.flatMap(pageFiles), ...copies.given.files];
+  const executor = await host.executor?.();
+  if (!executor || !host.findBrokenLaw || files.some(({ bytes }) => bytes === null))
+    return ['It was not checked here whether the result depends on how the items were grouped.'];
+  const input = isGenerated ? null : await programInput(program, files);
+  const law = await host.findBrokenLaw({ program, parameters, input }, executor, host.signal);
+  if (law === null) return [];
+  return [
+    `The program breaks a law (${law}), so the submitter could change the result by grouping the items differently.`,
+  ];
+}
