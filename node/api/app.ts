@@ -40,6 +40,8 @@ import { tableRoutes } from './tables.ts';
 /** Maximum length of a URL: twice that of the longest key. */
 const urlLengthMax = 2_048;
 
+const revocationCheckMs = 500;
+
 /** Default response headers: the content is data, and for this origin only. */
 const safeHeaders = {
   'x-content-type-options': 'nosniff',
@@ -95,7 +97,9 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
     finish(context, performance.now() - startedAt, log);
   });
   app.use(async (context, next) => {
-    admit(context.req.raw);
+    const { scope, isRevoked } = admit(context.req.raw);
+    context.set('scope', scope);
+    if (isRevoked !== undefined) endWhenRevoked(context, isRevoked);
     if (context.req.url.length > urlLengthMax) {
       const expected = `at most ${urlLengthMax} characters`;
       throw new ApiServerError({ code: 'API_MALFORMED', at: 'URL', expected });
@@ -112,6 +116,14 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
   app.notFound((context) => refusal(context, noRouteError(context.req, routes), log));
   app.onError((error, context) => refusal(context, error, log));
   return app;
+}
+
+/** Cuts an event stream, upload or download that outlives its token. */
+function endWhenRevoked({ env }: Context<ApiEnv>, isRevoked: () => boolean): void {
+  const outgoing = env?.outgoing;
+  if (outgoing === undefined || outgoing.destroyed) return;
+  const timer = setInterval(() => isRevoked() && outgoing.destroy(), revocationCheckMs).unref();
+  outgoing.once('close', () => clearInterval(timer));
 }
 
 /** Whether a route answers this kind of client. */
@@ -152,6 +164,9 @@ function finish(context: Context<ApiEnv>, ms: number, log: ApiLog): void {
   const { headers, status } = context.res;
   for (const [name, value] of Object.entries({ ...safeHeaders, 'cache-control': 'no-store' }))
     if (!headers.has(name)) headers.set(name, value);
+  // A proxy would give its copy of a public response to clients that have no token.
+  if (context.req.header('authorization') !== undefined)
+    headers.set('cache-control', headers.get('cache-control')!.replace('public', 'private'));
   const route = context.get('route');
   const code = context.get('code') || null;
   log({ kind: 'answered', method: context.req.method, route, status, code, ms });

@@ -58,6 +58,8 @@ export type ApiParts = {
    * The token that every request needs; null if none is needed, which is only allowed on loopback.
    */
   readonly token: string | null;
+  /** The folder of the named tokens, which are accepted wherever `token` is required. */
+  readonly tokenFolder?: string;
   /** Whether reading needs no token. */
   readonly openToRead?: boolean;
   /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */

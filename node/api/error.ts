@@ -11,6 +11,7 @@ const messages = {
     'this node has no API token, so it rejects requests forwarded by a proxy',
   API_UNAUTHORIZED: () =>
     'the API token is missing or wrong; expected "Authorization: Bearer TOKEN"',
+  API_SCOPE_REFUSED: () => 'this request needs a token with the scope submit',
   API_MALFORMED: (detail: { at: string; expected: string }) =>
     `${detail.at}: expected ${detail.expected}`,
   API_NOT_FOUND: () => 'no such route; /openapi.json lists all routes',
@@ -90,6 +91,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_ORIGIN_REFUSED: 403,
   API_PROXY_REFUSED: 403,
   API_UNAUTHORIZED: 401,
+  API_SCOPE_REFUSED: 403,
   API_MALFORMED: 400,
   API_NOT_FOUND: 404,
   API_METHOD_REFUSED: 405,

@@ -1,6 +1,8 @@
 /** Decides whether a request may reach the API, by its host, its origin and its token. */
+
 import { hash, timingSafeEqual } from 'node:crypto';
 import { ApiServerError } from './error.ts';
+import { scopeOfToken, type TokenScope } from './named-tokens.ts';
 
 // The guard accepts only known host names, rejects cross-origin requests, and requires the token if one
 // is configured. Without a token, it rejects requests that come through a proxy.
@@ -9,12 +11,19 @@ const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
 export type GuardOptions = {
   readonly token: string | null;
+  /** The folder of the named tokens, which are accepted wherever `token` is required. */
+  readonly tokenFolder?: string;
   readonly allowedHosts: readonly string[];
   /** Whether anyone who reaches the API may read. Only writes then need the token. */
   readonly openToRead?: boolean;
   /** Whether only requests that a proxy has forwarded need the token. */
   readonly openToLocal?: boolean;
 };
+
+/** What a request may do. Only a named token can be revoked. */
+export type RequestAccess = { readonly scope: TokenScope; readonly isRevoked?: () => boolean };
+
+const fullAccess: RequestAccess = { scope: 'submit' };
 
 /** Headers that show that a proxy forwarded the request, regardless of its Host header. */
 const proxyHeaders = [
@@ -34,9 +43,9 @@ const proxyHeaders = [
  * a known host, because other sites may link to them.
  */
 export function guard(
-  { token, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
+  { token, tokenFolder, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
   isPublic: (request: Request) => boolean,
-): (request: Request) => void {
+): (request: Request) => RequestAccess {
   const allowed = new Set(allowedHosts.map((host) => host.toLowerCase()));
   const secret = token === null ? null : digest(token);
   const known = (host: string): boolean =>
@@ -47,17 +56,21 @@ export function guard(
     const host = (headers.get('host') ?? asked).toLowerCase();
     // The request line may contain another host; both must be known.
     if (!known(host) || !known(asked)) throw new ApiServerError({ code: 'API_HOST_REFUSED', host });
-    if (isPublic(request)) return;
+    if (isPublic(request)) return fullAccess;
     refuseForeignPages(headers, host);
     const isForwarded = proxyHeaders.some((name) => headers.has(name));
-    if (!isForwarded && (secret === null || openToLocal)) return;
+    if (!isForwarded && (secret === null || openToLocal)) return fullAccess;
     if (secret === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     // A wrong token is rejected even for reads, so that its owner finds out that it is wrong.
-    if (openToRead && isRead && !headers.has('authorization')) return;
+    if (openToRead && isRead && !headers.has('authorization')) return fullAccess;
     const given = /^Bearer ([!-~]{1,512})$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
-    if (!timingSafeEqual(digest(given), secret))
-      throw new ApiServerError({ code: 'API_UNAUTHORIZED' });
+    if (timingSafeEqual(digest(given), secret)) return fullAccess;
+    const scopeNow = (): TokenScope | null =>
+      tokenFolder === undefined ? null : scopeOfToken(tokenFolder, given);
+    const scope = scopeNow();
+    if (scope === null) throw new ApiServerError({ code: 'API_UNAUTHORIZED' });
+    return { scope, isRevoked: () => scopeNow() !== scope };
   };
 }
 

@@ -1,4 +1,6 @@
 /** Joins the declaration of a route with its handler, and turns errors into HTTP responses. */
+
+import type { Writable } from 'node:stream';
 import { type RouteConfig, z } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -7,11 +9,12 @@ import { type Problem, problemSchema } from '../api-schema/schemas.ts';
 import { codeEntry } from '../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
+import type { TokenScope } from './named-tokens.ts';
 
 /** What the server provides in addition to the request; nothing in tests without a socket. */
 export type ApiEnv = {
-  Bindings: { readonly outgoing?: { readonly destroy: () => unknown } };
-  Variables: { route: string; code: string };
+  Bindings: { readonly outgoing?: Pick<Writable, 'destroy' | 'destroyed' | 'once'> };
+  Variables: { scope: TokenScope; route: string; code: string };
 };
 
 /** A request with validated path and query parameters. */
@@ -64,6 +67,7 @@ export function route<R extends RouteDeclaration>(
   { deadlineMs = answerMsMax }: RouteOptions = {},
 ): Route {
   const { method, path, params, query, body } = declaration;
+  const needsSubmit = method !== 'get' || declaration.servesFiles;
   return {
     method,
     path,
@@ -72,6 +76,8 @@ export function route<R extends RouteDeclaration>(
     document: documentOf(declaration),
     answer: async (context) => {
       context.set('route', path);
+      if (needsSubmit && context.get('scope') !== 'submit')
+        throw new ApiServerError({ code: 'API_SCOPE_REFUSED' });
       const request = context.req.raw;
       checkContent(request, body);
       const handled = Promise.resolve(

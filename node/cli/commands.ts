@@ -121,6 +121,7 @@ const firstWords: readonly FirstWord[] = [
       (await import('./node/node.ts')).nodePeers,
       (await import('./node/node.ts')).nodeDuties,
       (await import('./node/node.ts')).nodeDoctor,
+      (await import('./node/token.ts')).nodeToken,
       (await import('./node/names.ts')).nodeNames,
       (await import('./node/audit-page.ts')).nodeAuditPage,
       (await import('./node/compare.ts')).nodeCompare,

@@ -8,7 +8,7 @@ import { fileError, makeFolder, readBounded, writeSecretOnce, writeWhole } from 
 import { bareDigits, savedBytes, savedText } from '../base/saved-text.ts';
 import { shellWord } from '../base/text.ts';
 import { OperatorError } from './error.ts';
-import type { OperatorPaths } from './paths.ts';
+import { isCredential, type OperatorPaths } from './paths.ts';
 
 /** Permission bits of other users. */
 const othersMask = 0o077;
@@ -32,7 +32,7 @@ export async function makeKeys(paths: OperatorPaths): Promise<MadeKeys> {
   const made: string[] = [];
   const kept: string[] = [];
   for (const file of [paths.seatKey, paths.peerKey, paths.apiToken]) {
-    const isNew = await makeKey(file);
+    const isNew = !isCredential(file) && (await makeKey(file));
     (isNew ? made : kept).push(file);
   }
   if (made.includes(paths.seatKey)) await markUnused(paths, await readKey(paths, paths.seatKey));
@@ -69,7 +69,8 @@ async function readSeed(
       file,
       reason: `${otherContent(text)}; a key is ${2 * seedBytes} hexadecimal digits`,
     });
-  for (const path of secret) await checkPrivate(path);
+  // systemd protects a credential with an access list, which the mode shows as group access.
+  if (!isCredential(file)) for (const path of secret) await checkPrivate(path);
   return seed;
 }
 

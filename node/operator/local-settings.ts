@@ -37,6 +37,16 @@ export async function settledApi(
   }
 }
 
+/** The file with the token that a data directory's node requires; null if it requires none. */
+export async function requiredTokenFile(
+  directory: string | null,
+  environment: Variables,
+): Promise<string | null> {
+  const { api } = await settingsOf(directory, environment);
+  const paths = await operatorPaths(directory);
+  return tokenFileOf(api, paths);
+}
+
 /** The token file of a data directory's node, if the URL points to that node and it has a token. */
 export async function settledTokenFile(
   url: string,
@@ -47,7 +57,7 @@ export async function settledTokenFile(
   const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
   const isOwn = (isLoopback(host) || host === api.host) && Number(port) === api.port;
-  return isOwn ? tokenFileOf(api, await operatorPaths(directory)) : null;
+  return isOwn ? requiredTokenFile(directory, environment) : null;
 }
 
 /** Reads the token file of a local node; undefined if there is none or the user cannot read it. */

@@ -1,5 +1,6 @@
 /** The paths of a node's files, in its data directory or in the user's standard folders. */
-import { isAbsolute, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { basename, isAbsolute, join } from 'node:path';
 import { defaultConfigFile } from '../base/defaults.ts';
 import { OperatorError } from './error.ts';
 
@@ -28,6 +29,8 @@ export type OperatorPaths = {
   readonly scratch: string;
   readonly pid: string;
   readonly apiToken: string;
+  /** The folder of the named API tokens. */
+  readonly tokens: string;
 };
 
 /**
@@ -47,8 +50,8 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     data,
     config: join(config, defaultConfigFile),
     keys,
-    seatKey: join(keys, 'seat.key'),
-    peerKey: join(keys, 'peer.key'),
+    seatKey: credential('seat.key') ?? join(keys, 'seat.key'),
+    peerKey: credential('peer.key') ?? join(keys, 'peer.key'),
     validator: join(data, 'validator.json'),
     genesis: join(data, 'genesis.cbor'),
     trust: join(data, 'trust.json'),
@@ -59,7 +62,18 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     apiToken: join(state, 'api-token'),
+    tokens: join(data, 'tokens'),
   };
+}
+
+/** The path of a file that systemd has decrypted for this process; null if there is none. */
+function credential(name: string): string | null {
+  const folder = process.env.CREDENTIALS_DIRECTORY;
+  return folder && existsSync(join(folder, name)) ? join(folder, name) : null;
+}
+
+export function isCredential(path: string): boolean {
+  return path === credential(basename(path));
 }
 
 /** The user's cache folder. @throws OperatorError `HOME_MISSING` */

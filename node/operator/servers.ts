@@ -53,6 +53,7 @@ const apiServer: ServerStart = async (parts) => {
     duties: node.duties,
     stateProof: node.stateProof,
     token,
+    tokenFolder: paths.tokens,
     openToRead: config.api.open_to_read,
     allowedHosts: isLoopback(host) ? allowedNames : [host, ...allowedNames],
     log: (event) => {
@@ -73,7 +74,11 @@ const apiServer: ServerStart = async (parts) => {
 const metricsServer: ServerStart = async (parts) => {
   const { metrics, token } = measuring.get(parts)!;
   const log = boundedLog((event) => logAnswer(parts.log, event));
-  const app = createMetricsApp(metrics, { token, openToLocal: true, allowedHosts: [] }, log);
+  const app = createMetricsApp(
+    metrics,
+    { token, tokenFolder: parts.paths.tokens, openToLocal: true, allowedHosts: [] },
+    log,
+  );
   const { port } = parts.config.metrics;
   const listening = await startApi({ app, host: '127.0.0.1', port, allowRemote: false, log });
   return {

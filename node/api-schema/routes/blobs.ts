@@ -49,6 +49,7 @@ export const blobDeclarations = {
     method: 'get',
     path: '/v1/blobs/{cid}',
     summary: 'Download a blob or a list; HEAD returns only its size',
+    servesFiles: true,
     params: z.strictObject({
       cid: z
         .string()

@@ -21,6 +21,8 @@ export type RouteDeclaration = {
   readonly answers: Readonly<Record<number, RouteAnswer>>;
   /** The statuses of refusals that are specific to this route. */
   readonly problems: readonly number[];
+  /** Returns inputs or output files, which a token with the scope `read` may not get. */
+  readonly servesFiles?: boolean;
   /** For a static page: anyone who reaches the node may open it, without a token. */
   readonly isPublic?: boolean;
   /** Only responds to browsers that request a page (`Accept: text/html`); other clients get a 404. */

@@ -129,6 +129,7 @@ export const jobDeclarations = {
     method: 'get',
     path: '/v1/jobs/{id}/outputs/{hash}',
     summary: 'The value of a subtask that holds output files, by its SHA-256 in the receipt',
+    servesFiles: true,
     params: z.strictObject({ id: hex32, hash: hex32 }),
     answers: { 200: { description: 'The bytes of the value.', content: bytesContent } },
     problems: [404, 429],
