@@ -228,6 +228,10 @@ export const peerSchema = z
     /** Why it is not connected; null when it is. */
     reason: z.string().nullable(),
     score: z.number(),
+    /** In a closed network: what it is, the seat key that it proved, and other peers that it is connected to. */
+    role: z.enum(['member', 'guest', 'stranger', 'refused']).optional(),
+    key: z.string().nullable().optional(),
+    servedBy: z.array(z.string()).optional(),
   })
   .openapi('Peer');
 /** A peer of a node. */

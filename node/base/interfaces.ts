@@ -60,6 +60,8 @@ export type PeerLine = {
 
 /** Gossip and request/response. Never throws because a peer is missing. */
 export type Network = {
+  /** Whether the network is closed, and this node or connected peer is not a member. */
+  readonly isGuest?: (peer: string) => boolean;
   /** This node's peer id as a string. */
   readonly self: string;
   readonly start: (handlers: NetworkHandlers) => Promise<void>;

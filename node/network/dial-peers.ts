@@ -11,8 +11,11 @@ import {
   distinctAddresses,
   type SavedAddresses,
 } from './address-book.ts';
+import type { PeerRole } from './closed.ts';
 import { NetworkError } from './error.ts';
 import {
+  closedPrefix,
+  closedReason,
   dialMsMax,
   foundMsMax,
   foundPeerCountMax,
@@ -20,6 +23,7 @@ import {
   foundRedialMsMax,
   knownPeerCountMax,
   type NetworkLog,
+  notClosedReason,
   politeMs,
   redialMsMax,
   redialMsMin,
@@ -62,6 +66,7 @@ export type Wanted = {
   readonly addresses: readonly string[];
   /** Why it is not connected; null if there is no known reason. */
   readonly reason: string | null;
+  readonly role?: PeerRole | undefined;
 };
 
 /** The known peers of one host. */
@@ -100,6 +105,7 @@ type Dialler = {
   readonly log: NetworkLog;
   readonly known: Map<string, Known>;
   readonly book: AddressBook;
+  readonly isClosed: boolean;
   stopping: AbortController;
 };
 
@@ -127,6 +133,7 @@ export function createRedial(
   isHere: (peer: string) => boolean,
   log: NetworkLog,
   saved?: SavedAddresses,
+  isClosed = false,
 ): Redial {
   const book = addressBook(isHere, saved);
   const known = new Map<string, Known>();
@@ -137,6 +144,7 @@ export function createRedial(
     log,
     known,
     book,
+    isClosed,
     stopping: new AbortController(),
   };
   const entries = (): Known[] => [...known.values()];
@@ -350,7 +358,7 @@ async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
     mark('W21');
   } catch (cause) {
     if (stopping.signal.aborted) return;
-    const reason = reasonOf(cause);
+    const reason = reasonOf(cause, dialler.isClosed);
     // Logged once for each reason, because it is redialled forever.
     if (reason !== entry.reason) log({ kind: 'unreachable', address: entry.address, reason });
     entry.reason = reason;
@@ -360,7 +368,7 @@ async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
 }
 
 /** A readable reason: the library wraps the socket error several times. */
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown, isClosed: boolean): string {
   const all: Error[] = [];
   const walk = (one: unknown): void => {
     if (!(one instanceof Error) || all.length > 16) return;
@@ -370,6 +378,10 @@ function reasonOf(error: unknown): string {
   };
   walk(error);
   const text = all.map(({ name, message }) => `${name} ${message}`).join('; ');
+  const refusal = all.find(({ message }) => message.startsWith(closedPrefix));
+  if (refusal !== undefined) return refusal.message;
+  if (/EncryptionFailedError protocol selection failed/i.test(text))
+    return isClosed ? notClosedReason : closedReason;
   if (text.includes('ECONNREFUSED')) return 'nothing is listening there (connection refused)';
   if (text.includes('EHOSTUNREACH') || text.includes('ENETUNREACH')) return 'no route to the host';
   if (/DialDenied|ConnectionIntercepted/.test(text)) return shutOutReason;
@@ -383,7 +395,7 @@ function reasonOf(error: unknown): string {
 
 /** Recently refused peers; the oldest are dropped first. */
 export type RefusedPeers = {
-  readonly add: (peer: string, address: string, reason: string) => void;
+  readonly add: (peer: string, address: string, reason: string, role?: PeerRole) => void;
   /** Removes a peer that has since connected as a member of our network. */
   readonly remove: (peer: string) => void;
   readonly all: () => readonly Wanted[];
@@ -392,9 +404,9 @@ export type RefusedPeers = {
 export function strangers(): RefusedPeers {
   const refused = new Map<string, Wanted>();
   return {
-    add: (peer, address, reason) => {
+    add: (peer, address, reason, role) => {
       refused.delete(peer);
-      refused.set(peer, { id: peer, addresses: [address], reason });
+      refused.set(peer, { id: peer, addresses: [address], reason, role });
       for (const oldest of refused.keys()) {
         if (refused.size <= strangerCountMax) break;
         refused.delete(oldest);

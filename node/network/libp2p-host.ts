@@ -1,4 +1,5 @@
 /** Builds the libp2p host, with limits on every queue and count. */
+
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
 import { identify } from '@libp2p/identify';
 import type { PeerId, PrivateKey } from '@libp2p/interface';
@@ -10,6 +11,7 @@ import { yamux } from '@libp2p/yamux';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { protocolName } from '../../protocol/params.ts';
+import { type GateParts, withGate } from './closed.ts';
 import { type Discovery, discovery } from './discovery.ts';
 import type { BanList } from './expiring-peer-list.ts';
 import { gossipOptions } from './gossip.ts';
@@ -44,6 +46,8 @@ export type HostParts = {
   readonly discover: boolean;
   /** Multiaddrs to advertise instead of the listen addresses. If empty, those are advertised. */
   readonly announce?: readonly string[];
+  /** Set in a closed network. */
+  readonly closed?: GateParts | undefined;
 };
 
 /**
@@ -53,7 +57,7 @@ export type HostParts = {
 export async function createHost(
   privateKey: PrivateKey,
   listen: readonly string[],
-  { names, bans, discover, announce = [] }: HostParts,
+  { names, bans, discover, announce = [], closed }: HostParts,
 ) {
   const isLocal = listen.every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
   const isBanned = (peer: PeerId): boolean => bans.has(peer.toString());
@@ -67,13 +71,14 @@ export async function createHost(
       return found;
     },
   };
+  const encrypter = batching(withSodiumCipher(noise()));
   const host = await createLibp2p({
     start: false,
     privateKey,
     nodeInfo: { name: protocolName, version: '1', userAgent: protocolName },
     addresses: { listen: [...listen], announce: [...announce] },
     transports: [tcp({ maxConnections: connectionCountMax + handshakeCountMax })],
-    connectionEncrypters: [batching(withSodiumCipher(noise()))],
+    connectionEncrypters: [closed === undefined ? encrypter : withGate(encrypter, closed)],
     streamMuxers: [
       thrifty(
         yamux({

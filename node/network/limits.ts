@@ -215,6 +215,11 @@ function strangerReason(prefix: string, protocols: readonly string[]): string {
   return 'it is not an Anwansi node: it speaks none of our protocols';
 }
 
+/** Begins the reason of a refusal at the gate, because libp2p passes on only an error's message. */
+export const closedPrefix = 'closed network: ';
+export const notClosedReason = 'it is not closed; its operator must start it with --closed';
+export const closedReason = 'it runs a closed network; members and guests must start with --closed';
+
 // The events of a network.
 
 /** Events for logs and metrics. Peers are peer ids as text. */

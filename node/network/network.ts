@@ -12,6 +12,7 @@
  *   `silence.ts` times out a transfer. `compression.ts` shrinks the answers.
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score. `address-book.ts` remembers peers across restarts.
+ * - In a *closed* network, `closed.ts` refuses everyone but members and guests before any protocol starts.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
  * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
  * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
@@ -29,9 +30,17 @@ import type { IdentifyResult, PeerId, PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
+import { hex } from '../../protocol/bytes.ts';
 import type { Network, NetworkHandlers, Topic } from '../base/interfaces.ts';
 import type { SavedAddresses } from './address-book.ts';
 import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
+import {
+  type GateParts,
+  isAdmitted,
+  keyOfConnection,
+  type NetworkGate,
+  type PeerRole,
+} from './closed.ts';
 import {
   createRedial,
   lostReason,
@@ -79,6 +88,8 @@ export type Libp2pNetworkOptions = {
   readonly discover?: boolean;
   /** The addresses of earlier peers. They are used only with `discover`. */
   readonly saved?: SavedAddresses;
+  /** Closes the network. */
+  readonly gate?: NetworkGate | null;
   readonly log?: (event: NetworkEvent) => void;
 };
 
@@ -92,6 +103,10 @@ export type KnownPeer = {
   /** Why it is not connected, in one sentence. */
   readonly reason: string | null;
   readonly score: number;
+  /** These are known only in a closed network. `servedBy` has peers that are connected to it. */
+  readonly role?: PeerRole | undefined;
+  readonly key?: string | null;
+  readonly servedBy?: string[];
 };
 
 export type Libp2pNetwork = Network & {
@@ -119,6 +134,7 @@ export type Libp2pNetwork = Network & {
 export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promise<Libp2pNetwork> {
   const { privateKeySeed, listen = ['/ip4/127.0.0.1/tcp/0'], peers = [], announce = [] } = options;
   assert(privateKeySeed.length === seedBytes, 'a peer id comes from 32 bytes');
+  const { gate = null } = options;
   const log: NetworkLog = options.log ?? (() => undefined);
   const privateKey = await generateKeyPairFromSeed('Ed25519', privateKeySeed);
   const self = peerIdFromPrivateKey(privateKey).toString();
@@ -130,7 +146,12 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     (peer) => here.has(peer),
     log,
     options.discover ? options.saved : undefined,
+    gate !== null,
   );
+  const refused: GateParts['refused'] = (peer, address, reason, role) => {
+    log({ kind: 'stranger', peer, reason });
+    setup.strangers.add(peer, address, reason, role);
+  };
   const setup: Setup = {
     privateKey,
     names: networkNames(options.network),
@@ -139,6 +160,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     strangers: strangers(),
     discover: options.discover ?? false,
     announce,
+    closed: gate ? { gate, network: options.network, refused } : undefined,
     here,
     log,
   };
@@ -190,6 +212,12 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
       const connection = running && connectionTo(running.host, peer);
       return connection && lineOf(connection);
     },
+    isGuest: (peer) => {
+      if (gate === null) return false;
+      if (peer === self)
+        return gate.roleOf(self, gate.keys && hex(gate.keys.publicKey)) !== 'member';
+      return standingOf(gate, running, peer).role !== 'member';
+    },
     request,
     addresses,
     dial: redial.add,
@@ -200,9 +228,20 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   };
 }
 
+/** The role and the key of a connected peer. */
+function standingOf(
+  gate: NetworkGate,
+  running: RunningNetwork | null,
+  peer: string,
+): Pick<KnownPeer, 'role' | 'key'> {
+  const connection = running && connectionTo(running.host, peer);
+  const key = connection && keyOfConnection(connection);
+  return { role: gate.roleOf(peer, key), key };
+}
+
 /** What is known about each peer, merged by id. */
 function knownPeers(
-  { redial, strangers, here }: Setup,
+  { redial, strangers, here, closed }: Setup,
   running: RunningNetwork | null,
 ): KnownPeer[] {
   const connections = running?.host.getConnections() ?? [];
@@ -220,12 +259,20 @@ function knownPeers(
     // address.
     if (before !== undefined && arrived.includes(one)) continue;
     const addresses = [...new Set([...(before?.addresses ?? []), ...one.addresses])];
-    merged.set(key, { id: one.id, addresses, reason: before?.reason ?? one.reason });
+    merged.set(key, { ...one, addresses, reason: before?.reason ?? one.reason });
   }
-  return [...merged.values()].map(({ id, addresses, reason }) => {
+  return [...merged.values()].map(({ id, addresses, reason, role }) => {
     const connected = id !== null && here.has(id);
     const score = id === null ? 0 : (running?.gossip.score(id) ?? 0);
-    return { id, addresses, connected, reason: connected ? null : (reason ?? lostReason), score };
+    const standing = closed && (connected ? standingOf(closed.gate, running, id) : { role });
+    return {
+      id,
+      addresses,
+      connected,
+      reason: connected ? null : (reason ?? lostReason),
+      score,
+      ...standing,
+    };
   });
 }
 
@@ -258,6 +305,7 @@ export type Setup = {
   /** Whether to discover peers through connected ones. */
   readonly discover: boolean;
   readonly announce: readonly string[];
+  readonly closed?: GateParts | undefined;
   /** Peers of our network that are connected now. */
   readonly here: Set<string>;
   readonly log: NetworkLog;
@@ -320,7 +368,14 @@ async function startOn(
   const { score, gossips } = gossip;
   const alsoDo = (): void => {
     asker.sweep();
-    for (const connection of host.getConnections()) lineOf(connection).check();
+    for (const connection of host.getConnections()) {
+      const role = setup.closed?.gate.roleOf(
+        connection.remotePeer.toString(),
+        keyOfConnection(connection),
+      );
+      if (role === undefined || isAdmitted(role)) lineOf(connection).check();
+      else connection.abort(new Error('it is no longer a member'));
+    }
     gossip.fit(here.size);
   };
   const isHere = (peer: string): boolean => here.has(peer);

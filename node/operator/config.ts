@@ -64,6 +64,30 @@ export const configSchema = z.strictObject({
         'Peers to connect to, preferably with /p2p/ID. The node finds the others through them.',
       ),
     discover: z.boolean().default(true).describe('Whether to search for more peers.'),
+    guests: z
+      .array(
+        z
+          .string()
+          .regex(
+            /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/,
+            'expected a peer id, as `node init` prints it',
+          ),
+      )
+      .max(256)
+      .default([])
+      .describe('In a closed network: peer ids that may connect to this node, and read all data.'),
+    refuse: z
+      .array(
+        z
+          .string()
+          .toLowerCase()
+          .regex(/^[0-9a-f]{64}$/, 'expected a public key of 64 hexadecimal digits'),
+      )
+      .max(1_024)
+      .default([])
+      .describe(
+        'In a closed network: public keys of seats, or of their owners, that may not connect.',
+      ),
     validator_name: z
       .string()
       .refine(
@@ -363,10 +387,14 @@ function checkRemote({ api }: Config, origins: Origins): void {
 }
 
 /** The file with the token that the API requires; null if the API is only for this computer. */
-export function tokenFileOf(api: Config['api'], { apiToken }: OperatorPaths): string | null {
+export function tokenFileOf(
+  api: Config['api'],
+  { apiToken }: OperatorPaths,
+  isClosed = false,
+): string | null {
   // Any address but loopback needs `allow_remote`.
   const isReachable = api.allow_remote || api.allowed_hosts.length > 0;
-  return api.token_file ?? (isReachable ? apiToken : null);
+  return api.token_file ?? (isReachable || isClosed ? apiToken : null);
 }
 
 function leafOf(key: string, schema: z.ZodType): Leaf {

@@ -33,6 +33,7 @@ import { readBounded, writeWhole } from '../base/files.ts';
 import { savedBytes, savedText } from '../base/saved-text.ts';
 import { nearestWord } from '../base/text.ts';
 import { defaultFee } from '../program/fuel.ts';
+import { type ClosedSince, splitClosedMark, withClosedMark } from './closed-mark.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { OperatorPaths } from './paths.ts';
@@ -243,6 +244,8 @@ export type GenesisFile = {
   readonly genesis: Genesis;
   readonly bytes: Uint8Array;
   readonly network: Uint8Array;
+  /** Null for an open network. */
+  readonly closed: ClosedSince | null;
   /** Whether the data directory is already bound to it. */
   readonly adopted: boolean;
 };
@@ -277,7 +280,8 @@ export async function genesisOf(paths: OperatorPaths, file: string | null): Prom
   }
   const named = await readGenesis(file);
   if (own === null) return { ...named, adopted: false };
-  if (sameBytes(own.bytes, named.bytes)) return { ...own, adopted: true };
+  if (sameBytes(own.bytes, named.bytes))
+    return { ...own, closed: own.closed ?? (named.closed && 'later'), adopted: true };
   throw new OperatorError({
     code: 'GENESIS_OTHER_NETWORK',
     directory: paths.data,
@@ -288,18 +292,21 @@ export async function genesisOf(paths: OperatorPaths, file: string | null): Prom
 
 /** Binds the data directory to a network, and writes its trust file. @throws OperatorError */
 export async function adoptGenesis(paths: OperatorPaths, file: GenesisFile): Promise<void> {
-  if (file.adopted) return;
+  const marked = withClosedMark(file.bytes, file.closed);
+  // It may have been adopted while the network was open.
+  if (file.adopted) return file.closed === 'later' ? writeWhole(paths.genesis, marked) : undefined;
   // The operator may have put a recent trust file here, against which snapshots are checked.
   const trust = await readNodeTrust(paths.trust, file.genesis);
   const isRenewed = trust.kind === 'checkpoint' && trust.renewed !== undefined;
   if (!isRenewed) await writeWhole(paths.trust, trustOf(file.genesis));
-  await writeWhole(paths.genesis, file.bytes);
+  await writeWhole(paths.genesis, marked);
 }
 
-function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile, 'adopted'> {
+function decode(content: Uint8Array | 'too-long', file: string): Omit<GenesisFile, 'adopted'> {
   const malformed = (reason: string, cause?: unknown): OperatorError =>
     new OperatorError({ code: 'GENESIS_MALFORMED', file, reason }, cause);
-  if (bytes === 'too-long') throw malformed(`it has more than ${genesisBytesMax} bytes`);
+  if (content === 'too-long') throw malformed(`it has more than ${genesisBytesMax} bytes`);
+  const { closed, rest: bytes } = splitClosedMark(content);
   let genesis: Genesis;
   try {
     genesis = decodeIgnoringEditorBytes(bytes) ?? genesisCodec.decode(bytes);
@@ -314,7 +321,7 @@ function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile,
       found: version,
       expected: rulesVersions.at(-1)!,
     });
-  return { genesis, bytes: genesisCodec.encode(genesis), network: networkId(genesis) };
+  return { genesis, bytes: genesisCodec.encode(genesis), network: networkId(genesis), closed };
 }
 
 /**

@@ -1,7 +1,9 @@
 /** Reads the API address and token of a local node from its settings. */
 
+import { readFile } from 'node:fs/promises';
 import { readTokenFile } from '../api/token-file.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { splitClosedMark } from './closed-mark.ts';
 import { type Config, settleConfig, tokenFileOf } from './config.ts';
 import { operatorPaths } from './paths.ts';
 
@@ -44,7 +46,8 @@ export async function requiredTokenFile(
 ): Promise<string | null> {
   const { api } = await settingsOf(directory, environment);
   const paths = await operatorPaths(directory);
-  return tokenFileOf(api, paths);
+  const genesis = await readFile(paths.genesis).catch(() => new Uint8Array());
+  return tokenFileOf(api, paths, splitClosedMark(genesis).closed !== null);
 }
 
 /** The token file of a data directory's node, if the URL points to that node and it has a token. */

@@ -1,4 +1,5 @@
 /** Starts the servers that run alongside a node: first its HTTP API, then its metrics. */
+
 import { readFileSync } from 'node:fs';
 import { createApi } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
@@ -7,9 +8,11 @@ import { startApi } from '../api/server.ts';
 import { readTokenFile } from '../api/token-file.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { memberFindings } from './closed-network.ts';
 import { tokenFileOf } from './config.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
+import { makeKey } from './keys.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
 
@@ -24,7 +27,10 @@ const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: string | n
 const apiServer: ServerStart = async (parts) => {
   const { node, network, executor, scratch, config, paths, log, fleet } = parts;
   const { host, port, allow_remote: allowRemote, allowed_hosts: allowedNames } = config.api;
-  const file = tokenFileOf(config.api, paths);
+  const isClosed = parts.genesis.closed !== null;
+  const file = tokenFileOf(config.api, paths, isClosed);
+  // A data directory that was restored from its keys has no token yet.
+  if (isClosed && file === paths.apiToken) await makeKey(file);
   const token = file === null ? null : await readTokenFile(file);
   const peers = (): readonly Peer[] => peersOf(network);
   // Rate-limited, so that refused requests cannot fill the log.
@@ -48,6 +54,7 @@ const apiServer: ServerStart = async (parts) => {
     names: network.validatorNames.list,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
+      ...(isClosed ? memberFindings(peers()) : []),
       ...(fleet?.findings() ?? []),
     ],
     duties: node.duties,
@@ -94,13 +101,9 @@ const metricsServer: ServerStart = async (parts) => {
 export const servers: readonly ServerStart[] = [apiServer, metricsServer];
 
 function peersOf(network: ServerParts['network']): readonly Peer[] {
-  return network.known().map(({ id, addresses, connected, reason, score }) => ({
-    id: id ?? '',
-    addresses: [...addresses],
-    connected,
-    reason,
-    score,
-  }));
+  return network
+    .known()
+    .map((peer) => ({ ...peer, id: peer.id ?? '', addresses: [...peer.addresses] }));
 }
 
 /** Logs refusals and unexpected errors; successes and 404s, which polling causes, only at debug level. */

@@ -23,6 +23,7 @@
  *   and `doctor.ts` has the checks from the outside.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
+ * - `closed-network.ts` sets up the gate of a network whose genesis has the mark of `closed-mark.ts`.
  * - `keys.ts` creates and reads secret keys, and protects them from other users.
  */
 
@@ -49,6 +50,7 @@ import type { HistoryOptions } from '../runtime/history.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
+import { membershipOf, watchServedPeers } from './closed-network.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { SeatFleet } from './fleet-seat.ts';
@@ -106,6 +108,8 @@ export type ValidatorOptions = {
   readonly servers: readonly ServerStart[];
   /** Whether to begin a restore, because the database may lack votes of this key. */
   readonly restore?: boolean;
+  /** Whether to close a network that is open. */
+  readonly close?: boolean;
   readonly snapshots?: Omit<SnapshotHost, 'trust'>;
 };
 
@@ -136,8 +140,13 @@ export async function startValidator(options: ValidatorOptions): Promise<Validat
 
 async function startParts(options: ValidatorOptions, opened: OpenParts): Promise<Validator> {
   const { paths, config, log } = options;
-  const genesis = await genesisOf(paths, options.genesisFile);
+  const found = await genesisOf(paths, options.genesisFile);
+  const genesis: GenesisFile = {
+    ...found,
+    closed: found.closed ?? (options.close ? 'later' : null),
+  };
   const locked = await seatHolder(options, genesis, opened);
+  const gate = await membershipOf(options, genesis, locked.keys);
   if (options.restore && locked.keys !== null) await beginRestore(paths, genesis.network, log);
   const key = locked.keys?.publicKey ?? null;
   const restoringKey =
@@ -161,9 +170,8 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const saved = await openSavedPeers(paths.peers, log);
   opened.add('the addresses of peers', saved.flush);
   const networkOptions = { ...config.network, network: genesis.network, privateKeySeed, saved };
-  const direct = await createLibp2pNetwork({ ...networkOptions, log: networkLines(log) });
+  const direct = await createLibp2pNetwork({ ...networkOptions, gate, log: networkLines(log) });
   const relayed = withRelays(direct);
-  const network = { ...direct, known: () => withRoutes(direct.known(), relayed.peers()) };
   const node = await startNode({
     genesis: genesis.genesis,
     seat: holder.seat,
@@ -176,11 +184,17 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,
+    onFinal: gate?.follow,
     isRestoring: restoringKey !== null,
     peerProof: seatProof(networkId(genesis.genesis), direct.self, locked.keys),
     ...historyOptions(options, genesis),
   });
   opened.add('the node', () => node.stop());
+  const served = gate && watchServedPeers(relayed, node.rules, gate);
+  opened.add('the list of guests', () => served?.stop());
+  const known = (): readonly KnownPeer[] =>
+    served?.addTo(direct.known()) ?? withRoutes(direct.known(), relayed.peers());
+  const network = { ...direct, known };
   if (holder.keys !== null && holder.seat === null) {
     const { own, seats } = epochOf(node);
     if (!seats.some(({ key }) => key === own)) lacksSeat(options, holder.keys, genesis.network);

@@ -24,7 +24,7 @@ import { mark, unreachable } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
-import { ProtocolError } from '../../protocol/errors.ts';
+import { ignore, ProtocolError } from '../../protocol/errors.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
@@ -264,6 +264,7 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
     store,
     final.header.timeMs - jobLifeMsMax - clockSkewMs,
   );
+  parts.options.onFinal?.(final);
   await pins.restore(store, submissions, final);
   const open = openJobs(final);
   await parts.journals.remove((job) => !open.has(job));
@@ -294,6 +295,7 @@ function followFinal(
   parts.transactions.follow(effect.blocks, final, effect.charges);
   keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])]);
   announcePending(parts, driver, final);
+  parts.options.onFinal?.(final);
   pins.follow(final);
   if (effect.ended.length > 0) {
     const ended = new Set(effect.ended.map(({ id }) => hex(id)));
@@ -324,8 +326,19 @@ function gossipListener(
   judge: GossipValidator,
   track: (work: Promise<void>) => void,
 ): Pick<NetworkHandlers, 'judge' | 'heard'> {
+  const byChain = judgeByChain(
+    judge,
+    driver.state,
+    () => performance.now(),
+    gossipInputs(parts, driver),
+  );
   return {
-    judge: judgeByChain(judge, driver.state, () => performance.now(), gossipInputs(parts, driver)),
+    judge: (topic, bytes, from) => {
+      const ofGuest =
+        topic === 'jobs' && parts.network.isGuest?.(from) ? readGossip(topic, bytes) : null;
+      const isJob = ofGuest?.topic === 'jobs' && ofGuest.item.kind === 'job';
+      return isJob ? ignore('JOB_FROM_GUEST') : byChain(topic, bytes, from);
+    },
     heard: (topic, bytes, from, sentMs) => {
       const vote = hear(parts, driver, { topic, bytes, from, sentMs });
       if (vote !== null && vote.seat === driver.state().rules.seat)

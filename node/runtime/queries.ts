@@ -179,7 +179,7 @@ type JobAnswers = Pick<
   'submit' | 'cancel' | 'submission' | 'signedJob' | 'endedRecord' | 'jobs'
 >;
 
-function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers {
+function jobAnswers({ network: peers, store, pending, pins }: Parts, driver: Driver): JobAnswers {
   const isOrdered = (id: Uint8Array): boolean =>
     new StateCursor(driver.state().final.map).job(id) !== null;
   /** Jobs that are being written to the store. They count toward the limit on pending jobs. */
@@ -210,6 +210,7 @@ function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers
       const { network, seats, version } = driver.state().rules.ledger;
       const verdict = admitJob(signed, { network, seats: seats.length, suite, version });
       if (verdict.verdict !== 'accept') return verdict;
+      if (peers.isGuest?.(peers.self)) return reject('JOB_FROM_GUEST');
       const id = jobId(signed.job);
       const name = hex(id);
       const known = await readSubmission(store, id);

@@ -61,6 +61,8 @@ export type NodeOptions = HistoryOptions & {
   readonly isRestoring?: boolean;
   /** Proves our seat to peers (W74), even while the node runs without its keys. */
   readonly peerProof?: Uint8Array;
+  /** Gets the stored final chain before the network starts, and then each new one. */
+  readonly onFinal?: ((chain: ChainState) => void) | undefined;
   readonly genesis: Genesis;
   /** The seat, and its keys; null for an observer. */
   readonly seat: number | null;

@@ -67,6 +67,7 @@ export type SignatureDomain =
   | 'consent'
   | 'ready'
   | 'seat-peer'
+  | 'gate'
   | 'presence'
   | 'address'
   | 'validator-name'

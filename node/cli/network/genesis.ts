@@ -12,6 +12,7 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { withClosedMark } from '../../operator/closed-mark.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -82,6 +83,11 @@ export const genesisNew = defineCommand({
       describe:
         'Minimum tokens that a new validator must stake (default: high enough that all tokens together buy less than a third of the seats).',
     },
+    closed: {
+      kind: 'flag',
+      describe:
+        'Let only validators and their guests connect, and delete the data of jobs after a day. Implies --admit.',
+    },
     admit: {
       kind: 'flag',
       describe:
@@ -125,7 +131,8 @@ export const genesisNew = defineCommand({
     const rules = values.rules ?? (isFree ? freeRules : defaultRules);
     const leastFee = readLeastFee(values.leastFee, rules);
     const epochs = readEpochs({ ...values, rules });
-    if (values.admit) checkAdmits(rules, 'epochMs' in epochs);
+    const admits = values.admit || (values.closed && 'epochMs' in epochs);
+    if (admits) checkAdmits(values.admit ? '--admit' : '--closed', rules, 'epochMs' in epochs);
     const { tableBytes } = values;
     if (tableBytes !== undefined && !featuresOf(rules).tables)
       throw usageError(
@@ -155,7 +162,7 @@ export const genesisNew = defineCommand({
       version: rules,
       ...(leastFee === undefined ? {} : { leastFee }),
       ...epochs,
-      admits: values.admit,
+      admits,
       ...(tableBytes === undefined ? {} : { tableBytes }),
       nonce: new Uint8Array(randomBytes(32)),
       timeMs: readTime(values.begin),
@@ -169,21 +176,29 @@ export const genesisNew = defineCommand({
     // Check both files before writing either.
     if (!values.force) for (const file of [out, trust]) await checkAbsent(file);
     const write = values.force ? writeTarget : writeNew;
-    await write(out, genesisCodec.encode(genesis));
+    await write(
+      out,
+      withClosedMark(genesisCodec.encode(genesis), values.closed ? 'genesis' : null),
+    );
     await write(trust, new TextEncoder().encode(trustOf(genesis)));
     const network = hex(networkId(genesis));
     output.note(`made ${out}`);
     output.note(`made ${trust}: ${policyText(defaultPolicy)}`);
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
+    output.note(
+      values.closed
+        ? 'only validators and their guests can connect, and each of them can read all data'
+        : 'anyone who can connect to a node can read all inputs, results and tables; --closed prevents that',
+    );
     if (isFree) output.note('anyone can submit jobs for free (protocol version 1)');
-    if (values.admit) for (const note of admissionNotes(genesis)) output.note(note);
+    if (admits) for (const note of admissionNotes(genesis)) output.note(note);
     else if ('epochMs' in epochs)
       output.note(
         `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
       );
     const safe = safeBond(genesis.accounts, seats.length);
-    if ('epochMs' in epochs && !values.admit && isFunded && genesis.leastBond! < safe)
+    if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)
       output.warn(
         `the tokens of this genesis can buy more seats than may be faulty, and so take over the network; --least-bond ${safe} prevents that`,
       );
@@ -200,10 +215,10 @@ export const genesisNew = defineCommand({
 });
 
 /** @throws CliError USAGE */
-function checkAdmits(rules: number, hasEpochs: boolean): void {
+function checkAdmits(flag: string, rules: number, hasEpochs: boolean): void {
   if (!featuresOf(rules).guardedSeats)
     throw usageError(
-      `--admit is not possible with rules ${rules}`,
+      `${flag} is not possible with rules ${rules}`,
       'It needs rules 4. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
     );
   if (!hasEpochs)

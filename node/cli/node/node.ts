@@ -188,14 +188,25 @@ async function allPeers(client: Client, signal: AbortSignal): Promise<readonly P
 }
 
 function peerTable(peers: readonly Peer[]): string {
+  const isClosed = peers.some(({ role }) => role !== undefined);
+  const roleText = ({ role, key, servedBy = [] }: Peer): string => {
+    const hosts = servedBy.map((id) => shortened(peers.find((one) => one.id === id)?.key ?? id));
+    const words = [
+      role,
+      role !== 'guest' && key && shortened(key),
+      hosts.length > 0 && `at ${hosts.join(', ')}`,
+    ];
+    return plainText(words.filter(Boolean).join(' '), 80);
+  };
   return table([
-    ['peer', 'connected', 'score', 'address', 'why not'],
-    ...peers.map(({ id, connected, score, addresses, reason }) => [
+    ['peer', ...(isClosed ? ['role'] : []), 'connected', 'score', 'address', 'why not'],
+    ...peers.map(({ id, connected, score, addresses, reason }, at) => [
       plainText(id, 60),
+      ...(isClosed ? [roleText(peers[at]!)] : []),
       connected ? 'yes' : 'no',
       score.toFixed(1),
       plainText(addresses[0] ?? '', 80),
-      plainText(reason ?? '', 80),
+      plainText(reason ?? '', 160),
     ]),
   ]);
 }

@@ -34,6 +34,10 @@ const startOptions = {
     placeholder: 'ADDR',
     describe: 'Peers to connect to: multiaddrs, preferably with /p2p/ID, or HOST:PORT.',
   },
+  closed: {
+    kind: 'flag',
+    describe: 'Close an open network for good: only members and their guests can connect.',
+  },
   dataDir: dataDirOption,
   config: {
     kind: 'source',
@@ -133,6 +137,7 @@ async function runNode(
   for (const warning of settled.warnings) log.warn(warning);
   const options = {
     ...mode,
+    close: values.closed,
     paths,
     config: settled.config,
     genesisFile: values.genesis ?? null,

@@ -1,0 +1,96 @@
+/**
+ * Decides who belongs to a closed network.
+ *
+ * It reads the stored final state, however old. Waiting for a current one would keep a halted network
+ * from ever connecting again.
+ */
+import type { Seat } from '../../protocol/account/seat.ts';
+import { mark } from '../../protocol/assert.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
+import type { ChainState } from '../../protocol/ledger/chain.ts';
+import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
+import { type Genesis, seatSetHash } from '../../protocol/ledger/genesis.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { seatCountMin } from '../../protocol/params.ts';
+import type { Renewal } from '../../protocol/receipt/trust/trust.ts';
+import type { NetworkGate } from '../network/closed.ts';
+
+export type MemberOptions = Pick<NetworkGate, 'keys'> & {
+  readonly genesis: Genesis;
+  /** Peer ids. */
+  readonly guests: readonly string[];
+  /** The keys of seats or of their owners, in lower case. */
+  readonly refuse: readonly string[];
+  /** The latest change of the seats in the node's trust file. */
+  readonly trusted: Renewal['changes'][number] | undefined;
+};
+
+export type Membership = NetworkGate & {
+  /** Must be called before the network starts, and then for each final chain. */
+  readonly follow: (chain: ChainState) => void;
+};
+
+/** @see spec/protocol/network.md W108, W109 */
+export function createMembership({
+  keys,
+  genesis,
+  guests,
+  refuse,
+  trusted,
+}: MemberOptions): Membership {
+  let chain: ChainState;
+  let stored: MemberOwners | null = null;
+  let learned: MemberOwners | null = null;
+  const isBehind = (): boolean => trusted !== undefined && chain.header.epoch <= trusted.after;
+  return {
+    keys,
+    follow: (final) => {
+      chain = final;
+      stored = null;
+    },
+    roleOf: (peer, key) => {
+      mark('W108');
+      stored ??= memberOwners(new StateCursor(chain.map), genesis);
+      if (key !== null && (refuse.includes(key) || refuse.includes(stored.get(key) ?? '')))
+        return 'refused';
+      // The learned seats replace the stored ones, some of which have left.
+      const members = (isBehind() ? learned : null) ?? stored;
+      if (key !== null && members.has(key)) return 'member';
+      return guests.includes(peer) ? 'guest' : 'stranger';
+    },
+    seats: () => {
+      const cursor = new StateCursor(chain.map);
+      return cursor.seats(chain.header.seatSetHash) ?? genesis.seats;
+    },
+    learnSeats: (seats) => {
+      if (!isBehind() || seats.length < seatCountMin) return;
+      if (!sameBytes(seatSetHash(trusted!.after + 1, seats), trusted!.seats)) return;
+      mark('W109');
+      learned = withoutOwners(seats);
+    },
+  };
+}
+
+/** The key of each member, with the key of its owner where the state has it. */
+type MemberOwners = Map<Hex, Hex | null>;
+
+function withoutOwners(seats: readonly Seat[]): MemberOwners {
+  return new Map(seats.map(({ publicKey }) => [hex(publicKey), null]));
+}
+
+function memberOwners(cursor: StateCursor, genesis: Genesis): MemberOwners {
+  if (cursor.epoch() === null) return withoutOwners(genesis.seats);
+  const owners = withoutOwners(cursor.sets().flatMap(({ seats }) => cursor.seats(seats)!));
+  const admitted = admittedKeys(cursor);
+  for (const [key, count] of admitted.keys) if (count >= admitted.needed) owners.set(key, null);
+  for (const { key, owner } of cursor.bonds())
+    if (owners.has(hex(key))) owners.set(hex(key), hex(owner));
+  const changes = cursor.changes();
+  const joining = changes.flatMap((change) => (change.kind === 'join' ? [change.member] : []));
+  for (const { seat, owner } of [...cursor.members(), ...joining])
+    owners.set(hex(seat.publicKey), hex(owner));
+  for (const change of changes)
+    if (change.kind === 'rekey')
+      owners.set(hex(change.seat.publicKey), owners.get(hex(change.key)) ?? null);
+  return owners;
+}
