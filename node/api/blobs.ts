@@ -48,7 +48,9 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
           ...bodyPaces,
           bytesMax: routes.putBlob.body.bytesMax,
         });
-        return storedResponse(await blobs.putStream(chunks));
+        const stored = await blobs.putStream(chunks);
+        if (request.headers.get('blob-keep') === 'true') await parts.node.keepBlob(stored.cid);
+        return storedResponse(stored);
       }),
     ),
     route(routes.putBlobSet, ({ body }) =>

@@ -20,7 +20,14 @@ import type { Topic } from '../../protocol/replica/input.ts';
 export type { FoldFuel, Topic };
 
 /** Request/response protocols over streams. */
-export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address' | 'names' | 'snapshot';
+export type StreamProtocol =
+  | 'sync'
+  | 'blob'
+  | 'places'
+  | 'address'
+  | 'names'
+  | 'snapshot'
+  | 'forget';
 
 /** Callbacks from the network. `judge` is pure and fast; the others must not throw. */
 export type NetworkHandlers = {
@@ -133,6 +140,8 @@ export const buckets = {
   admin: 25,
   /** The pieces of a snapshot that is not installed yet. */
   snapshot: 26,
+  /** Which jobs use which blobs. */
+  use: 27,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -30,8 +30,11 @@ const firstWords: readonly FirstWord[] = [
   { word: 'python', load: async () => [(await import('./job/python.ts')).python] },
   {
     word: 'job',
-    summary: 'List, show, watch and cancel jobs; fetch results and receipts.',
-    load: async () => (await import('./job/job.ts')).jobCommands,
+    summary: 'List, watch, cancel and forget jobs; fetch results and receipts.',
+    load: async () => [
+      ...(await import('./job/job.ts')).jobCommands,
+      (await import('./job/forget.ts')).jobForget,
+    ],
   },
   {
     word: 'data',

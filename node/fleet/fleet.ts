@@ -26,7 +26,7 @@
  */
 import { createHash } from 'node:crypto';
 import { hex } from '../../protocol/bytes.ts';
-import { semaphore } from '../base/async.ts';
+import { poll, semaphore } from '../base/async.ts';
 import type { Executor, SubtaskOutcome, SubtaskRun } from '../base/interfaces.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 import type { FleetLog, FleetLogin } from './connection.ts';
@@ -80,6 +80,10 @@ export type Fleet = {
   readonly lane: (facts: LaneFacts) => FleetLane;
   /** Ignores a worker from now on if the seat's own outcome for that subtask differs. */
   readonly judge: (testimony: Testimony, own: SubtaskOutcome, subtask: string) => void;
+  /** Tells all workers to clear their caches. One that is cut off does so when it returns. */
+  readonly clearCaches: () => void;
+  /** Waits up to one lease for all connected workers to report that they have. */
+  readonly areCachesClear: () => Promise<boolean>;
   readonly status: () => FleetStatus;
   readonly close: () => Promise<void>;
 };
@@ -120,6 +124,12 @@ export function openFleet(options: FleetOptions): Fleet {
   return {
     lane: (facts) => openLane(parts, facts),
     judge,
+    clearCaches: roster.changeCacheId,
+    areCachesClear: async () => {
+      const isClear = (): true | undefined =>
+        (queue.problem() === null && roster.areCachesClear()) || undefined;
+      return (await poll(isClear, { intervalMs: tickMs, timeoutMs: options.leaseMs })) ?? false;
+    },
     status,
     close: () => {
       clearInterval(ticking);

@@ -47,11 +47,14 @@ const versions = z.object({ messages: count, rewriter: count, costTable: count }
 // These three messages are JSON, so that any version can read why another version refuses it.
 
 /** A worker's heartbeat. Zero cores means that it accepts no more tasks. */
-export const helloSchema = z.object({ versions, cores: count.max(4_096) });
+/** The seat changes it when workers must clear their caches, and a worker repeats it once it has. */
+const cacheId = z.string().max(64).optional();
+export const helloSchema = z.object({ versions, cores: count.max(4_096), cacheId });
 export const welcomeSchema = z.object({
   versions,
   leaseMs: count.min(100),
   isIgnored: z.boolean(),
+  cacheId,
 });
 export const fleetStatusSchema = z.object({
   /** Why the seat has no connection to the server; null if it has one. */

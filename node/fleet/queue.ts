@@ -228,8 +228,14 @@ function workerMessages(
     const worker = `${name}.${instance}`;
     const hello = readJson(helloSchema, message.data);
     if (hello === null || !isInstance(instance)) return;
-    if (versionDifference(hello.versions) === null) roster.heard(worker, hello.cores);
-    const welcome = { versions: fleetVersions, leaseMs, isIgnored: roster.isIgnored(worker) };
+    if (versionDifference(hello.versions) === null)
+      roster.heard(worker, hello.cores, hello.cacheId);
+    const welcome = {
+      versions: fleetVersions,
+      leaseMs,
+      isIgnored: roster.isIgnored(worker),
+      cacheId: roster.cacheId(),
+    };
     reply(message, name!, JSON.stringify(welcome));
   };
   /** The server's delivery count cannot show lost workers, because it includes declined deliveries. */

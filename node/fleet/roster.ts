@@ -1,4 +1,5 @@
 /** Tracks a seat's workers: which are alive, what they have done, and which are ignored. */
+import { randomUUID } from 'node:crypto';
 import { awakeClock } from '../base/async.ts';
 import type { FleetLog } from './connection.ts';
 import type { FleetStatus } from './messages.ts';
@@ -18,7 +19,11 @@ export function isAmong(worker: WorkerId, list: readonly string[]): boolean {
 
 export type Roster = {
   /** Records a heartbeat. Zero cores means that the worker is leaving. */
-  readonly heard: (worker: WorkerId, cores: number) => void;
+  readonly heard: (worker: WorkerId, cores: number, cacheId?: string) => void;
+  readonly cacheId: () => string;
+  readonly changeCacheId: () => void;
+  /** Whether every process that is alive has reported the current cache id. */
+  readonly areCachesClear: () => boolean;
   /** Forgets the processes that have been silent for a lease. Call it several times a second. */
   readonly expire: () => void;
   readonly cores: () => number;
@@ -32,7 +37,10 @@ export type Roster = {
 };
 
 type WorkerRecord = {
-  readonly processes: Map<WorkerId, { readonly cores: number; readonly heardMs: number }>;
+  readonly processes: Map<
+    WorkerId,
+    { readonly cores: number; readonly heardMs: number; readonly cleared: string | undefined }
+  >;
   done: number;
   failed: number;
   lastFailure: string | null;
@@ -44,6 +52,8 @@ export function openRoster(leaseMs: number, log: FleetLog): Roster {
   const now = awakeClock();
   const records = new Map<string, WorkerRecord>();
   let cores = 0;
+  // New after each start, because the last process may have died during a deletion.
+  let cacheId = randomUUID();
 
   const recordOf = (worker: WorkerId): WorkerRecord => {
     const name = nameOf(worker);
@@ -62,14 +72,22 @@ export function openRoster(leaseMs: number, log: FleetLog): Roster {
     return processes.delete(worker);
   };
   return {
-    heard: (worker, offered) => {
+    cacheId: () => cacheId,
+    changeCacheId: () => {
+      cacheId = randomUUID();
+    },
+    areCachesClear: () =>
+      [...records.values()].every(({ processes }) =>
+        [...processes.values()].every(({ cleared }) => cleared === cacheId),
+      ),
+    heard: (worker, offered, cleared) => {
       const record = recordOf(worker);
       const wasKnown = remove(record, worker);
       if (offered === 0 || record.ignored !== null || record.processes.size >= processCountMax) {
         if (wasKnown) log.info({ worker }, 'a worker has left');
         return;
       }
-      record.processes.set(worker, { cores: offered, heardMs: now() });
+      record.processes.set(worker, { cores: offered, heardMs: now(), cleared });
       cores += offered;
       if (!wasKnown) log.info({ worker, cores: offered }, 'a worker has joined');
     },

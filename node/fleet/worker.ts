@@ -1,4 +1,5 @@
 /** A worker: pulls one task for each of its cores, runs it in its sandbox, and answers the seat. */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { Msg, NatsConnection } from '@nats-io/transport-node';
@@ -7,6 +8,7 @@ import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { abortable, fired, turns, wait, withTimeout } from '../base/async.ts';
 import type { Executor, SubtaskOutcome } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
+import { type CacheCleaner, cacheCleaner } from './cache-cleaner.ts';
 import {
   checkPayload,
   type FleetLog,
@@ -61,6 +63,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
   const { login, log } = parts;
   const host = hostname().replace(/[^\w-]/g, '-');
   const id = `${login.user}.${host.slice(0, 48)}-${randomBytes(3).toString('hex')}`;
+  const cleaner = cacheCleaner(parts.cache, log);
   let lastWarning = '';
   const serve = async (nats: NatsConnection): Promise<void> => {
     checkPayload(nats);
@@ -70,7 +73,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
     void nats.closed().then(() => reset.abort());
     while (!nats.isClosed() && !signal.aborted) {
       reset = new AbortController();
-      await workShift({ ...parts, nats, id, stopping: signal }, reset);
+      await workShift({ ...parts, nats, id, cleaner, stopping: signal }, reset);
     }
     await withTimeout(nats.flush(), callMs, () => undefined).catch(() => undefined);
   };
@@ -85,6 +88,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
 type Link = WorkerParts & {
   readonly nats: NatsConnection;
   readonly id: WorkerId;
+  readonly cleaner: CacheCleaner;
   readonly stopping: AbortSignal;
 };
 
@@ -98,13 +102,14 @@ type Shift = Link & {
 };
 
 /** Greets the seat and returns the lease duration; null if no seat answers. @throws FleetError */
-async function greet({ nats, id }: Link, cores: number): Promise<number | null> {
-  const hello = JSON.stringify({ versions: fleetVersions, cores });
+async function greet({ nats, id, cleaner }: Link, cores: number): Promise<number | null> {
+  const hello = JSON.stringify({ versions: fleetVersions, cores, cacheId: cleaner.cleared() });
   const reply = await nats.request(`hello.${id}`, hello, { timeout: requestMs }).catch(() => null);
   const welcome = reply && readJson(welcomeSchema, reply.data);
   if (welcome === null) return null;
   const difference = versionDifference(welcome.versions);
   if (difference !== null) throw new FleetError('FLEET_VERSION', `the seat has ${difference}`);
+  cleaner.clear(welcome.cacheId);
   if (!welcome.isIgnored) return welcome.leaseMs;
   throw new FleetError('FLEET_WORKER_IGNORED', `the seat ignores ${id} for a wrong answer`);
 }
@@ -222,9 +227,11 @@ async function workTask(shift: Shift, message: Msg): Promise<'done' | 'failed' |
     const response = await abortable(asked, signal).catch(() => null);
     if (response?.string() === 'stop') stop.abort();
   }
-  const outcomes = await runTask(shift, task, ticket.task, signal).catch(
-    ({ message: reason }: Error): SubtaskOutcome[] => [{ kind: 'local', class: 'killed', reason }],
-  );
+  const outcomes = await shift.cleaner
+    .track(runTask(shift, task, ticket.task, signal))
+    .catch(({ message: reason }: Error): SubtaskOutcome[] => [
+      { kind: 'local', class: 'killed', reason },
+    ]);
   const subject = `done.${shift.id}.${task}.${delivery}`;
   // If the answer is lost, the seat notices that the task is missing and sends it again.
   if (!signal.aborted)

@@ -157,6 +157,7 @@ export const streamProtocols: readonly StreamProtocol[] = [
   'address',
   'names',
   'snapshot',
+  'forget',
 ];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */

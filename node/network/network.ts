@@ -253,7 +253,9 @@ function knownPeers(
   const merged = new Map<string, Wanted>();
   const arrived = present.filter(({ id }) => id !== null && here.has(id));
   for (const one of [...redial.wanted(), ...strangers.all(), ...arrived]) {
-    const key = one.id ?? one.addresses.join();
+    // A dial that is refused does not learn the peer id of its address.
+    const refused = strangers.all().find(({ addresses }) => addresses[0] === one.addresses[0]);
+    const key = one.id ?? refused?.id ?? one.addresses.join();
     const before = merged.get(key);
     // The port of an inbound connection is not one that the peer listens on, but better than no
     // address.

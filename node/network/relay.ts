@@ -25,7 +25,7 @@ import { transfer } from './silence.ts';
 const listMark = 1;
 const forwardMark = 2;
 /** The forwarded protocols, by wire index. `sync` is not among them, since any peer has the blocks. */
-const forwarded: readonly StreamProtocol[] = ['blob', 'places'];
+const forwarded: readonly StreamProtocol[] = ['blob', 'places', 'forget'];
 
 /** Milliseconds between checks of the connected peers, and number of checks until routes are redrawn. */
 const lookMs = 500;
@@ -158,7 +158,7 @@ function forwarder(
     const end = 3 + (body[2] ?? 0);
     const request = body.subarray(end);
     if (protocol === undefined || request.length === 0 || isForRelays(protocol, request))
-      throw malformed('a request for a blob or for places');
+      throw malformed('a request that relays forward');
     const bytes = answerBytesMax(protocol, request);
     const free = reserve({ peer: from, seat: (await seatOf?.(from)) ?? null, bytes });
     try {

@@ -1,6 +1,6 @@
 /**
- * The first line of a closed network's genesis file. The network id does not cover it, and earlier
- * releases refuse such a file.
+ * The first line of a closed network's genesis file.
+ * The network id does not cover it, and earlier releases refuse such a file.
  */
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 

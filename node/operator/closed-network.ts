@@ -1,15 +1,23 @@
 /** Sets up the gate of a closed network, and shows the operator whom the other members serve. */
+import { readFile } from 'node:fs/promises';
 import { type Hex, sameBytes } from '../../protocol/bytes.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../protocol/ledger/chain.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
+import { writeWhole } from '../base/files.ts';
 import type { Network } from '../base/interfaces.ts';
+import { isMissing } from '../base/system-error.ts';
 import type { NetworkGate } from '../network/closed.ts';
 import { notClosedReason } from '../network/limits.ts';
 import type { KnownPeer } from '../network/network.ts';
 import { isRoute, relayOf, targetOf } from '../network/route.ts';
 import { peerKeys } from '../network/seat-peers.ts';
-import { createMembership, type Membership } from '../runtime/members.ts';
+import {
+  createMembership,
+  type KeySuccession,
+  type Membership,
+  type RefusedKey,
+} from '../runtime/members.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { GenesisFile } from './genesis.ts';
@@ -44,7 +52,21 @@ export async function membershipOf(
   const trust = await readNodeTrust(paths.trust, genesis);
   const isOurs = trust.kind === 'checkpoint' && sameBytes(trust.network, network);
   const trusted = isOurs ? trust.renewed?.changes.at(-1) : undefined;
-  return createMembership({ keys, genesis, guests, refuse, trusted });
+  const saved = await readFile(paths.refused, 'utf8').catch((error: unknown) =>
+    isMissing(error) ? '' : Promise.reject(error),
+  );
+  const successions = [...saved.matchAll(/(\w{64}) (\w{64})/g)].map(
+    ([, before, after]) => [before!, after!] as const,
+  );
+  let saving = Promise.resolve();
+  const saveSuccessions = (all: readonly KeySuccession[]): void => {
+    saving = saving
+      .then(() => writeWhole(paths.refused, all.map((pair) => `${pair.join(' ')}\n`).join('')))
+      .catch((reason: unknown) =>
+        log.error({ reason }, 'the new key of a refused seat was not saved'),
+      );
+  };
+  return createMembership({ keys, genesis, guests, refuse, trusted, successions, saveSuccessions });
 }
 
 const askMs = 2_000;
@@ -130,4 +152,26 @@ export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
   };
   const cause = `The network is closed. Other members: ${count('member')}; guests: ${count('guest')}; refused: ${count('stranger', 'refused')}.`;
   return [{ ...fine, name: 'members', cause }, ...peers.flatMap(findingsOf)];
+}
+
+export function refusalFinding({ key, isListed, isMember }: RefusedKey): Finding {
+  const name = 'refused key';
+  if (!isListed)
+    return {
+      name,
+      state: 'warning',
+      cause: `A refused seat has the new key ${key}.`,
+      consequence: 'This node refuses it too, but a node that starts from a snapshot may not.',
+      remedy: 'Add it to network.refuse on all nodes.',
+    };
+  const cause = isMember
+    ? `${key} belongs to a member or its owner.`
+    : `${key} matches no member: it has left, or the key is mistyped.`;
+  return {
+    name,
+    state: 'ok',
+    cause,
+    consequence: 'It cannot connect to this node.',
+    remedy: 'Nothing to do.',
+  };
 }

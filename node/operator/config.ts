@@ -168,6 +168,14 @@ export const configSchema = z.strictObject({
       .max(Number.MAX_SAFE_INTEGER)
       .default(16 * 1024 * 1024 * 1024)
       .describe('Disk space for programs, items and results, in bytes.'),
+    keep_days: z
+      .number()
+      .min(0.0001)
+      .max(36_500)
+      .optional()
+      .describe(
+        'Delete the data of a job this many days after it ends. Default: 1 after `genesis new --closed`, otherwise no limit.',
+      ),
     page_scrub_seconds: z
       .int()
       .min(1)

@@ -25,6 +25,8 @@ export type OperatorPaths = {
   readonly unused: string;
   /** The addresses of earlier peers. */
   readonly peers: string;
+  /** The keys that refused seats have changed to. */
+  readonly refused: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -59,6 +61,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     restoring: join(data, 'restoring'),
     unused: join(data, 'unused'),
     peers: join(data, 'peers.txt'),
+    refused: join(data, 'refused.txt'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     apiToken: join(state, 'api-token'),

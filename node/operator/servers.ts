@@ -8,7 +8,7 @@ import { startApi } from '../api/server.ts';
 import { readTokenFile } from '../api/token-file.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import { isLoopback } from '../base/loopback.ts';
-import { memberFindings } from './closed-network.ts';
+import { memberFindings, refusalFinding } from './closed-network.ts';
 import { tokenFileOf } from './config.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
@@ -55,6 +55,7 @@ const apiServer: ServerStart = async (parts) => {
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
       ...(isClosed ? memberFindings(peers()) : []),
+      ...(parts.gate?.refusedKeys().map(refusalFinding) ?? []),
       ...(fleet?.findings() ?? []),
     ],
     duties: node.duties,

@@ -47,6 +47,7 @@ import { targetOf } from '../network/route.ts';
 import { seatProof } from '../network/seat-peers.ts';
 import { allowedStores, withStores } from '../object-store/stores.ts';
 import type { HistoryOptions } from '../runtime/history.ts';
+import type { Membership } from '../runtime/members.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
@@ -86,6 +87,7 @@ export type ServerParts = {
   readonly paths: OperatorPaths;
   readonly log: Log;
   readonly fleet?: SeatFleet | null;
+  readonly gate?: Membership | null;
 };
 
 export type RunningServer = {
@@ -181,6 +183,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     stores,
     directory: paths.data,
     blobQuotaBytes: config.blobs.quota_bytes,
+    blobKeepMs: blobKeepMs(config, genesis),
     scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,
@@ -212,7 +215,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the exchange of names', exchangeNames(node, direct, holder.keys, config));
 
   const servers: RunningServer[] = [];
-  const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet };
+  const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet, gate };
   for (const start of options.servers) {
     const server = await start(parts);
     opened.add(server.name, () => server.stop());
@@ -226,6 +229,11 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     if (failures.length > 0) throw failures[0];
   };
   return { node, network, genesis, servers, restoringKey, failed, stop };
+}
+
+export function blobKeepMs({ blobs }: Config, { closed }: GenesisFile): number | undefined {
+  const days = blobs.keep_days ?? (closed === 'genesis' ? 1 : undefined);
+  return days && days * 24 * 3_600_000;
 }
 
 function historyOptions(

@@ -52,6 +52,8 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
     if (event.kind === 'final') event.ended.forEach(compare);
   });
   return {
+    clearCaches: fleet.clearCaches,
+    areCachesClear: fleet.areCachesClear,
     lane: (duty) => {
       const { job } = duty.signed;
       // This is the window under rules 2. The window under rules 1 is longer.

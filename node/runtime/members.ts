@@ -15,12 +15,23 @@ import { seatCountMin } from '../../protocol/params.ts';
 import type { Renewal } from '../../protocol/receipt/trust/trust.ts';
 import type { NetworkGate } from '../network/closed.ts';
 
+export type KeySuccession = readonly [before: string, after: string];
+
+export type RefusedKey = {
+  readonly key: string;
+  readonly isListed: boolean;
+  readonly isMember: boolean;
+};
+
 export type MemberOptions = Pick<NetworkGate, 'keys'> & {
   readonly genesis: Genesis;
   /** Peer ids. */
   readonly guests: readonly string[];
   /** The keys of seats or of their owners, in lower case. */
   readonly refuse: readonly string[];
+  /** Pairs of a refused key and the key that its seat got next. The state forgets them after two epochs. */
+  readonly successions: readonly KeySuccession[];
+  readonly saveSuccessions: (all: readonly KeySuccession[]) => void;
   /** The latest change of the seats in the node's trust file. */
   readonly trusted: Renewal['changes'][number] | undefined;
 };
@@ -28,16 +39,26 @@ export type MemberOptions = Pick<NetworkGate, 'keys'> & {
 export type Membership = NetworkGate & {
   /** Must be called before the network starts, and then for each final chain. */
   readonly follow: (chain: ChainState) => void;
+  readonly refusedKeys: () => readonly RefusedKey[];
 };
 
 /** @see spec/protocol/network.md W108, W109 */
-export function createMembership({
-  keys,
-  genesis,
-  guests,
-  refuse,
-  trusted,
-}: MemberOptions): Membership {
+export function createMembership(options: MemberOptions): Membership {
+  const { keys, genesis, guests, refuse, trusted } = options;
+  const refused = new Set(refuse);
+  const successions: KeySuccession[] = [];
+  // A member that is being expelled can give its seat another owner, and then new keys.
+  const inherit = (pairs: readonly KeySuccession[]): boolean => {
+    const count = refused.size;
+    for (const key of refused)
+      for (const [before, after] of pairs) {
+        if (before !== key || refused.has(after)) continue;
+        refused.add(after);
+        successions.push([before, after]);
+      }
+    return refused.size > count;
+  };
+  inherit(options.successions);
   let chain: ChainState;
   let stored: MemberOwners | null = null;
   let learned: MemberOwners | null = null;
@@ -47,11 +68,23 @@ export function createMembership({
     follow: (final) => {
       chain = final;
       stored = null;
+      if (refused.size > 0 && inherit(keyChanges(new StateCursor(chain.map))))
+        options.saveSuccessions(successions);
+    },
+    refusedKeys: () => {
+      const known = new Set<string | null>(
+        [...memberOwners(new StateCursor(chain.map), genesis)].flat(),
+      );
+      return [...refused].map((key) => ({
+        key,
+        isListed: refuse.includes(key),
+        isMember: known.has(key),
+      }));
     },
     roleOf: (peer, key) => {
       mark('W108');
       stored ??= memberOwners(new StateCursor(chain.map), genesis);
-      if (key !== null && (refuse.includes(key) || refuse.includes(stored.get(key) ?? '')))
+      if (key !== null && (refused.has(key) || refuse.includes(stored.get(key) ?? '')))
         return 'refused';
       // The learned seats replace the stored ones, some of which have left.
       const members = (isBehind() ? learned : null) ?? stored;
@@ -93,4 +126,15 @@ function memberOwners(cursor: StateCursor, genesis: Genesis): MemberOwners {
     if (change.kind === 'rekey')
       owners.set(hex(change.seat.publicKey), owners.get(hex(change.key)) ?? null);
   return owners;
+}
+
+function keyChanges(cursor: StateCursor): readonly KeySuccession[] {
+  const pending = cursor
+    .changes()
+    .flatMap((change) =>
+      change.kind === 'rekey' ? [{ key: change.key, heir: change.seat.publicKey }] : [],
+    );
+  return [...cursor.bonds(), ...pending].flatMap(({ key, heir }) =>
+    heir === null ? [] : [[hex(key), hex(heir)] as const],
+  );
 }

@@ -13,6 +13,7 @@ import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { DissentView } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
+import type { ForgetView } from '../api-schema/forget-view.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
@@ -108,6 +109,11 @@ export type AnwansiNode = {
   readonly storeFailures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
   /** The last time that our seat failed to read an object; null if it never has. */
   readonly storeTrouble: () => StoreTrouble | null;
+  /** Exempts a blob from `forget` and from the retention time. */
+  readonly keepBlob: (cid: Uint8Array) => Promise<void>;
+  /** Deletes the data of jobs here and on all peers. @throws ForgetError, CodecError */
+  readonly forget: (request: Uint8Array) => Promise<ForgetView>;
+  readonly isForgotten: (job: Uint8Array) => Promise<boolean>;
   /** Stops announcing a job. A node that has already received the job may still order it. */
   readonly cancel: (job: Uint8Array) => Promise<'cancelled' | 'ordered' | 'unknown'>;
   /**

@@ -12,6 +12,7 @@
  * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
  * - `seat-router.ts` carries votes and statements to particular seats in a large network.
  * - `history.ts` prunes old blocks, and serves and downloads `snapshots/`.
+ * - `job-data.ts` and `forget.ts` delete the data of jobs. `members.ts` admits peers to a closed network.
  * - `damage.ts` notices damaged data, and fetches damaged blocks again.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
@@ -60,8 +61,10 @@ import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
+import { answerForget } from './forget.ts';
 import { type GossipInputs, type GossipValidator, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
+import { endedUseChanges } from './job-data.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
@@ -72,6 +75,7 @@ import {
   openParts,
   type Parts,
   storeDirectoryOf,
+  sweepHost,
   tell,
 } from './resources.ts';
 import { seatRouter } from './seat-router.ts';
@@ -122,6 +126,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const genesis = genesisChain(rules);
   const kept = await readStoredState(parts, genesis);
   const fleet = options.fleet?.(parts);
+  parts.fleet = fleet;
   const duties = startDuties({
     lane: (duty) => fleet?.lane(duty) ?? laneParts(parts, duty),
     finished: (key, outcome) => {
@@ -193,6 +198,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
             answerSync(state, store, body, network.line?.(from)?.bytesPerMs()),
           );
         if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
+        if (protocol === 'forget') return answerForget(parts, body);
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
@@ -208,6 +214,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   }
   if (parts.history.catchUp !== null) track(parts.history.catchUp.start(() => final.header));
   parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
+  parts.jobData.start();
   const reviews = setInterval(router.review, routeReviewMs).unref();
   return nodeApi(parts, driver, async () => {
     clearInterval(reviews);
@@ -222,6 +229,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await network.stop();
     await parts.tables.close();
     await Promise.all(asking);
+    await parts.jobData.stop();
     await pins.settled();
     await store.close();
     await blobs.close();
@@ -266,8 +274,8 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
   );
   parts.options.onFinal?.(final);
   await pins.restore(store, submissions, final);
-  const open = openJobs(final);
-  await parts.journals.remove((job) => !open.has(job));
+  parts.openJobs = openJobs(final);
+  await parts.journals.remove((job) => !parts.openJobs.has(job));
   await parts.outputs.prune();
   if (hasMachines(parts, final)) await parts.machines.restore(store, final);
   parts.tables.restore(final);
@@ -275,6 +283,7 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
   await parts.adminLog.restore(final.header.height);
   await parts.history.restore(final);
   await blobs.trim();
+  await parts.jobData.restore(sweepHost(parts));
   return submissions;
 }
 
@@ -296,6 +305,7 @@ function followFinal(
   keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])]);
   announcePending(parts, driver, final);
   parts.options.onFinal?.(final);
+  parts.openJobs = openJobs(final);
   pins.follow(final);
   if (effect.ended.length > 0) {
     const ended = new Set(effect.ended.map(({ id }) => hex(id)));
@@ -397,6 +407,7 @@ function derive(
     ...orderedChanges(blocks),
     ...jobLogChanges(blocks),
     ...endedChanges(ended),
+    ...endedUseChanges(ended, Date.now()),
     ...events.flatMap((some, index) => parts.adminLog.changes(blocks[index]!.header, some)),
     ...(hasMachines(parts, chain) ? parts.machines.changes(before, chain) : []),
   ];

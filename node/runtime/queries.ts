@@ -14,6 +14,7 @@ import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import { withTimeout } from '../base/async.ts';
 import { selectStore } from '../object-store/allowed.ts';
 import { StoreError } from '../object-store/error.ts';
+import { firstUse } from '../storage/blob-uses.ts';
 import {
   jobNameChange,
   placesChange,
@@ -26,6 +27,8 @@ import {
 import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
 import type { Driver } from './driver.ts';
 import { expiryProofOf } from './expiry.ts';
+import { forgetEverywhere } from './forget.ts';
+import { noteJob } from './job-data.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
@@ -79,6 +82,15 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));
       return selected.find((one) => one instanceof StoreError)?.message ?? null;
     },
+    keepBlob: (cid) => parts.jobData.note({ kind: 'data-put' }, [cid]),
+    forget: (request) =>
+      forgetEverywhere(
+        parts,
+        request,
+        driver.state().rules.ledger.seats,
+        knownSeats(driver.state()),
+      ),
+    isForgotten: async (job) => (await firstUse(store, 'forgotten', job)) !== null,
     storeFailures: parts.places.failures,
     storeTrouble: parts.places.lastTrouble,
     dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
@@ -179,7 +191,10 @@ type JobAnswers = Pick<
   'submit' | 'cancel' | 'submission' | 'signedJob' | 'endedRecord' | 'jobs'
 >;
 
-function jobAnswers({ network: peers, store, pending, pins }: Parts, driver: Driver): JobAnswers {
+function jobAnswers(
+  { network: peers, jobData, store, pending, pins }: Parts,
+  driver: Driver,
+): JobAnswers {
   const isOrdered = (id: Uint8Array): boolean =>
     new StateCursor(driver.state().final.map).job(id) !== null;
   /** Jobs that are being written to the store. They count toward the limit on pending jobs. */
@@ -228,6 +243,7 @@ function jobAnswers({ network: peers, store, pending, pins }: Parts, driver: Dri
         saving.add(name);
         try {
           await pins.hold(signed.job, places);
+          await noteJob(jobData, id, signed.job, places);
           await store.batch(changes, { durable: true });
         } finally {
           saving.delete(name);

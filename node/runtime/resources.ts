@@ -1,14 +1,13 @@
 /** Opens the resources that a node needs before it runs: store, blobs and network. */
 
 import { join } from 'node:path';
-import { type Hex, hex, unhex } from '../../protocol/bytes.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
 import { type ChainState, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
-import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../protocol/params.ts';
@@ -17,6 +16,7 @@ import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../base/crypto.ts';
 import type { Executor, Network, Store } from '../base/interfaces.ts';
+import type { Fleet } from '../fleet/fleet.ts';
 import { type BlobFetch, fetchBlob } from '../network/blob-fetch.ts';
 import { peersFrom } from '../network/peer-choice.ts';
 import { type PeerSeats, peerKeys, peerSeats } from '../network/seat-peers.ts';
@@ -29,6 +29,7 @@ import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
 import { type DamageWatch, watchDamage } from './damage.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
+import { createJobData, type JobData, type SweepHost, withRecordedUses } from './job-data.ts';
 import type { LaneParts } from './lanes/execute.ts';
 import { laneFetches } from './lanes/fetches.ts';
 import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
@@ -74,6 +75,8 @@ export type NodeOptions = HistoryOptions & {
   /** The node's data directory. */
   readonly directory: string;
   readonly blobQuotaBytes: number;
+  /** How long the data of a job is kept after it ends. Default: until the space is needed. */
+  readonly blobKeepMs?: number | undefined;
   /** The pause between two checks of all table pages on the disk. */
   readonly scrubIntervalMs?: number;
   /** Set if the node's whole network runs in one process, with one client and one executor. */
@@ -87,7 +90,7 @@ export type NodeOptions = HistoryOptions & {
 };
 
 /** How the lanes of a seat reach its fleet. */
-export type FleetLanes = {
+export type FleetLanes = Pick<Fleet, 'clearCaches' | 'areCachesClear'> & {
   readonly lane: (duty: Duty) => LaneParts;
   readonly finished: (key: string, outcome: LaneOutcome) => void;
   readonly stop: () => Promise<void>;
@@ -117,6 +120,10 @@ export type Parts = {
   readonly damage: DamageWatch;
   readonly history: NodeHistory;
   readonly blobs: Blobs;
+  readonly jobData: JobData;
+  fleet?: FleetLanes | undefined;
+  /** The open jobs of the last final block. */
+  openJobs: ReadonlySet<Hex>;
   readonly journals: LaneJournals;
   readonly outputs: KeptOutputs;
   readonly network: Network;
@@ -147,7 +154,7 @@ export type Parts = {
   /** The latest received vote by our seat that is not in the store; null if there was none. */
   unknownVote: UnknownVote | null;
   /** Results of our lanes that are pinned for peers, oldest first. */
-  readonly results: Uint8Array[];
+  results: { readonly job: Hex; readonly cid: Uint8Array }[];
   /** The peer that first announced a job, which most likely has its program and items. */
   readonly origin: (job: Uint8Array) => string | null;
   readonly learnOrigin: (job: Uint8Array, peer: string) => void;
@@ -191,7 +198,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     directory: join(directory, 'outputs'),
     blobs,
     bytesMax: quotaBytes * outputShare,
-    isOpen: (job) => parts !== undefined && isOpenJob(parts, job),
+    isOpen: (job) => parts?.openJobs.has(job) ?? false,
   });
   const failed = (reason: unknown): void =>
     tell({ listeners, options }, { kind: 'failed', reason, fatal: false });
@@ -224,6 +231,8 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     origin,
     outputs,
     tables,
+    jobData: createJobData(store, blobs),
+    openJobs: new Set(),
     history: nodeHistory({ store, adminLog, rules, network }, options),
     journals: await openJournals({ directory: join(directory, 'lanes') }),
     peerSeats: peerSeats(peerKeys(network, rules)),
@@ -278,7 +287,7 @@ export function tell(
 export function laneParts(parts: Parts, duty: Duty): LaneParts {
   const { options, blobs } = parts;
   const origin = parts.origin(duty.job);
-  return {
+  const lane: LaneParts = {
     blobs,
     neighbours: options.embedded?.neighbours() ?? [],
     journal: options.embedded?.isTemporary ? undefined : parts.journals.of(duty),
@@ -287,7 +296,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
     ...laneFetches({ ...parts, origin, ownKey: options.keys?.publicKey }, duty),
     progress: (_, items) =>
       tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
-    keep: (cid) => keepResult(parts, cid),
+    keep: (cid) => keepResult(parts, hex(duty.job), cid),
     outputs: parts.outputs,
     tables: parts.tables.lane,
     lie: options.fault === 'wrong-result',
@@ -295,14 +304,21 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
       ? null
       : (program) => tell(parts, { kind: 'law', program: formatCid(program as Cid) }),
   };
+  // Tables and machines pin what they need.
+  if (duty.task !== undefined) return lane;
+  return withRecordedUses(lane, parts.jobData, {
+    kind: 'job',
+    id: duty.job,
+    submitter: duty.signed.job.submitter,
+  });
 }
 
 /** Pins a lane's result, and releases the oldest one if there are too many. */
-function keepResult({ blobs, results }: Parts, cid: Uint8Array): void {
+function keepResult({ blobs, results }: Parts, job: Hex, cid: Uint8Array): void {
   blobs.pin(cid);
-  results.push(cid);
+  results.push({ job, cid });
   const oldest = results.length > keptResultCountMax ? results.shift() : undefined;
-  if (oldest !== undefined) blobs.release(oldest);
+  if (oldest !== undefined) blobs.release(oldest.cid);
 }
 
 type FetchOptions = Pick<BlobFetch, 'absentMsMax' | 'stalledMsMax'> & {
@@ -321,7 +337,24 @@ export function fetch(
   return fetchBlob({ network, store: blobs, cid, bytesMax, peers, signal, ...limits });
 }
 
-/** Whether a job is ordered and has not ended, by the chain on the disk. */
-function isOpenJob({ stored }: Pick<Parts, 'stored'>, job: Hex): boolean {
-  return stored !== null && new StateCursor(stored.chain.map).job(unhex(job)!)?.ended === null;
+/** Whether a job is open, or was submitted here and may still be ordered. */
+export function isJobActive({ openJobs, pending }: Parts, job: Hex): boolean {
+  return openJobs.has(job) || pending.has(job);
+}
+
+/** What the deletion of jobs' data needs from this node. */
+export function sweepHost(parts: Parts): SweepHost {
+  return {
+    keepMs: parts.options.blobKeepMs,
+    isOpen: (job) => isJobActive(parts, job),
+    release: async (jobs) => {
+      for (const { job, cid } of parts.results) if (jobs.has(job)) parts.blobs.release(cid);
+      parts.results = parts.results.filter(({ job }) => !jobs.has(job));
+      await parts.outputs.prune([...jobs]);
+      await parts.journals.remove((job) => jobs.has(job));
+      await parts.pins.drop(jobs);
+    },
+    expired: () => parts.fleet?.clearCaches(),
+    failed: (reason) => tell(parts, { kind: 'failed', reason, fatal: false }),
+  };
 }

@@ -74,8 +74,8 @@ export async function openBlobStore(options: BlobStoreOptions): Promise<Blobs> {
   const folder: BlobFolder = {
     ...files,
     remove: async (name) => {
-      packs.drop(name);
       await files.remove(name);
+      packs.drop(name);
     },
   };
   for (const { name, bytes } of folder.found) {
@@ -163,7 +163,25 @@ function blobs(
     bytes: quota.bytes,
     close: () => changes.settled(null),
   };
-  return withPacks(files, { quota, packs, store, checked });
+  return withPacks(files, {
+    quota,
+    packs,
+    store,
+    checked,
+    writtenMs: async (name) =>
+      (await stat(folder.pathOf(name)).catch(() => null))?.mtimeMs ?? Infinity,
+    remove: async (name) => {
+      const bytes = quota.size(name) ?? 0;
+      quota.drop(name);
+      await changes
+        .exclusive(name, () => folder.remove(name))
+        .catch((error: unknown) => {
+          // Otherwise a second attempt would report the file as deleted.
+          quota.add(name, bytes);
+          throw error;
+        });
+    },
+  });
 }
 
 /** Writes a new blob whose bytes match its name, after making room for it. */
@@ -178,14 +196,17 @@ function storing(
     bytes: Uint8Array,
     manifest: Uint8Array | null,
     isUpload = false,
+    isRewrite = false,
   ): Promise<void> => {
     if (quota.has(name)) {
       await settled(name);
       return isUpload ? quota.upload(name, false) : quota.touch(name);
     }
-    const evictions = (isUpload ? quota.makeRoomForUpload : quota.makeRoom)(bytes.length).map(
-      (victim) => exclusive(victim, () => folder.remove(victim)),
-    );
+    // A rewritten pack replaces a larger one, and a full store must be able to delete.
+    const victims = isRewrite
+      ? []
+      : (isUpload ? quota.makeRoomForUpload : quota.makeRoom)(bytes.length);
+    const evictions = victims.map((victim) => exclusive(victim, () => folder.remove(victim)));
     quota.add(name, bytes.length);
     if (isUpload) quota.upload(name, false);
     // A blob that is not written yet must not be evicted.

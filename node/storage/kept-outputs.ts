@@ -29,8 +29,13 @@ export function outputKey(job: Uint8Array, valueHash: Uint8Array): Uint8Array {
 }
 
 export type KeptOutputs = {
-  /** Keeps a value; false if there is no room for it. */
-  readonly put: (job: Uint8Array, valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
+  /** Keeps a value; false if there is no room for it. `store` replaces the `put` of the blobs. */
+  readonly put: (
+    job: Uint8Array,
+    valueHash: Uint8Array,
+    value: Uint8Array,
+    store?: Blobs['put'],
+  ) => Promise<boolean>;
   readonly find: (key: Uint8Array) => { readonly job: Hex; readonly cid: Uint8Array } | null;
   /** Releases the outputs of these jobs, and all expired outputs. */
   readonly prune: (jobs?: readonly Hex[]) => Promise<void>;
@@ -127,7 +132,7 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
   }
   makeRoom(0, null);
 
-  const put: KeptOutputs['put'] = async (id, valueHash, value) => {
+  const put: KeptOutputs['put'] = async (id, valueHash, value, store = blobs.put) => {
     const job = hex(id);
     const key = outputKey(id, valueHash);
     const bytes = Math.max(countedBytesMin, outputTag.length + value.length);
@@ -137,7 +142,7 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
     // Reserve the space now, because other lanes write concurrently.
     total += bytes;
     try {
-      const cid = await blobs.put(concatBytes(outputTag, value));
+      const cid = await store(concatBytes(outputTag, value));
       add(job, hex(key), cid, bytes, now());
       const size = Buffer.alloc(4);
       size.writeUint32BE(bytes);

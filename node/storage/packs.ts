@@ -107,6 +107,7 @@ export async function openPack(name: string, path: string, fileBytes: number) {
 export type PackIndex = {
   readonly add: (pack: Pack) => void;
   readonly drop: (name: string) => void;
+  readonly all: () => readonly Pack[];
   readonly find: (cid: Uint8Array) => PackedPlace | null;
 };
 
@@ -116,6 +117,8 @@ export function packIndex(isThere: (name: string) => boolean): PackIndex {
   const numbers = new Map<string, number>();
   /** By digest: the file number times {@link packCountMax}, plus the index in that file. */
   const places = new Map<string, number>();
+  /** The older places of blobs that are in several files. */
+  const copies = new Map<string, readonly number[]>();
   let next = 0;
   // A view of a small array would first move that array out of the JavaScript heap.
   const units = new Array<number>(digestBytes / 2).fill(0);
@@ -125,13 +128,24 @@ export function packIndex(isThere: (name: string) => boolean): PackIndex {
     return String.fromCharCode(...units);
   };
   const packAt = (index: number): Pack | undefined => packs.get(Math.floor(index / packCountMax));
+  const placesOf = (key: string): readonly number[] =>
+    places.has(key) ? [places.get(key)!, ...(copies.get(key) ?? [])] : [];
+  const setPlaces = (key: string, [first, ...others]: readonly number[]): void => {
+    if (first === undefined) places.delete(key);
+    else places.set(key, first);
+    if (others.length === 0) copies.delete(key);
+    else copies.set(key, others);
+  };
   const drop = (name: string): void => {
     const number = numbers.get(name);
     const pack = number === undefined ? undefined : packs.get(number);
     if (number === undefined || pack === undefined) return;
     for (let at = 0; at < pack.digests.length; at += digestBytes) {
       const key = keyAt(pack.digests, at);
-      if (places.get(key) === number * packCountMax + at / digestBytes) places.delete(key);
+      setPlaces(
+        key,
+        placesOf(key).filter((place) => packAt(place) !== pack),
+      );
     }
     packs.delete(number);
     numbers.delete(name);
@@ -141,11 +155,15 @@ export function packIndex(isThere: (name: string) => boolean): PackIndex {
       drop(pack.name);
       packs.set(next, pack);
       numbers.set(pack.name, next);
-      for (let at = 0; at < pack.digests.length; at += digestBytes)
-        places.set(keyAt(pack.digests, at), next * packCountMax + at / digestBytes);
+      for (let at = 0; at < pack.digests.length; at += digestBytes) {
+        const key = keyAt(pack.digests, at);
+        if (places.has(key)) copies.set(key, placesOf(key));
+        places.set(key, next * packCountMax + at / digestBytes);
+      }
       next += 1;
     },
     drop,
+    all: () => [...packs.values()],
     find: (cid) => {
       if (cidCodec(cid as Cid) !== rawCodec) return null;
       const found = places.get(keyAt(cid, cid.length - digestBytes));

@@ -18,6 +18,9 @@ export type Quota = {
   readonly pin: (name: string) => void;
   readonly release: (name: string) => void;
   readonly isPinned: (name: string) => boolean;
+  readonly isUpload: (name: string) => boolean;
+  /** The names of all files, without uploads that are still arriving. */
+  readonly files: () => readonly string[];
   /**
    * Which blobs to evict so that `bytes` more fit: least recently used first, uploads last. They
    * are removed from the account.
@@ -135,6 +138,11 @@ export function openQuota(
         else pins.set(name, count - 1);
       }),
     isPinned: (name) => pins.has(name),
+    isUpload: (name) => {
+      forgetOldUploads();
+      return uploads.has(name);
+    },
+    files: () => [...sizes.keys()].filter((name) => !open.has(name)),
     makeRoom: (bytes) => {
       forgetOldUploads();
       return victimsAmong(bytes, [stale, uploads.keys()]);

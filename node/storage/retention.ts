@@ -28,6 +28,8 @@ export type JobPins = {
   ) => Promise<void>;
   /** Releases the blobs of jobs that have ended or can no longer be included. */
   readonly follow: (chain: ChainState) => void;
+  /** Releases the blobs of these jobs, even if they could be resubmitted, and waits for all releases. */
+  readonly drop: (jobs: ReadonlySet<Hex>) => Promise<void>;
   /** Resolves when all pending releases are done. */
   readonly settled: () => Promise<void>;
 };
@@ -101,6 +103,15 @@ export function jobPins(blobs: Blobs): JobPins {
       blobs.release(listCid(root));
     }
   };
+  const letGo = (id: Hex): void => {
+    const { job, roots, done } = held.get(id)!;
+    held.delete(id);
+    const released = done.then(() => release(job, roots)).finally(() => releasing.delete(released));
+    releasing.add(released);
+  };
+  const settled: JobPins['settled'] = async () => {
+    await Promise.all(releasing);
+  };
   return {
     hold,
     restore: async (store, submissions, chain) => {
@@ -116,23 +127,20 @@ export function jobPins(blobs: Blobs): JobPins {
     follow: (chain) => {
       const open = openJobs(chain);
       const cursor = new StateCursor(chain.map);
-      for (const [id, { job, roots, done }] of held) {
+      for (const [id, { job }] of held) {
         // A job that was never included may be resubmitted, so its blobs are kept for longer.
         const isOver = (): boolean =>
           job.includeByMs + jobLifeMsMax <= chain.header.timeMs ||
           cursor.usedNonce(job.submitter, job.nonce) ||
           cursor.job(unhex(id)!) !== null;
-        if (open.has(id) || !isOver()) continue;
-        held.delete(id);
-        const released = done
-          .then(() => release(job, roots))
-          .finally(() => releasing.delete(released));
-        releasing.add(released);
+        if (!open.has(id) && isOver()) letGo(id);
       }
     },
-    settled: async () => {
-      await Promise.all(releasing);
+    drop: (jobs) => {
+      for (const id of held.keys()) if (jobs.has(id)) letGo(id);
+      return settled();
     },
+    settled,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Stores batches of small blobs in shared files, and reads them back. */
+
 import { open, readFile } from 'node:fs/promises';
 import { assert } from '../../protocol/assert.ts';
 import {
@@ -12,6 +13,7 @@ import { smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import type { BlobStore, FileSource } from '../base/interfaces.ts';
 import { nameBlob, pinName } from './blob-files.ts';
+import { type BlobEraser, blobEraser, type EraserParts } from './erase.ts';
 import { StorageError } from './error.ts';
 import {
   decodePack,
@@ -25,7 +27,7 @@ import {
 import type { Quota } from './quota.ts';
 
 /** The blob store, with additional functions for the network. */
-export type Blobs = BlobsOfFiles & SmallBlobs;
+export type Blobs = BlobsOfFiles & SmallBlobs & BlobEraser;
 
 /** A store in which each blob has a file of its own. */
 export type BlobsOfFiles = BlobStore & {
@@ -113,14 +115,13 @@ export type CheckedFile = <T>(
   work: (path: string, named: Cid) => Promise<T | null>,
 ) => Promise<T | null>;
 
-type FileParts = {
-  readonly quota: Quota;
-  readonly packs: PackIndex;
+type FileParts = Omit<EraserParts, 'checked'> & {
   readonly store: (
     name: string,
     bytes: Uint8Array,
     manifest: Uint8Array | null,
     isUpload?: boolean,
+    isRewrite?: boolean,
   ) => Promise<void>;
   readonly checked: CheckedFile;
 };
@@ -134,7 +135,8 @@ const returnedBytesMax = 1024 * 1024;
 const readBytesMin = 64 * 1024;
 
 /** Wraps a store so that small blobs can share files. */
-export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }: FileParts): Blobs {
+export function withPacks(files: BlobsOfFiles, parts: FileParts): Blobs {
+  const { quota, packs, store, checked } = parts;
   const packed = (cid: Uint8Array): PackedPlace | null => (isCid(cid) ? packs.find(cid) : null);
   /** The pack location of a blob that has no file of its own. */
   const find = (cid: Uint8Array): PackedPlace | null => {
@@ -155,11 +157,15 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
 
   const { keepFile, ...pinning } = packPins(quota, packs);
 
-  const putPack = async (blobs: readonly NamedBytes[], isUpload: boolean): Promise<void> => {
+  const putPack = async (
+    blobs: readonly NamedBytes[],
+    isUpload: boolean,
+    isRewrite = false,
+  ): Promise<void> => {
     const bytes = encodePack(blobs);
     const { cid, manifest } = nameBlob(bytes);
     const name = packName(cid);
-    await store(name, bytes, manifest, isUpload);
+    await store(name, bytes, manifest, isUpload, isRewrite);
     packs.add(decodePack(name, bytes, bytes.length)!);
     for (const { digest } of blobs) {
       const blob = formatCid(rawCid(digest));
@@ -236,6 +242,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       return files.path(cid);
     },
     ...pinning,
+    ...blobEraser(parts, (blobs) => putPack(blobs, false, true)),
   };
 }
 

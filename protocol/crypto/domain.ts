@@ -68,6 +68,8 @@ export type SignatureDomain =
   | 'ready'
   | 'seat-peer'
   | 'gate'
+  | 'forget'
+  | 'forgotten'
   | 'presence'
   | 'address'
   | 'validator-name'

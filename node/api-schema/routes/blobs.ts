@@ -17,6 +17,12 @@ export const blobDeclarations = {
     method: 'post',
     path: '/v1/blobs',
     summary: 'Store a blob',
+    headers: z.object({
+      'Blob-Keep': z
+        .literal('true')
+        .optional()
+        .openapi({ description: 'Exempts the blob from `job forget` and the retention time.' }),
+    }),
     body: { types: [bytesType], bytesMax: blobBytesMax },
     answers: stored,
     problems: [429, 507],

@@ -1,7 +1,9 @@
 /** Declares the routes for jobs, their results and their output files. */
+
 import { z } from '@hono/zod-openapi';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 import { jobNameMax } from '../../base/interfaces.ts';
+import { forgetCodec, forgetViewSchema } from '../forget-view.ts';
 import {
   acceptedJobSchema,
   cborType,
@@ -117,6 +119,14 @@ export const jobDeclarations = {
     params: idParams,
     answers: jobAnswer,
     problems: [404, 409],
+  },
+  forgetJobs: {
+    method: 'post',
+    path: '/v1/job-deletions',
+    summary: 'Ask all nodes to delete the data of jobs, with the signature of their submitter',
+    body: { types: [cborType], bytesMax: forgetCodec.bytesMax },
+    answers: jsonAnswer('The report of each validator.', forgetViewSchema),
+    problems: [429],
   },
   outputSupport: {
     method: 'get',

@@ -25,7 +25,7 @@ export const dataPut = defineCommand({
       const { output, signal } = context;
       const bytes = await checkFile(values.file);
       const source = createReadStream(values.file, { highWaterMark: 1024 * 1024 });
-      const sent = client.putBlob(counted(source, bytes, context), { signal });
+      const sent = client.putBlob(counted(source, bytes, context), { signal, keep: true });
       const cid = formatCid(await sent.finally(() => source.destroy()));
       output.result({ cid, bytes }, cid);
       return undefined;

@@ -17,8 +17,9 @@ import {
   type SignedTransaction,
   signedTransactionCodec,
 } from '../../../protocol/account/transaction.ts';
-import { hex } from '../../../protocol/bytes.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
 import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle/blob.ts';
@@ -30,6 +31,7 @@ import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import { joinBlobs } from '../../api-schema/blob-set.ts';
 import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
+import { type ForgetView, signForget } from '../../api-schema/forget-view.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type AcceptedJob,
@@ -132,6 +134,9 @@ export {
 /** With `ifLacking`, the client first asks whether the node has the bytes, unless they are small. */
 type Putting = Asking & { readonly ifLacking?: boolean };
 
+/** `keep` exempts the blob from `forget` and from the node's retention time. */
+type PuttingOne = Putting & { readonly keep?: boolean };
+
 /** The options of {@link createClient}. */
 export type ClientOptions = TransportOptions & {
   /** Called for each read of the latest state that has a `staleWarning`. */
@@ -180,6 +185,11 @@ export type Client = StoreEndpoints & {
   readonly uplink?: (inputBytes: number, asking?: Asking) => Promise<number | null>;
   /** Stops the node from announcing the job. The job may still be ordered. */
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
+  /** Asks all nodes to delete the data of jobs. `keys` are those of their submitter. */
+  readonly forget: (
+    ids: readonly string[],
+    options: Asking & { readonly keys: SeatKeys; readonly network: Uint8Array },
+  ) => Promise<ForgetView>;
   /** Looks up an account and its balance by public key (not verified). */
   readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
   /** Lists machines by address (not verified). */
@@ -220,7 +230,7 @@ export type Client = StoreEndpoints & {
   /** The node's proof of whether a nonce was used before its deadline. Not checked. */
   readonly expiryProof?: (signed: SignedNonce, asking?: Asking) => Promise<Uint8Array>;
   /** Uploads bytes or a stream. A stream is read once and never fully buffered. */
-  readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
+  readonly putBlob: (source: BlobSource, asking?: PuttingOne) => Promise<Cid>;
   /** Uploads many blobs of at most 16 KiB each, in one request if the node supports that. */
   readonly putBlobs: (blobs: readonly Uint8Array[], asking?: Putting) => Promise<readonly Cid[]>;
   readonly putList: (entries: readonly Uint8Array[], asking?: Putting) => Promise<Cid>;
@@ -335,7 +345,7 @@ function chainEndpoints(
 
 function jobEndpoints(
   transport: Transport,
-): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> &
+): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel' | 'forget'> &
   Part<'output' | 'keepsOutputs' | 'uplink'> {
   const slow = { answerMs: receiptAnswerMs };
   const inTurn = submissionQueue();
@@ -373,6 +383,14 @@ function jobEndpoints(
           throw error;
         },
       ),
+    forget: async (ids, { keys, network, ...asking }) => {
+      const body = signForget(
+        ids.map((id) => unhex(checkedId(id))!),
+        keys,
+        network,
+      );
+      return call(transport, routes.forgetJobs, { body, ...slow }, asking);
+    },
     cancel: async (id, asking) => {
       await download(transport, routes.cancelJob, byId(id), jsonBytesMax, asking);
     },
@@ -452,14 +470,15 @@ function blobEndpoints(
     const names = missing.length === cids.length ? null : new Set(missing.map(hex));
     return cids.map((cid) => names?.has(hex(cid)) ?? true);
   };
-  const putBlob: Client['putBlob'] = async (source, asking) => {
+  const putBlob: Client['putBlob'] = async (source, { keep, ...asking } = {}) => {
+    const headers = keep ? { 'blob-keep': 'true' } : {};
     if (source instanceof Uint8Array) {
       const cid = blobCid(source);
-      if (!(await wanted([cid], source.length, asking))[0]) return cid;
-      const put = () => call(transport, routes.putBlob, { body: source }, asking);
+      if (!keep && !(await wanted([cid], source.length, asking))[0]) return cid;
+      const put = () => call(transport, routes.putBlob, { body: source, headers }, asking);
       return named(await explained(transport, put, asking), cid);
     }
-    const put = () => putStream(transport, source, idleMs, asking);
+    const put = () => putStream(transport, source, headers, idleMs, asking);
     const [value, cid] = await explained(transport, put, asking);
     return named(value, cid);
   };
@@ -534,6 +553,7 @@ async function explained<T>(
 async function putStream(
   transport: Transport,
   source: BlobSource,
+  headers: Readonly<Record<string, string>>,
   idleMs: number,
   asking: Asking | undefined,
 ): Promise<readonly [BlobView, Cid]> {
@@ -542,7 +562,7 @@ async function putStream(
   try {
     const bytes = await transport.bytes(
       {
-        ...requestTo(routes.putBlob, { body: upload.body }),
+        ...requestTo(routes.putBlob, { body: upload.body, headers }),
         accept: 'application/json',
         signal: AbortSignal.any(signals),
       },

@@ -115,5 +115,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     transitionCost: notForViews,
     watch: notForViews,
     stop: notForViews,
+    keepBlob: notForViews,
+    forget: notForViews,
+    isForgotten: async () => false,
   };
 }

@@ -51,6 +51,8 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
   };
   return {
     has: async (cid) => held.has(nameText(cid) ?? ''),
+    storedNames: async () => new Set(held.keys()),
+    erase: () => Promise.reject(new Error('tests of deletion use real files')),
     storedBytes: (cid) => held.get(nameText(cid) ?? '')?.length ?? null,
     put: async (bytes) => {
       const { cid } = nameBlob(bytes);

@@ -98,6 +98,13 @@ export async function runOnNetwork(
     const { audit, conclusion } = auditStaged(receipt, trustFor(plan, session.trust), {
       audited: each.map((jobs) => jobs.map((job) => job.audit)),
     });
+    const proved = new Set(
+      stages.flatMap(({ jobs }) => jobs.map(({ prepared }) => hex(prepared.id))),
+    );
+    await forgetReplaced(
+      submitted.map(hex).filter((id) => !proved.has(id)),
+      session,
+    );
     const last = stages.at(-1)!.jobs[0]!;
     return {
       ...last,
@@ -117,6 +124,23 @@ export async function runOnNetwork(
   } finally {
     await Promise.all([scratch.close(), session.files.remove(shared.sandbox.programPath)]);
   }
+}
+
+/** The receipt does not name a replaced attempt, so `job forget` would miss its intermediate rows. */
+async function forgetReplaced(
+  jobs: readonly string[],
+  { node, keys, gateway, signal, emit }: JobSession,
+): Promise<void> {
+  if (jobs.length === 0) return;
+  const view = await node
+    .forget(jobs, { keys, network: gateway.network, signal })
+    .catch(() => null);
+  if (view?.nodes.every(({ state }) => state === 'confirmed')) return;
+  const ids = jobs.map((id) => id.slice(0, 12)).join(' ');
+  emit({
+    kind: 'note',
+    text: `the receipt omits replaced attempts; to delete their data: anwansi job forget ${ids}`,
+  });
 }
 
 /** Uploads the engine, once for all jobs. */

@@ -1,0 +1,130 @@
+/** The command `job forget`: asks all nodes to delete the data of jobs. */
+import { stat } from 'node:fs/promises';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import { jobId } from '../../../protocol/job/job.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
+import { isBundle, readBundle } from '../../../protocol/receipt/job/bundle.ts';
+import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
+import { isStaged, readStaged } from '../../../protocol/receipt/job/staged.ts';
+import {
+  type ForgetReport,
+  type ForgetView,
+  forgetJobCountMax,
+} from '../../api-schema/forget-view.ts';
+import { withoutEnvelope } from '../../python/receipt/envelope.ts';
+import { keyFile, ownKeys } from '../account/keys.ts';
+import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { findJob } from './find-job.ts';
+
+export const jobForget = defineCommand({
+  name: 'job forget',
+  summary: 'Ask all nodes to delete the inputs, results and output files of your jobs.',
+  examples: [
+    [
+      'anwansi job forget pay.receipt --key-file jobs.key',
+      'All jobs of a receipt, which stays valid.',
+    ],
+    ['anwansi job forget 1a2b3c4d 5e6f7a8b', 'Jobs by id. Save their receipts first.'],
+  ],
+  arguments: { jobs: { kind: 'text', describe: 'Receipts, job ids or job names.', many: true } },
+  options: { ...nodeOptions, keyFile },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal, resolvePath } = context;
+      const genesis = await client.genesis({ signal });
+      const keys = await ownKeys(genesis, values.keyFile, context);
+      const network = networkId(genesis);
+      const ids = new Set<string>();
+      for (const word of values.jobs) {
+        const isFile = (await stat(resolvePath(word)).catch(() => null))?.isFile();
+        // Nodes confirm a job that they do not know, so a mistyped id must fail here.
+        if (!isFile)
+          ids.add((await client.job(await findJob(client, word, signal), { signal })).id);
+        else for (const id of await jobsOfReceipt(resolvePath(word), network)) ids.add(id);
+      }
+      if (ids.size > forgetJobCountMax)
+        throw usageError(
+          `these are ${ids.size} jobs`,
+          `Forget at most ${forgetJobCountMax} at a time.`,
+        );
+      const jobs = [...ids];
+      const { nodes } = await client.forget(jobs, { keys, network, signal });
+      const confirmed = nodes.every(({ state }) => state === 'confirmed');
+      output.result({ jobs, confirmed, nodes }, nodes.flatMap(nodeLines).join('\n'));
+      output.note(
+        'blocks still have the query or parameters, and any short result or error message',
+      );
+      if (nodes.some(({ kept }) => kept.some(({ isProgram }) => !isProgram)))
+        output.warn('some of the data was kept, for the reasons above');
+      if (confirmed) return exitCodes.done;
+      output.warn('not every validator has confirmed; run this command again later');
+      return exitCodes.network;
+    }),
+});
+
+/** The file is not verified: nodes check for themselves whose jobs these are. */
+async function jobsOfReceipt(path: string, network: Uint8Array): Promise<readonly string[]> {
+  const { readProof } = await import('../verify/read-proof.ts');
+  const file = withoutEnvelope(await readProof(path));
+  const parts = isStaged(file)
+    ? readStaged(file).value?.stages.flat()
+    : isBundle(file)
+      ? readBundle(file).value?.segments.map(({ receipt }) => receipt)
+      : undefined;
+  return (parts ?? [file]).map((bytes) => {
+    const job = tryDecode(receiptCodec, bytes)?.job.job;
+    if (job === undefined)
+      throw usageError(`${path} is not the receipt of a job`, 'Give a receipt or a job id.');
+    if (!sameBytes(job.network, network))
+      throw usageError(
+        `${path} is from another network`,
+        'Name a node of that network with --api.',
+      );
+    return hex(jobId(job));
+  });
+}
+
+const stateTexts: Readonly<Record<ForgetReport['state'], string>> = {
+  confirmed: 'confirmed',
+  'job-open': 'NOT confirmed: a job is still open there, so its data is kept',
+  working: 'NOT confirmed: still deleting',
+  workers: 'NOT confirmed: a worker of its fleet has not cleared its cache',
+  'no-record':
+    'NOT confirmed: it does not know the job, but has older data that only blobs.keep_days deletes',
+  'no-answer': 'NOT confirmed: it is offline, or runs an earlier release',
+};
+
+const keptTexts: Readonly<Record<ForgetReport['kept'][number]['why'], string>> = {
+  job: 'also used by',
+  'data-put': 'stored with `data put`',
+  earlier: 'stored before an upgrade or a restore; only blobs.keep_days deletes it',
+  'in-use': 'needed by a table, a machine or an open job; deleted after that',
+  upload: 'uploaded again within the last hour; deleted after that',
+};
+
+function nodeLines({
+  key,
+  seat,
+  isOwn,
+  state,
+  deletedBytes,
+  kept,
+}: ForgetView['nodes'][number]): readonly string[] {
+  const place = seat !== null ? `seat ${seat}` : isOwn ? 'this node' : 'former or next validator';
+  const bytesText = (bytes: number): string => `${bytes.toLocaleString('en')} bytes`;
+  const groups = Map.groupBy(
+    kept,
+    ({ isProgram, bytes, why }) =>
+      `kept ${isProgram ? 'the program' : bytesText(bytes)}: ${keptTexts[why]}`,
+  );
+  return [
+    `${place}${key ? ` (${shortened(key)})` : ''}  ${stateTexts[state]}${deletedBytes > 0 ? `; deleted ${bytesText(deletedBytes)}` : ''}`,
+    ...[...groups].map(
+      ([text, users]) =>
+        `  ${text}${users.flatMap(({ job }) => (job ? [` job ${shortened(job)}`] : [])).join(',')}`,
+    ),
+  ];
+}
