@@ -1,6 +1,7 @@
 // Goal: a seat runs real jobs on its fleet and is paid, even if a worker or the server is killed. A
 // worker that gives wrong results is identified. A node without a fleet loads no fleet code.
 // Method: four nodes, nats-server and workers as processes, and the command line.
+
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -19,6 +20,7 @@ import {
   type TestProcess,
 } from '../../support/fleet/nats.ts';
 import { type Fleet, startFleet } from '../../support/nodes/process-network.ts';
+import { findMarker } from '../../support/storage/find-marker.ts';
 
 const place = newPlace();
 afterAll(() => place.remove());
@@ -27,7 +29,7 @@ afterAll(() => place.remove());
 describe.skipIf(lacksNats)('a seat with a fleet', () => {
   let network: Fleet;
   let nats: TestFleet;
-  const patiently = { timeout: 60_000, interval: 200 };
+  const longTimeout = { timeout: 60_000, interval: 200 };
   const odd = (kind: string) => [join(packageRoot, 'test/support/fleet/faulty-worker.ts'), kind];
   const ready = async (worker: TestProcess) => worker.says('ready worker').then(() => worker);
   const findings = async () =>
@@ -55,7 +57,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', () => {
       const [latest] = (await network.client(0).duties()).data;
       expect(latest?.why).toMatch(/paid for|not paid/);
       return latest!;
-    }, patiently);
+    }, longTimeout);
     return { result: await readFile(join(place.directory, 'out.json'), 'utf8'), duty };
   }
   const primes = () => run('primes', '--params', '{"from":0,"to":20000000}', '--subtasks', '8');
@@ -66,7 +68,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', () => {
 
   test('warns when it has no workers', async () => {
     const expected = [{ state: 'warning', cause: 'No worker takes tasks.' }];
-    await vi.waitFor(async () => expect(await findings()).toMatchObject(expected), patiently);
+    await vi.waitFor(async () => expect(await findings()).toMatchObject(expected), longTimeout);
   });
 
   test('identifies and ignores a wrong worker once the lane has accepted another result', async () => {
@@ -119,6 +121,17 @@ describe.skipIf(lacksNats)('a seat with a fleet', () => {
     expect(tasks.done).toBeGreaterThan(before.tasks.done);
     const metrics = await fetch(`http://127.0.0.1:${network.machines[0]!.ports.metrics}/metrics`);
     expect(await metrics.text()).toContain(`anwansi_fleet_done_tasks ${tasks.done}\n`);
+  });
+
+  test('confirms that a job is forgotten once its workers have cleared their caches', async () => {
+    const [latest] = (await network.client(0).duties()).data;
+    expect(await findMarker(nats.directory, 'word39999')).not.toEqual([]);
+    const words = ['job', 'forget', latest!.job, '--api', network.client(1).url];
+    await vi.waitFor(
+      async () => expect((await anwansi(words, { place })).exitCode).toBe(0),
+      longTimeout,
+    );
+    expect(await findMarker(nats.directory, 'word39999')).toEqual([]);
   });
 });
 

@@ -15,7 +15,11 @@ import { afterEach } from 'vitest';
 import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import type { NetworkEvent } from '../../../node/network/limits.ts';
 import { networkNames, topics } from '../../../node/network/limits.ts';
-import { createLibp2pNetwork, type Libp2pNetwork } from '../../../node/network/network.ts';
+import {
+  createLibp2pNetwork,
+  type Libp2pNetwork,
+  type Libp2pNetworkOptions,
+} from '../../../node/network/network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
@@ -34,7 +38,7 @@ afterEach(async () => {
 /** Creates one of our hosts without starting it. It is stopped after the test. */
 export async function ours(
   name: string,
-  options: { network?: Uint8Array; peers?: string[]; listen?: string[]; discover?: boolean } = {},
+  options: Partial<Libp2pNetworkOptions> = {},
 ): Promise<Ours> {
   const events: NetworkEvent[] = [];
   const one = await createLibp2pNetwork({

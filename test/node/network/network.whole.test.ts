@@ -45,6 +45,9 @@ const judgeLines = [
     `W${line}`,
     'test/node/network/slow-line.whole.test.ts',
   ]),
+  ...['W106', 'W107'].map((line) => [line, 'test/node/network/closed.test.ts']),
+  ...['W108', 'W109'].map((line) => [line, 'test/node/runtime/members.test.ts']),
+  ['W110', 'test/node/runtime/forget.test.ts'],
   ['W95', 'test/node/network/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [line, 'test/node/network/gossip-direct.whole.test.ts']),
   ...['W52', 'W53', 'W54', 'W55', 'W62'].map((line) => [

@@ -1,4 +1,4 @@
-/** Node processes of any checkout on a wide-area network, set up as in docs/operating/first-network.md. */
+/** Node processes of any checkout on a wide-area network, set up with its own commands. */
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
