@@ -130,7 +130,10 @@ test('three members expel the fourth, and seat a replacement', async () => {
   const heir = await init('heir');
   const { key: owner } = await json('d', 'account key --key-file jobs.key');
   await cli('d', `node entrust --to ${owner}`);
-  await cli('d', `node rekey ${paid} --data-dir heir --token-file d/api-token`);
+  await cli(
+    'd',
+    `node rekey ${paid} --data-dir heir --token-file d/api-token --api ${client('d').url}`,
+  );
   await start('c', refusing);
   await start('heir', closed);
   for (const name of ['d', 'heir'])

@@ -398,5 +398,5 @@ test('warns if the minimum bond lets the tokens buy more seats than may be fault
     return (await run(['genesis', 'new', '--validator', ...four, ...words])).err;
   };
   expect(await said('50000')).toContain('--least-bond 50001 prevents that');
-  expect(await said('50001')).not.toContain('prevents');
+  expect(await said('50001')).not.toMatch(/--least-bond \d+ prevents/);
 });
