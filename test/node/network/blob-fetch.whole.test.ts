@@ -121,22 +121,6 @@ describe('fetching a blob', () => {
     expect(t.blamed).toEqual([]);
   });
 
-  test('spreads the block requests over the peers that have the blob', async () => {
-    const { giver, taker } = world();
-    const slow: Spoil = () => new Promise((resolve) => setTimeout(() => resolve(null as never), 2));
-    const givers = await Promise.all(['a', 'b', 'c'].map((name) => giver(name, slow)));
-    const t = await taker();
-    const bytes = pattern(16 * blobBlockBytes);
-    const cids = await Promise.all(givers.map(({ store }) => store.put(bytes)));
-    await t.take(cids[0]!);
-    const all = givers.flatMap(({ asked }) => blocksOf(asked));
-    expect(
-      all.sort((x, y) => x - y),
-      'each once',
-    ).toEqual(Array.from({ length: 16 }, (_, i) => i));
-    for (const { asked } of givers) expect(blocksOf(asked).length).toBeGreaterThan(1);
-  });
-
   test('drops a lying peer, reports it once, and finishes with the honest peer', async () => {
     const { giver, taker } = world();
     const bytes = pattern(4 * blobBlockBytes + 5);

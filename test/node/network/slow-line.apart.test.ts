@@ -7,6 +7,7 @@ import { abortable, wait } from '../../../node/base/async.ts';
 import type { Network, PeerLine } from '../../../node/base/interfaces.ts';
 import { createTransport } from '../../../node/client/http/transport.ts';
 import { withTransfer } from '../../../node/client/jobs/deadlines.ts';
+import { blobRequestCodec } from '../../../node/network/blob-codec.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { compress } from '../../../node/network/compression.ts';
 import { NetworkError } from '../../../node/network/error.ts';
@@ -241,4 +242,37 @@ describe('deadlines', () => {
     const transfer = { itemBytes: 1e7, programBytes: 1e6, bytesPerSecond };
     expect(withTransfer(job, transfer, 4).slowItemMs).toBe(ms);
   });
+});
+
+test('the blocks of a blob are requested once each, from all peers that have it', async () => {
+  const quota = { quotaBytes: 32 * blobBlockBytes };
+  const source = openMemoryBlobs(quota);
+  const cid = await source.put(new Uint8Array(16 * blobBlockBytes));
+  const asked: Record<string, number[]> = { a: [], b: [], c: [] };
+  const request = async (peer: string, _protocol: string, body: Uint8Array) => {
+    const wanted = blobRequestCodec.decode(body);
+    if (wanted.kind === 'block') asked[peer]!.push(wanted.index);
+    await wait(2);
+    return answerBlob(source, body);
+  };
+  const store = openMemoryBlobs(quota);
+  const peers = () => Object.keys(asked);
+  await outcomeAfter(
+    1_000,
+    fetchBlob({
+      network: { request } as never,
+      store,
+      cid,
+      peers,
+      signal,
+      bytesMax: quota.quotaBytes,
+    }),
+  );
+  expect(await store.has(cid)).toBe(true);
+  expect(
+    Object.values(asked)
+      .flat()
+      .sort((x, y) => x - y),
+  ).toEqual([...Array(16).keys()]);
+  for (const blocks of Object.values(asked)) expect(blocks.length).toBeGreaterThan(1);
 });
