@@ -130,11 +130,13 @@ async function compareFiles(
   if (work.items === 0)
     return { input: mismatch(name, false, 'the job had no input'), copy: { cids: [] } };
   const isSingle = tables.length + namedPaths(copies.files).length === 1;
-  // Where the pages are the items, their content ids are enough, and no page has to be read.
+  // Where the pages are the items, their content ids are enough, and no page has to be fetched.
+  // An export is read like any file, which also shows whether the program takes pages as they are.
   const cids = tables
     .flatMap(({ pages }) => pages.filter(({ rows }) => rows > 0))
     .map(({ cid }) => cid);
-  if (copies.files.length === 0 && work.keep === undefined && work.match(cids) === 'same')
+  const hasCopy = copies.files.length > 0 || tables.some(({ exported }) => exported !== undefined);
+  if (!hasCopy && work.keep === undefined && work.match(cids) === 'same')
     return { input: compareItems({ name, isSingle }, cids, work), copy: { cids } };
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
   let read: ReadInput | undefined;

@@ -6,6 +6,7 @@ import { auditTableProof, tableTerms } from '../../../protocol/receipt/table/aud
 import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
 import { oneLine } from '../../base/text.ts';
+import type { InputFile } from '../../program/input.ts';
 import { tablesLike } from '../../sql/match-files.ts';
 import { TableError } from '../tables/error.ts';
 import {
@@ -25,7 +26,12 @@ import { idText } from './table-facts.ts';
 export const sideFileCheck = 'table-input';
 
 /** A proved version of a table. Its pages are read when they are needed. */
-export type NetworkTable = SavedVersion & InputVersion & { readonly label: string };
+export type NetworkTable = SavedVersion &
+  InputVersion & {
+    readonly label: string;
+    /** The reader's file with its rows. */
+    readonly exported?: InputFile | undefined;
+  };
 
 export type SideFileEvidence = {
   readonly findings: readonly ReportFinding[];
@@ -93,6 +99,7 @@ export async function sideFileEvidence(
   const tables = versions.map((version, at) => ({
     ...version,
     label: `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`,
+    exported: exported.value!.get(version)?.file,
     page: exported.value!.get(version)?.page ?? fetchedPages(version, request),
   }));
   const cautions = versions
@@ -105,7 +112,10 @@ export async function sideFileEvidence(
 }
 
 /** `isConfirmed`: the reader's file has the name of the table, or there is no other table. */
-type MatchedExport = Pick<InputVersion, 'page'> & { readonly isConfirmed: boolean };
+type MatchedExport = Pick<InputVersion, 'page'> & {
+  readonly file: InputFile;
+  readonly isConfirmed: boolean;
+};
 
 async function readExports(
   versions: readonly SavedVersion[],
@@ -126,7 +136,7 @@ async function readExports(
       );
     for (const version of same.filter((one) => !pages.get(one)?.isConfirmed)) {
       const isConfirmed = versions.length === 1 || (alike.length === 1 && alike[0] === version);
-      pages.set(version, { page: made.page, isConfirmed });
+      pages.set(version, { page: made.page, file, isConfirmed });
     }
   }
   return holds('each export has the rows of a proved version', pages);

@@ -79,6 +79,14 @@ export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
     chosen: { added: {}, file: helper },
   },
   {
+    name: 'a part of a package as data',
+    fields: [],
+    expect: 'caution',
+    says: /fees.eur as data/,
+    honest: { added: { 'fees/__init__.py': '', 'fees/eur': '1' } },
+    chosen: { added: { 'fees/__init__.py': '' }, file: { 'fees/eur': '1' } },
+  },
+  {
     name: 'data as a module',
     fields: [],
     expect: 'caution',

@@ -2,14 +2,19 @@
 // Method: the same files under their right names and under others, for exports, folders and chains.
 
 import { expect, test } from 'vitest';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { compareQuery } from '../../../../node/client/engines/sql/verify/query-input.ts';
 import { verify } from '../../../../node/client/index.ts';
 import type { JobReport } from '../../../../node/client/verify/chain.ts';
+import { claimedWork } from '../../../../node/client/verify/input.ts';
+import { compareJobInput } from '../../../../node/client/verify/job-copies.ts';
 import { movedFileCautions } from '../../../../node/client/verify/linked-files.ts';
 import { inputsByStep } from '../../../../node/client/verify/query-chain.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { isScattered } from '../../../../node/sql/match-files.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import { signedReceipt } from '../../../support/choices/submission.ts';
 import { queryReceipt } from '../../../support/receipt/query-scene.ts';
 import { released3, undecided } from '../../../support/released/stored-files.ts';
 
@@ -104,3 +109,63 @@ test.each(['job', 'sorted'] as const)(
     expect(await codeWith(Object.values(tables).reverse())).not.toBeNull();
   },
 );
+
+/** A table of the network with one page. */
+function networkTable(name: string, line: string, exportName: string) {
+  const pages = [{ cid: blobCid(utf8(line)), rows: 1, bytes: line.length }];
+  return {
+    name,
+    label: name,
+    pages,
+    page: async () => utf8(line),
+    exported: file(exportName),
+  } as never;
+}
+
+const workOf = (receipt: Uint8Array) => ({
+  ...claimedWork(receipt, {} as never)!,
+  signal: new AbortController().signal,
+});
+
+test.each([
+  ['costs.jsonl', 'income.csv', []],
+  ['export.jsonl', 'income.csv', []],
+  ['income.jsonl', 'costs.csv', ['AUDIT_OTHER_TABLE']],
+])(
+  'the network table costs as %s, beside the income in %s, gives %j',
+  async (exported, name, codes) => {
+    const tables = { income: 'n\n5\n', costs: '{"key":"a","n":2}\n' };
+    const receipt = await queryReceipt({
+      form: 'job',
+      query: 'select sum(income.n - costs.n) from income, costs',
+      tables,
+    });
+    const { sql } = (await verify(receipt, { trust: 'dev' })) as JobReport;
+    const copies = {
+      name: '',
+      files: [memoryFile(name, utf8(tables.income))],
+      tables: [networkTable('costs', '["a",{"n":2}]\n', exported)],
+      results: new Map(),
+    };
+    const { input, linked, checks } = await compareQuery(sql!, copies, workOf(receipt));
+    expect([input.status, linked[0]!.status, checks!.cautions]).toEqual(['same', 'same', []]);
+    expect(checks!.findings.map(({ code }) => code)).toEqual(codes);
+  },
+);
+
+test.each([
+  ['wordcount', '', true],
+  ['mean', '{"column":2,"digits":2}', false],
+])('the pages of an exported table can be the items of %s', async (name, parameters, isSame) => {
+  const line = '["a",2]\n';
+  const { bytes: program } = await loadProgram(name, String);
+  const work = workOf(await signedReceipt({ program, parameters, items: [line] }));
+  const tables = [networkTable('bank', line, 'bank.jsonl')];
+  const copies = {
+    work,
+    given: { name: '', files: [], tables },
+    side: { tables, findings: [], parts: [] },
+  };
+  const { input } = await compareJobInput(copies as never, { copies: {} } as never);
+  expect(input.status === 'same').toBe(isSame);
+});

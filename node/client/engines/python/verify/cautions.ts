@@ -78,10 +78,12 @@ function roleCautions({ added, files }: ScriptRecipe): readonly string[] {
   const topOf = ({ name }: SideFile): string => name.split('/')[0]!;
   const packages = new Set(added.filter(isCode).map(topOf));
   const data = [...new Set(added.map(topOf))].filter((name) => !packages.has(name));
-  const code = files.filter(isCode).map(({ name }) => name);
+  const code = files
+    .filter((file) => isCode(file) || packages.has(topOf(file)))
+    .map(({ name }) => name);
   return [
     code.length > 0 &&
-      `The submitter embedded ${fewNames(code)} as data, which the script cannot import.`,
+      `The submitter embedded ${fewNames(code)} as data, so it is not among the modules that the script can import.`,
     data.length > 0 &&
       `The submitter added ${fewNames(data)} as a module, so it is not in the script's working folder.`,
   ].filter((caution) => caution !== false);

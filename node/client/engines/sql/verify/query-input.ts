@@ -30,6 +30,7 @@ import {
 import type { InputComparison, InputCopies } from '../../../verify/job-copies.ts';
 import type { SavedResult } from '../../../verify/request.ts';
 import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
+import type { NetworkTable } from '../../../verify/table-input.ts';
 import { namedPaths } from '../../../verify/text.ts';
 import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 
@@ -46,7 +47,10 @@ export type ComparedQuery = InputComparison & {
 };
 
 /** One table of the query, and the copy that its name selects. */
-export type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
+export type NamedCopy = Pick<NetworkTable, 'exported'> & {
+  readonly files: readonly InputFile[];
+  readonly label: string | null;
+};
 
 export function namedCopy(
   name: string,
@@ -54,7 +58,8 @@ export function namedCopy(
   { files, tables, results }: Omit<QueryCopies, 'name'>,
 ): NamedCopy {
   const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
-  if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
+  if (table !== undefined)
+    return { files: [rowsFile(table)], label: table.label, exported: table.exported };
   const named = { files: ownFiles(name, queried, files), label: null };
   return named.files.length > 0 ? named : (results.get(name) ?? named);
 }
@@ -159,6 +164,7 @@ export async function compareQuery(
   const checked = all.map((table, at) => ({
     ...table,
     named: named[at]!.files,
+    exported: named[at]!.exported,
     match: matches[at],
   }));
   const checks = checkMatches(request, checked, null);

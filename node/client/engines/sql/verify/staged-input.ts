@@ -105,6 +105,7 @@ export async function compareStagedTables(
   const checked = tables.map((table, at) => ({
     ...table,
     named: named[at]!.files,
+    exported: named[at]!.exported,
     match: matches.get(table.name),
   }));
   const lowered = lowerQuery(request.query, tables, options, request);

@@ -33,6 +33,8 @@ export type MatchedCopy = {
 export type CheckedTable = SqlTable & {
   /** The files that the table's name selects. */
   readonly named: readonly InputFile[];
+  /** For a table of the network: the reader's export. */
+  readonly exported?: InputFile | undefined;
   readonly match: MatchedCopy | undefined;
 };
 
@@ -50,7 +52,7 @@ export function checkMatches(
   rowOrder: RowOrder | null,
 ): TableChecks {
   const lowered = lowerQuery(request.query, tables, request.options, request);
-  const names = checkNames(tables);
+  const names = checkNames(tables.map(byExport));
   const cells = checkCells(lowered, tables, request);
   return {
     ...cells,
@@ -62,6 +64,13 @@ export function checkMatches(
       ...orderCautions(lowered, tables, rowOrder, request),
     ],
   };
+}
+
+/** The submitter can give a table of the network any name, so only the name of its export counts. */
+function byExport(table: CheckedTable): CheckedTable {
+  const { exported, match } = table;
+  if (exported === undefined || resembles(exported, table)) return table;
+  return { ...table, named: [], match: match && { ...match, files: [exported] } };
 }
 
 function refused(code: string, reason: string): TableChecks {
