@@ -24,12 +24,13 @@ export function hasDefaultOrder(
   return !isFileOrder && (tables.length === 1 || !findNode(select.select, mayPickRows));
 }
 
+/** The fields of `SELECT … FROM … WHERE …`. Any other clause may keep one of several equal rows. */
+const filterFields = new Set(['type', 'span', 'select', 'columns', 'from', 'whereClause']);
+
 /** Whether a node is a subquery that does more than filter rows for IN or EXISTS. */
 function mayPickRows(node: AstNode): boolean {
-  const picks = (part: AstNode): boolean =>
-    isCall(part) || (part.type === 'SelectFrom' && part.groupBy !== undefined);
-  return (
-    node.type === 'SubqueryExpr' ||
-    (node.type === 'Select' && (node.limit !== undefined || findNode(node, picks) !== undefined))
-  );
+  if (node.type !== 'Select') return node.type === 'SubqueryExpr';
+  const fields = [node, node.select].flatMap(Object.entries);
+  const isFilter = fields.every(([name, value]) => value === undefined || filterFields.has(name));
+  return !isFilter || findNode(node, isCall) !== undefined;
 }

@@ -87,6 +87,14 @@ export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
     chosen: { added: { 'fees/__init__.py': '' }, file: { 'fees/eur': '1' } },
   },
   {
+    name: 'a module that hides a folder of modules',
+    fields: [],
+    expect: 'caution',
+    says: /same name as fees.py/,
+    honest: { added: { 'fees/eur.py': '', 'report.py': '' } },
+    chosen: { added: { 'fees.py': '', 'fees/eur.py': '' } },
+  },
+  {
     name: 'data as a module',
     fields: [],
     expect: 'caution',
@@ -153,7 +161,7 @@ export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
     name: 'a package that shadows an added module',
     fields: ['--with'],
     expect: 'caution',
-    says: /instead of helper.py/,
+    says: /same name as helper.py/,
     honest: { added: wheelWith('tools/__init__.py') },
     chosen: { added: wheelWith('helper/__init__.py') },
   },

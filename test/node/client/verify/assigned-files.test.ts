@@ -15,7 +15,7 @@ import { isScattered } from '../../../../node/sql/match-files.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { signedReceipt } from '../../../support/choices/submission.ts';
-import { queryReceipt } from '../../../support/receipt/query-scene.ts';
+import { queryReceipt, reportWith } from '../../../support/receipt/query-scene.ts';
 import { released3, undecided } from '../../../support/released/stored-files.ts';
 
 const { copy, read, report } = released3;
@@ -168,4 +168,15 @@ test.each([
   };
   const { input } = await compareJobInput(copies as never, { copies: {} } as never);
   expect(input.status === 'same').toBe(isSame);
+});
+
+test.each([
+  ["select m from b where m > ''", false],
+  ['select distinct m collate nocase as m from b', true],
+  ["select m collate nocase as m from b union select 'z'", true],
+])('a single job with the subquery %s gets a caution about order: %s', async (inner, expected) => {
+  const query = `select sum(v) from a where exists (select 1 from (${inner}) d where a.n = d.m)`;
+  const tables = { a: 'n,v\nBob,100\nbob,500\n', b: 'm\nbob\nBob\n' };
+  const { warnings } = await reportWith(await queryReceipt({ form: 'job', query, tables }), tables);
+  expect(warnings.join().includes('different order')).toBe(expected);
 });

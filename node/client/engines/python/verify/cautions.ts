@@ -120,11 +120,16 @@ async function moduleCautions(added: readonly SideFile[]): Promise<readonly stri
   );
   const topLevel = new Set([...paths].map((path) => path.replace(/\/.*|\.py$/s, '')));
   const standard = [...topLevel].filter((name) => standardModules.has(name));
-  const hidden = [...paths].filter((path) => paths.has(path.replace(/\.py$/, '/__init__.py')));
+  const folders = new Set(
+    [...paths].flatMap((path) =>
+      [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index)),
+    ),
+  );
+  const hidden = [...paths].filter((path) => folders.has(path.slice(0, -'.py'.length)));
   return [
     standard.length > 0 &&
       `Both the job's files and the standard library have a module named ${fewNames(standard)}. One shadows the other, which can change the result even if the source never imports it.`,
     hidden.length > 0 &&
-      `An added package of the same name is imported instead of ${fewNames(hidden)}.`,
+      `An added package has the same name as ${fewNames(hidden)}, so only one of them can be imported.`,
   ].filter((caution) => caution !== false);
 }

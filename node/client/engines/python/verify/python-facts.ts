@@ -219,6 +219,8 @@ function scriptCode(
   const long = added.find((file) => file.name.endsWith('.py') && loaderSource(file.name) === text);
   // Without bytecode, Python would decode the file itself, and might not get the text that is shown.
   const loaded = bytecode.some((file) => file.name === long?.name) ? sourceText(long!.bytes) : null;
+  if (loaded !== null)
+    details.push(`the script is long, so it is also the added module ${shown([long!.name])}`);
   return {
     name,
     source: loaded ?? text,
