@@ -29,8 +29,20 @@ export function filesNamed(table: string, files: readonly InputFile[]): readonly
 function matchedDepth(table: string, path: string): number {
   const wanted = partsOf(table);
   const parts = partsOf(path);
-  const other = wanted.findIndex((pattern, at) => at >= parts.length || !fits(pattern, parts[at]!));
+  // The numbers of components that the patterns so far can have matched, in ascending order.
+  let ends = [0];
+  const other = wanted.findIndex((pattern) => {
+    ends =
+      pattern === '**'
+        ? range(ends[0]!, parts.length)
+        : ends.filter((at) => at < parts.length && fits(pattern, parts[at]!)).map((at) => at + 1);
+    return ends.length === 0;
+  });
   return other < 0 ? wanted.length : other;
+}
+
+export function isPattern(name: string): boolean {
+  return /[*?[{]/.test(name);
 }
 
 /** Whether a name selects these files in several places, as `sales.csv` also selects `old/sales.csv`. */
@@ -42,7 +54,7 @@ export function isScattered(table: string, files: readonly GivenFile[]): boolean
     return partsOf(path).slice(matchedDepth(table, path)).join('/');
   };
   const places = new Set(files.filter(({ dataSet }) => dataSet === undefined).map(placeOf));
-  return places.size > 1 && !/\*\*|[?[{]/.test(table);
+  return places.size > 1 && !table.includes('**');
 }
 
 /** A file of the user, with the name of its data set if it is from one. */
@@ -89,7 +101,7 @@ function stemOf(path: string): string {
 /** Names files that were given one by one, as by a shell, by their path below the table's folder. */
 export function namedBelow(table: string, files: readonly InputFile[]): readonly InputFile[] {
   const parts = partsOf(table);
-  const depth = parts.findLastIndex((part) => /[*?[{]/.test(part)) + 1;
+  const depth = parts.findLastIndex(isPattern) + 1;
   const isFixed = depth > 0 && !parts.includes('**');
   return files.map((file) => {
     const own = partsOf(file.path);
@@ -108,19 +120,49 @@ function partsOf(path: string): string[] {
     .reverse();
 }
 
-/**
- * Matches a pattern with `*`. The pattern may be untrusted, so it is not turned into a regular
- * expression.
- */
+/** The pattern may be untrusted, so it is not turned into a regular expression. */
 function fits(pattern: string, name: string): boolean {
-  const [first, ...others] = pattern.split('*') as [string, ...string[]];
-  const last = others.pop();
-  if (last === undefined) return name === first;
-  let at = first.length;
-  for (const part of others) {
-    at = name.indexOf(part, at);
-    if (at < 0) return false;
-    at += part.length;
+  if (pattern === name || !isPattern(pattern)) return pattern === name;
+  const letters = [...name];
+  return endsOfMatches(pattern, letters, [0]).includes(letters.length);
+}
+
+/** Where a pattern with `*`, `?`, `[a-z]` and `{a,b}` can end, if it begins at one of `starts`. */
+function endsOfMatches(
+  pattern: string,
+  letters: readonly string[],
+  starts: readonly number[],
+): readonly number[] {
+  let ends = starts;
+  for (const [token] of pattern.matchAll(/\{[^{}]*\}|\[[^[\]]+\]|./gsu)) {
+    if (ends.length === 0) break;
+    if (token === '*') ends = range(Math.min(...ends), letters.length);
+    else if (token.length > 1 && token.startsWith('{'))
+      ends = [
+        ...new Set(
+          token
+            .slice(1, -1)
+            .split(',')
+            .flatMap((one) => endsOfMatches(one, letters, ends)),
+        ),
+      ];
+    else
+      ends = ends
+        .filter((at) => at < letters.length && fitsLetter(token, letters[at]!))
+        .map((at) => at + 1);
   }
-  return name.startsWith(first) && name.endsWith(last) && at + last.length <= name.length;
+  return ends;
+}
+
+function fitsLetter(token: string, letter: string): boolean {
+  const [, negation, members] = /^\[([!^]?)(.+)\]$/su.exec(token) ?? [];
+  if (members === undefined) return token === '?' || token === letter;
+  const isMember = [...members.matchAll(/(.)(?:-(.))?/gsu)].some(
+    ([, low, high = low]) => low! <= letter && letter <= high!,
+  );
+  return isMember === (negation === '');
+}
+
+function range(first: number, last: number): number[] {
+  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
 }

@@ -1,6 +1,7 @@
 // Goal: a submitter cannot silently give the reader's file another role than its name says.
 // Method: the same files under their right names and under others, for exports, folders and chains.
 
+import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { compareQuery } from '../../../../node/client/engines/sql/verify/query-input.ts';
@@ -11,7 +12,7 @@ import { compareJobInput } from '../../../../node/client/verify/job-copies.ts';
 import { movedFileCautions } from '../../../../node/client/verify/linked-files.ts';
 import { inputsByStep } from '../../../../node/client/verify/query-chain.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
-import { isScattered } from '../../../../node/sql/match-files.ts';
+import { filesNamed, isScattered } from '../../../../node/sql/match-files.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { signedReceipt } from '../../../support/choices/submission.ts';
@@ -179,4 +180,35 @@ test.each([
   const tables = { a: 'n,v\nBob,100\nbob,500\n', b: 'm\nbob\nBob\n' };
   const { warnings } = await reportWith(await queryReceipt({ form: 'job', query, tables }), tables);
   expect(warnings.join().includes('different order')).toBe(expected);
+});
+
+test('a pattern selects the same files as it does for the command', () => {
+  const names = ['q1.csv', 'q2.csv', 'q3.csv', 'q12.csv', 'qé.csv', 'a.tsv', 'q1.csv.gz'];
+  const paths = ['d', 'd/old', 'd/old/er', 'd/new', 'e'].flatMap((folder) =>
+    names.map((name) => `${folder}/${name}`),
+  );
+  for (const folder of ['d', 'd/**', 'd/*', 'd/**/er', 'd/{old,new}'])
+    for (const name of ['*.csv', 'q?.csv', 'q[12].csv', 'q[!2-3]*', '{a.*,q1?.csv}']) {
+      const pattern = `${folder}/${name}`;
+      const selected = filesNamed(pattern, paths.map(file)).map(({ path }) => path);
+      expect(selected, pattern).toEqual(paths.filter((path) => matchesGlob(path, pattern)));
+    }
+});
+
+test.each([
+  ['d/q[12].csv', 'd/q1.csv d/q2.csv', false],
+  ['d/q[12].csv', 'd/q1.csv d/q3.csv', true],
+  ['d/q{1..2}.csv', 'd/q1.csv d/q3.csv', true],
+  ['e/sales.csv', 'e/sales.csv e/old/sales.txt', true],
+])('the table %s from %s has an added file: %s', async (table, paths, expected) => {
+  const receipt = await queryReceipt({
+    form: 'job',
+    query: `select sum(n) from '${table}'`,
+    tables: { [table]: 'n\n1\n' },
+  });
+  const copies = Object.fromEntries(
+    paths.split(' ').map((path, at) => [path, at === 0 ? 'n\n' : 'n\n1\n']),
+  );
+  const { code, warnings } = await reportWith(receipt, copies);
+  expect([code, warnings.join().includes('submitter added')]).toEqual([null, expected]);
 });

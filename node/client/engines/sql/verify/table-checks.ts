@@ -12,7 +12,7 @@ import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
 import { plannerFeatures } from '../../../../sql/features.ts';
 import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
-import { isScattered, resembles, tablesLike } from '../../../../sql/match-files.ts';
+import { isPattern, isScattered, resembles, tablesLike } from '../../../../sql/match-files.ts';
 import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
 import { hasDefaultOrder } from '../../../../sql/row-order.ts';
@@ -110,7 +110,7 @@ function checkNames(tables: readonly CheckedTable[]): TableChecks {
   return { findings: [], cautions: [caution] };
 }
 
-/** Where some files have the table's name, the reader does not expect the others to be part of it. */
+/** The reader expects a table to consist of exactly the files that its name selects, if it selects any. */
 function addedFileCautions(table: CheckedTable): readonly string[] {
   const named = new Set(table.named.map(({ path }) => path));
   const files = table.match?.files ?? [];
@@ -118,11 +118,19 @@ function addedFileCautions(table: CheckedTable): readonly string[] {
     return [
       `The table ${oneLine(table.name)} was read from several places: ${fewNames(namedPaths(files))}. Check that all of them belong to it.`,
     ];
-  const added = files.filter((file) => !named.has(file.path) && !resembles(file, table));
-  if (added.length === 0 || added.length === files.length) return [];
+  const isSelected = named.size > 0 || isPattern(table.name);
+  const added = files.filter((file) =>
+    isSelected ? !named.has(file.path) : !resembles(file, table),
+  );
+  const read = new Set(files.map(({ path }) => path));
+  const omitted = files.length === 0 ? [] : [...named].filter((path) => !read.has(path));
   return [
-    `The submitter added ${fewNames(added.map(({ path }) => path))} to the table ${oneLine(table.name)}, besides the files of that name.`,
-  ];
+    added.length > 0 &&
+      (isSelected || added.length < files.length) &&
+      `The submitter added ${fewNames(added.map(({ path }) => path))} to the table ${oneLine(table.name)}, besides the files of that name.`,
+    omitted.length > 0 &&
+      `The submitter left ${fewNames(omitted)} out of the table ${oneLine(table.name)}.`,
+  ].filter((caution) => caution !== false);
 }
 
 /** @see spec/protocol/stages.md I19 */
