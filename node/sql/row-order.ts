@@ -4,7 +4,7 @@ import type { LoweredQuery } from './planner/lower.ts';
 import { splitQuery } from './planner/split.ts';
 import { oneItemBytesMax } from './planner/stages/one-item.ts';
 import type { RowOrder } from './planner/stages/stage.ts';
-import { findNode, isCall } from './planner/syntax.ts';
+import { findNode } from './planner/syntax.ts';
 import { keepsFileOrder, type PlanKnowledge } from './stages/advice.ts';
 
 /** @param rowOrder - Null for a single job, whose input is the first table. */
@@ -21,16 +21,10 @@ export function hasDefaultOrder(
   // SQLite's order of joins depends on which table is the input, and the submitter selects that.
   if (!canSplit(tables[0]!.name)) return isFileOrder && tables.length === 1;
   // A split job sorts its result, but its subqueries read the linked tables in file order.
-  return !isFileOrder && (tables.length === 1 || !findNode(select.select, mayPickRows));
+  // Even a plain IN can differ from stages, because it may not convert text to numbers.
+  return !isFileOrder && (tables.length === 1 || !findNode(select.select, isSubquery));
 }
 
-/** The fields of `SELECT … FROM … WHERE …`. Any other clause may keep one of several equal rows. */
-const filterFields = new Set(['type', 'span', 'select', 'columns', 'from', 'whereClause']);
-
-/** Whether a node is a subquery that does more than filter rows for IN or EXISTS. */
-function mayPickRows(node: AstNode): boolean {
-  if (node.type !== 'Select') return node.type === 'SubqueryExpr';
-  const fields = [node, node.select].flatMap(Object.entries);
-  const isFilter = fields.every(([name, value]) => value === undefined || filterFields.has(name));
-  return !isFilter || findNode(node, isCall) !== undefined;
+function isSubquery({ type }: AstNode): boolean {
+  return type === 'Select' || type === 'InTableExpr';
 }

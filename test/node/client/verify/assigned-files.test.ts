@@ -172,14 +172,17 @@ test.each([
 });
 
 test.each([
-  ["select m from b where m > ''", false],
-  ['select distinct m collate nocase as m from b', true],
-  ["select m collate nocase as m from b union select 'z'", true],
-])('a single job with the subquery %s gets a caution about order: %s', async (inner, expected) => {
-  const query = `select sum(v) from a where exists (select 1 from (${inner}) d where a.n = d.m)`;
+  ['select sum(v) from a join b on n = m', 0],
+  ['select sum(v) from a where n in (select m from b)', 1],
+  [
+    'select sum(v) from a where exists (select 1 from (select distinct m collate nocase as m from b) where n = m)',
+    1,
+  ],
+  ['select json_array(v), json_array(json_array(v)) from a join b on n = m group by 1', 1],
+])('as a single job, %s gets %i cautions', async (query, count) => {
   const tables = { a: 'n,v\nBob,100\nbob,500\n', b: 'm\nbob\nBob\n' };
   const { warnings } = await reportWith(await queryReceipt({ form: 'job', query, tables }), tables);
-  expect(warnings.join().includes('different order')).toBe(expected);
+  expect(warnings).toHaveLength(count);
 });
 
 test('a pattern selects the same files as it does for the command', () => {

@@ -5,6 +5,7 @@
  * checks on columns, and in which order the rows are read. Single jobs, bundles and staged queries share
  * these checks.
  */
+
 import { mark } from '../../../../../protocol/assert.ts';
 import { cannotTell, type Finding, findingOf } from '../../../../../protocol/receipt/verdict.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
@@ -15,6 +16,7 @@ import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
 import { isPattern, isScattered, resembles, tablesLike } from '../../../../sql/match-files.ts';
 import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
+import { findNode, isCall } from '../../../../sql/planner/syntax.ts';
 import { hasDefaultOrder } from '../../../../sql/row-order.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import type { VersionedQuery } from '../../../../sql/versions.ts';
@@ -61,6 +63,7 @@ export function checkMatches(
       ...names.cautions,
       ...tables.flatMap(addedFileCautions),
       ...cells.cautions,
+      ...(rowOrder === null ? jsonCautions(lowered) : []),
       ...orderCautions(lowered, tables, rowOrder, request),
     ],
   };
@@ -175,5 +178,16 @@ function orderCautions(
   if (isDefault || tables.every(({ match }) => !match)) return [];
   return [
     'The submitter’s plan may read the rows in a different order than the default plan for your files. This can change the result wherever the query leaves the order open, such as for ties, or for LIMIT without ORDER BY.',
+  ];
+}
+
+/** A split job passes a group key on as plain text, so a JSON function quotes it. Stages do not. */
+function jsonCautions({ select }: LoweredQuery): readonly string[] {
+  const core = select.select;
+  if (core.type !== 'SelectFrom' || core.groupBy === undefined) return [];
+  const writesJson = /^jsonb?_(array|object|quote|set|insert|replace)$/i;
+  if (!findNode(select, (node) => isCall(node) && writesJson.test(node.name.name))) return [];
+  return [
+    'The query ran as a single job, in which a JSON function can take a group key for text. Stages could give another result.',
   ];
 }
