@@ -95,6 +95,14 @@ export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
     chosen: { added: { 'fees.py': '', 'fees/eur.py': '' } },
   },
   {
+    name: 'leaving out bytecode',
+    fields: [],
+    expect: 'refused',
+    says: /helper.py was left out/,
+    honest: { added: helper },
+    chosen: { compiled: helper },
+  },
+  {
     name: 'data as a module',
     fields: [],
     expect: 'caution',

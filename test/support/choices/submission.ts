@@ -7,6 +7,7 @@ import { verifyFile } from '../../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../../node/executor/thread.ts';
 import { findBrokenLaw } from '../../../node/job-host/laws.ts';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
+import { PythonError } from '../../../node/python/error.ts';
 import { encodeEnvelope } from '../../../node/python/receipt/envelope.ts';
 import { programInput } from '../../../node/reader/program-input.ts';
 import type { SideFile } from '../../../node/wasi/origin.ts';
@@ -33,6 +34,8 @@ export type Submission = {
   readonly value?: Uint8Array;
   readonly job?: Partial<Job>;
   readonly recipe?: Uint8Array;
+  /** What the reader's stand-in for Python compiles the added files to. It cannot run anything. */
+  readonly compiled?: NamedFiles;
   /** By default, the reader has the submitter's input. */
   readonly reader?: Readonly<{ input?: NamedFiles; file?: NamedFiles; program?: Uint8Array }>;
 };
@@ -85,6 +88,13 @@ export async function reportOf(submission: Submission): Promise<CommonReport> {
   const { input = submission.input, file, program } = submission.reader ?? {};
   const files = opened(input);
   const executor = threadExecutor();
+  const missing = () =>
+    Promise.reject(new PythonError({ code: 'PYTHON_MISSING', message: 'no engine' }));
+  const python = {
+    compileAdded: async () => sideFilesOf(submission.compiled),
+    linkedEngine: missing,
+    buildProgram: missing,
+  };
   return verifyFile(await signedReceipt(submission), {
     name: 'the file',
     trust: devTrust,
@@ -93,7 +103,11 @@ export async function reportOf(submission: Submission): Promise<CommonReport> {
       file: opened(file),
       program: program && moduleSource({ name: 'your program', bytes: program }),
     },
-    host: { ...executorHost(async () => executor, new AbortController().signal), findBrokenLaw },
+    host: {
+      ...executorHost(async () => executor, new AbortController().signal),
+      findBrokenLaw,
+      python,
+    },
   });
 }
 

@@ -113,11 +113,17 @@ async function checkBytecode(
   { added, bytecode }: ScriptRecipe,
   host: VerifyHost,
 ): Promise<CheckOutcome<true>> {
-  if (bytecode.length === 0) return holds('there is no bytecode', true);
+  const hasCode = added.some(({ name }) => /\.(py|whl)$/.test(name));
+  if (bytecode.length === 0 && !hasCode) return holds('there is no bytecode', true);
   return usingEngine(host, async ({ compileAdded }) => {
     const own = new Map(
       (await compileAdded(added, host.signal)).map((one) => [one.name, one.bytes]),
     );
+    // A script can tell whether a module was compiled, so leaving bytecode out can change a result.
+    const given = new Set(bytecode.map(({ name }) => name));
+    const missing = [...own.keys()].find((name) => !given.has(name));
+    if (missing !== undefined)
+      return cannotTell('AUDIT_OTHER_SOURCE', `the bytecode of ${missing} was left out`);
     const other = bytecode.find(
       ({ name, bytes }) => !own.has(name) || !sameBytes(own.get(name)!, bytes),
     );
