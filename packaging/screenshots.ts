@@ -19,7 +19,7 @@ import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.t
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = resolve(process.argv[2] ?? join(root, 'docs/images'));
-const patience = { timeout: 180_000 };
+const longTimeout = { timeout: 180_000 };
 const size = { width: 1200, height: 840 };
 /** Jobs that may end before the browser has shown their lanes. */
 const triesMax = 5;
@@ -45,10 +45,13 @@ async function startNetwork() {
 /** A job while it runs, with its lanes. */
 async function showLanes(page: Page): Promise<void> {
   await page.selectOption('#program', 'primes');
+  await page.getByLabel('To', { exact: true }).fill('200000000');
   for (let tries = 1; ; tries++) {
     await page.click('#start[aria-disabled=false], #start:not([aria-disabled])');
+    // The verdict of the previous job stays until the next one is submitted.
+    await page.locator('#job .verdict').waitFor({ ...longTimeout, state: 'detached' });
     const lanes = page.locator('#job .lane-list');
-    await lanes.or(page.locator('#job .verdict')).waitFor(patience);
+    await lanes.or(page.locator('#job .verdict')).waitFor(longTimeout);
     if (await lanes.isVisible()) return;
     if (tries === triesMax) throw new Error(`${tries} jobs ended before their lanes were shown`);
   }
@@ -73,10 +76,10 @@ try {
   const page = await browser.context.newPage();
   await page.setViewportSize(size);
   await page.goto(network.api);
-  await page.locator('#seats .agreed').nth(6).waitFor(patience);
+  await page.locator('#seats .agreed').nth(6).waitFor(longTimeout);
   await showLanes(page);
   await shoot(page, 'console.png');
-  await page.locator('#job .verdict').waitFor(patience);
+  await page.locator('#job .verdict').waitFor(longTimeout);
 
   await page.selectOption('#program', 'SQL');
   await page.fill(
@@ -85,7 +88,7 @@ try {
   );
   await page.setInputFiles('#file', join(root, 'programs/data/seattle-weather.csv'));
   await page.click('#start[aria-disabled=false]');
-  await page.locator('#job .question', { hasText: 'SQLite' }).waitFor(patience);
+  await page.locator('#job .question', { hasText: 'SQLite' }).waitFor(longTimeout);
   await page.emulateMedia({ colorScheme: 'dark' });
   await shoot(page, 'console-dark.png');
 
@@ -98,7 +101,7 @@ try {
   await audit.goto(`${network.api}/audit`);
   await audit.click('#trust-dev');
   await audit.setInputFiles('#file', receipt);
-  await audit.locator('.verdict').waitFor(patience);
+  await audit.locator('.verdict').waitFor(longTimeout);
   await shoot(audit, 'audit.png');
 } finally {
   await browser.close();
