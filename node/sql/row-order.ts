@@ -17,12 +17,14 @@ export function hasDefaultOrder(
   const canSplit = (table: string): boolean =>
     typeof splitQuery(text, select, names, table) !== 'string';
   const isFileOrder = keepsFileOrder({ canSplit, bytesMax: oneItemBytesMax(query) }, tables);
+  const hasSubquery = findNode(select.select, isSubquery) !== undefined;
+  // Such a subquery makes its own rows, as json_each does. Stages sort them, and a single job does not.
+  if (hasSubquery && tables.length === 1 && canSplit(tables[0]!.name)) return false;
   if (rowOrder !== null) return isFileOrder === (rowOrder === 'file');
   // SQLite's order of joins depends on which table is the input, and the submitter selects that.
   if (!canSplit(tables[0]!.name)) return isFileOrder && tables.length === 1;
   // A split job sorts its result, but its subqueries read the linked tables in file order.
-  // Even a plain IN can differ from stages, because it may not convert text to numbers.
-  return !isFileOrder && (tables.length === 1 || !findNode(select.select, isSubquery));
+  return !isFileOrder && !hasSubquery;
 }
 
 function isSubquery({ type }: AstNode): boolean {

@@ -173,7 +173,7 @@ test.each([
 
 test.each([
   ['select sum(v) from a join b on n = m', 0],
-  ['select sum(v) from a where n in (select m from b)', 1],
+  ['select sum(v) from a where n in (select m from b)', 2],
   [
     'select sum(v) from a where exists (select 1 from (select distinct m collate nocase as m from b) where n = m)',
     1,
@@ -214,4 +214,15 @@ test.each([
   );
   const { code, warnings } = await reportWith(receipt, copies);
   expect([code, warnings.join().includes('submitter added')]).toEqual([null, expected]);
+});
+
+test.each([
+  ['job', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 1],
+  ['file', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 0],
+  ['job', "select id from a where id = (select value from json_each('[2,1]'))", 1],
+  ['sorted', "select id from a where id = (select value from json_each('[2,1]'))", 1],
+] as const)('over one table (%s), %s gets %i cautions', async (form, query, count) => {
+  const tables = { a: 'id,k\n1,ab\n2,Ab\n' };
+  const { warnings } = await reportWith(await queryReceipt({ form, query, tables }), tables);
+  expect(warnings).toHaveLength(count);
 });

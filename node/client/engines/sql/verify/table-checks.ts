@@ -63,7 +63,7 @@ export function checkMatches(
       ...names.cautions,
       ...tables.flatMap(addedFileCautions),
       ...cells.cautions,
-      ...(rowOrder === null ? jsonCautions(lowered) : []),
+      ...(rowOrder === null ? singleJobCautions(lowered) : []),
       ...orderCautions(lowered, tables, rowOrder, request),
     ],
   };
@@ -181,13 +181,15 @@ function orderCautions(
   ];
 }
 
-/** A split job passes a group key on as plain text, so a JSON function quotes it. Stages do not. */
-function jsonCautions({ select }: LoweredQuery): readonly string[] {
-  const core = select.select;
-  if (core.type !== 'SelectFrom' || core.groupBy === undefined) return [];
+/** The known faults of a single job. @see docs/reference/sql.md */
+function singleJobCautions({ select }: LoweredQuery): readonly string[] {
+  const isGrouped = select.select.type === 'SelectFrom' && select.select.groupBy !== undefined;
   const writesJson = /^jsonb?_(array|object|quote|set|insert|replace)$/i;
-  if (!findNode(select, (node) => isCall(node) && writesJson.test(node.name.name))) return [];
   return [
-    'The query ran as a single job, in which a JSON function can take a group key for text. Stages could give another result.',
-  ];
+    findNode(select, ({ type }) => type === 'InSelectExpr' || type === 'InTableExpr') &&
+      'IN with a subquery can miss values of another type or collation',
+    isGrouped &&
+      findNode(select, (node) => isCall(node) && writesJson.test(node.name.name)) &&
+      'a JSON function can take a group key for text',
+  ].flatMap((fault) => (fault ? [`The query ran as a single job, in which ${fault}.`] : []));
 }
