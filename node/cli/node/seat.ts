@@ -12,6 +12,7 @@ import { nativeKeys } from '../../base/crypto.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { shellWord } from '../../base/text.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
+import { retryWhileDown } from '../../client/http/retry.ts';
 import { readValidator } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
@@ -146,9 +147,13 @@ const startingMs = 60_000;
 const oldMs = 10_000;
 
 /** Waits until the node has caught up. A node that has just started has stale balances and seats. */
-async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
+export async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
+  const status = () => client.status({ signal });
   const check = async (checks: number): Promise<true | undefined> => {
-    const { sync, final, startedAt } = await client.status({ signal });
+    // A node that is far behind restarts from a snapshot.
+    const { sync, final, startedAt } = await (checks === 1
+      ? status()
+      : retryWhileDown(status, { signal }));
     const isOld = Date.now() - final.timeMs > oldMs;
     const isNew = Date.now() - Date.parse(startedAt) < startingMs;
     if (sync !== 'syncing' && !(isOld && isNew)) return true;
