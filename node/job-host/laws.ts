@@ -65,7 +65,12 @@ export const findBrokenLaw: LawFinder = async (
     { program: admittedProgram(program), parameters: new TextDecoder().decode(parameters), input },
     { executor, files: executor.files, remembered: forgetful, signal },
   );
-  return status?.report.verdict === 'refuted' ? status.report.example!.law : null;
+  if (status === null) return { law: null, isTested: false };
+  const { verdict, example } = status.report;
+  return {
+    law: verdict === 'refuted' ? example!.law : null,
+    isTested: verdict !== 'untested' && !combinesNothing(status.report),
+  };
 };
 
 /** Environment variables that determine a user's folders. */

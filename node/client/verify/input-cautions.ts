@@ -1,10 +1,12 @@
 /** Cautions about the way in which the items of a verified job were made. */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../protocol/input/form.ts';
 import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import { oneLine } from '../../base/text.ts';
+import { oneLine, utf8Text } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
+import { checkParameters } from '../../program/input.ts';
 import { countItems } from '../../program/measure.ts';
 import type { InputComparison } from './job-copies.ts';
 import type { VerifyHost } from './request.ts';
@@ -30,6 +32,19 @@ export function inputCautions(work: FoldWork, { matched }: InputComparison): rea
       `The job's parameters do not fit your input, for which Anwansi would have used ${oneLine(new TextDecoder().decode(matched.parameters))}.`,
     );
   return cautions;
+}
+
+/** The report shows parameters as text, which other bytes could imitate. */
+export function parameterCautions({ parameters }: FoldWork): readonly string[] {
+  const text = utf8Text(parameters);
+  try {
+    if (text !== null && checkParameters(text)) return [];
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+  }
+  return [
+    'The parameters are not JSON in UTF-8, so the program may not have read them as they are shown.',
+  ];
 }
 
 function readingOptions({ program, parameters }: FoldWork): readonly string[] {

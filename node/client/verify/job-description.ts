@@ -8,7 +8,7 @@ import { oneLine } from '../../base/text.ts';
 import type { SqlResult } from '../../sql/result.ts';
 import { commandRows } from '../../wasi/rows.ts';
 import type { CopyComparison, Dependency, Fact } from './evidence.ts';
-import { inputCautions } from './input-cautions.ts';
+import { inputCautions, parameterCautions } from './input-cautions.ts';
 import {
   compareJobInput,
   type InputComparison,
@@ -82,6 +82,7 @@ export async function describeProgram(
     program,
     rows,
     cautions: async (proved) => [
+      ...parameterCautions(proved),
       ...inputCautions(proved, compared),
       ...(await lawCautions({ work: proved, copies, compared }, request)),
     ],

@@ -8,6 +8,9 @@ import { pageFiles } from '../tables/input.ts';
 import type { InputComparison, JobCopies } from './job-copies.ts';
 import type { VerifyRequest } from './request.ts';
 
+const notChecked =
+  'It was not checked here whether the result depends on how the items were grouped.';
+
 type ProvedProgram = {
   readonly work: FoldWork;
   readonly copies: JobCopies;
@@ -28,10 +31,14 @@ export async function lawCautions(
   const files = [...copies.given.tables.flatMap(pageFiles), ...copies.given.files];
   const executor = await host.executor?.();
   if (!executor || !host.findBrokenLaw || files.some(({ bytes }) => bytes === null))
-    return ['It was not checked here whether the result depends on how the items were grouped.'];
+    return [notChecked];
   const input = isGenerated ? null : await programInput(program, files);
-  const law = await host.findBrokenLaw({ program, parameters, input }, executor, host.signal);
-  if (law === null) return [];
+  const { law, isTested } = await host.findBrokenLaw(
+    { program, parameters, input },
+    executor,
+    host.signal,
+  );
+  if (law === null) return isTested ? [] : [notChecked];
   return [
     `The program breaks a law (${law}), so the submitter could change the result by grouping the items differently.`,
   ];

@@ -103,12 +103,12 @@ export type Requirements = {
   readonly require?: readonly VerifyCondition[] | undefined;
 };
 
-/** Resolves to the name of a law that a short check refutes, or null. */
+/** Runs a short check. `law` names one that it has refuted. */
 export type LawFinder = (
   job: Pick<FoldWork, 'program' | 'parameters'> & { readonly input: JobInput | null },
   executor: FiledExecutor,
   signal: AbortSignal,
-) => Promise<string | null>;
+) => Promise<{ readonly law: string | null; readonly isTested: boolean }>;
 
 /** What differs between Node, a web page and the standalone verifier. */
 export type VerifyHost = {

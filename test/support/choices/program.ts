@@ -51,12 +51,28 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       chosen: combining('average'),
     },
     {
+      name: 'a program whose laws the check cannot test',
+      fields: [],
+      expect: 'caution',
+      says: /not checked here whether the result depends/,
+      honest: combining('sum'),
+      chosen: { ...combining('sum that traps'), input: { numbers: 'xxxxxxxxyyyyyyyyzzzzzzzz' } },
+    },
+    {
       name: 'the parameters',
       fields: ['--params'],
       expect: 'shown',
       says: /"from":50/,
       honest: primes,
       chosen: { parameters: '{"from":50,"to":100}' },
+    },
+    {
+      name: 'bytes in the parameters that the report does not show',
+      fields: [],
+      expect: 'caution',
+      says: /not JSON in UTF-8/,
+      honest: primes,
+      chosen: { parameters: '\ufeff{"from":0,"to":100}' },
     },
     {
       name: 'the rows and their order',
