@@ -238,13 +238,10 @@ describe.runIf(isLong)('stages', () => {
     const options = { ...network, tables: oneOddRow('2') };
     const { rows, warnings } = await sqlInStages(query, options, 1);
     expect([rows, warnings]).toEqual([[[0n]], [expect.stringContaining('more fuel')]]);
-    // The receipt omits the first attempt, so the query deletes its data.
+    // The receipt omits the first attempt, which keeps a receipt of its own.
     const { data: jobs } = await network.node.jobs();
     const replaced = jobs.find(({ state }) => state === 'failed')!;
-    await expect(network.node.receipt(replaced.id)).rejects.toMatchObject({
-      code: 'JOB_FORGOTTEN',
-    });
-    await network.node.receipt(jobs[0]!.id);
+    expect((await network.node.receipt(replaced.id)).length).toBeGreaterThan(0);
     await expect(sqlInStages(query, { ...options, fuel: { item: 5e8 } }, 1)).rejects.toMatchObject({
       code: 'JOB_ITEM_FAILED',
     });

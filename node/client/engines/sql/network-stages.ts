@@ -101,9 +101,9 @@ export async function runOnNetwork(
     const proved = new Set(
       stages.flatMap(({ jobs }) => jobs.map(({ prepared }) => hex(prepared.id))),
     );
-    await forgetReplaced(
+    noteReplaced(
       submitted.map(hex).filter((id) => !proved.has(id)),
-      session,
+      session.emit,
     );
     const last = stages.at(-1)!.jobs[0]!;
     return {
@@ -127,15 +127,8 @@ export async function runOnNetwork(
 }
 
 /** The receipt does not name a replaced attempt, so `job forget` would miss its intermediate rows. */
-async function forgetReplaced(
-  jobs: readonly string[],
-  { node, keys, gateway, signal, emit }: JobSession,
-): Promise<void> {
+function noteReplaced(jobs: readonly string[], emit: Emit): void {
   if (jobs.length === 0) return;
-  const view = await node
-    .forget(jobs, { keys, network: gateway.network, signal })
-    .catch(() => null);
-  if (view?.nodes.every(({ state }) => state === 'confirmed')) return;
   const ids = jobs.map((id) => id.slice(0, 12)).join(' ');
   emit({
     kind: 'note',
