@@ -1,9 +1,11 @@
 /** A submitter's signed request to delete the data of jobs, and what the nodes report. */
+
 import { z } from '@hono/zod-openapi';
-import { concatBytes } from '../../protocol/bytes.ts';
+import { concatBytes, hex, unhex, utf8 } from '../../protocol/bytes.ts';
 import { type CodecOf, codec } from '../../protocol/codec/codec.ts';
 import { fixedBytes, list, struct } from '../../protocol/codec/schema.ts';
-import { signedMessage } from '../../protocol/crypto/signature.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { signedMessage, verifySignature } from '../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import { digestBytes, publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
 
@@ -75,8 +77,69 @@ export const forgetViewSchema = z.object({
       key: hexKey.nullable(),
       seat: count.nullable(),
       isOwn: z.boolean(),
+      /** The validator's signed answer, in hex. */
+      signed: z.string().nullable(),
     }),
   ),
 });
 /** What each node has deleted, and what it has kept. */
 export type ForgetView = z.infer<typeof forgetViewSchema>;
+
+export function emptyReport(state: ForgetReport['state']): ForgetReport {
+  return { state, deletedBytes: 0, kept: [] };
+}
+
+function reportMessage(request: Uint8Array, report: Uint8Array, network: Uint8Array): Uint8Array {
+  return signedMessage('forgotten', network, concatBytes(sha256(request), report));
+}
+
+export function signReport(
+  report: ForgetReport,
+  request: Uint8Array,
+  keys: SeatKeys,
+  network: Uint8Array,
+): Uint8Array {
+  const text = utf8(JSON.stringify(report));
+  return concatBytes(keys.publicKey, keys.sign(reportMessage(request, text, network)), text);
+}
+
+export type SignedReport = ForgetReport & { readonly key: string; readonly signed: string };
+
+/** Null unless the answer is a signed report on this request. */
+export function readReport(
+  answer: Uint8Array,
+  request: Uint8Array,
+  network: Uint8Array,
+): SignedReport | null {
+  const key = answer.subarray(0, publicKeyBytes);
+  const signature = answer.subarray(publicKeyBytes, publicKeyBytes + signatureBytes);
+  const text = answer.subarray(publicKeyBytes + signatureBytes);
+  if (text.length === 0 || !verifySignature(key, reportMessage(request, text, network), signature))
+    return null;
+  try {
+    return {
+      ...forgetReportSchema.parse(JSON.parse(new TextDecoder().decode(text))),
+      key: hex(key),
+      signed: hex(answer),
+    };
+  } catch {
+    return null;
+  }
+}
+
+/** Replaces what a node says about each validator by what that validator has signed. */
+export function signedReports(
+  view: ForgetView,
+  request: Uint8Array,
+  network: Uint8Array,
+): ForgetView {
+  const nodes = view.nodes.map((node) => {
+    if (node.key === null && node.seat === null) return node;
+    const report = readReport(unhex(node.signed ?? '') ?? new Uint8Array(), request, network);
+    return {
+      ...node,
+      ...(report?.key === node.key ? report : { ...emptyReport('no-answer'), signed: null }),
+    };
+  });
+  return { nodes };
+}

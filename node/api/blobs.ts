@@ -1,5 +1,6 @@
 /** The routes for blobs: streaming upload and download. */
 
+import { unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import {
   blobCid,
@@ -14,12 +15,14 @@ import {
   blobBytesMax,
   cidBytes,
   itemCountMax,
+  publicKeyBytes,
   smallBlobBytesMax,
 } from '../../protocol/params.ts';
 import { blobSetCountMax, splitBlobs } from '../api-schema/blob-set.ts';
 import { urlOf } from '../api-schema/routes/declaration.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import { type BlobView, bytesType, cborType } from '../api-schema/schemas.ts';
+import { olderClient } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { bodyChunks, bodyPaces, places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
@@ -41,6 +44,11 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
   const { blobs } = parts.node;
   const uploads = places(uploadCountMax, 'uploads');
   const lists = places(listCountMax, 'uploads of lists');
+  const noteUpload = async ({ headers }: Request, cids: readonly Uint8Array[]): Promise<void> => {
+    const id = unhex(headers.get('blob-submitter') ?? '');
+    if (id?.length === publicKeyBytes && cids.length > 0)
+      await parts.node.noteUse({ kind: 'upload', id }, cids);
+  };
   return [
     route(routes.putBlob, ({ request }) =>
       uploads(async () => {
@@ -49,11 +57,16 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
           bytesMax: routes.putBlob.body.bytesMax,
         });
         const stored = await blobs.putStream(chunks);
-        if (request.headers.get('blob-keep') === 'true') await parts.node.keepBlob(stored.cid);
+        const keep = request.headers.get('blob-keep');
+        if (keep === 'false') await noteUpload(request, [stored.cid]);
+        else
+          await parts.node.noteUse(keep === 'true' ? { kind: 'data-put' } : olderClient, [
+            stored.cid,
+          ]);
         return storedResponse(stored);
       }),
     ),
-    route(routes.putBlobSet, ({ body }) =>
+    route(routes.putBlobSet, ({ request, body }) =>
       uploads(async () => {
         const bytes = await body();
         const set = splitBlobs(bytes);
@@ -61,7 +74,7 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
           const expected = `1 to ${blobSetCountMax} blobs of at most ${smallBlobBytesMax} bytes`;
           throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
         }
-        await blobs.putAll(set, { isUpload: true });
+        await noteUpload(request, await blobs.putAll(set, { isUpload: true }));
         // The content id of the whole body lets the client check that it arrived intact.
         return json({ cid: formatCid(blobCid(bytes)), bytes: bytes.length }, 201);
       }),
@@ -73,12 +86,18 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
         const cid = await blobs.putList(
           type.startsWith(cborType) ? listedIds(bytes) : joinedIds(bytes),
         );
+        await noteUpload(request, [cid]);
         return storedResponse({ cid, bytes: (await blobs.size(cid)) ?? 0 });
       }),
     ),
-    route(routes.checkBlobs, ({ body }) =>
+    route(routes.checkBlobs, ({ request, body }) =>
       uploads(async () => {
-        const present = blobs.renew(joinedIds(await body()) as readonly Cid[]);
+        const cids = joinedIds(await body()) as readonly Cid[];
+        const present = blobs.renew(cids);
+        await noteUpload(
+          request,
+          cids.filter((_, at) => present[at]),
+        );
         return json({ lacking: present.flatMap((isHere, at) => (isHere ? [] : [at])) });
       }),
     ),

@@ -4,21 +4,21 @@
  */
 import type { Seat } from '../../protocol/account/seat.ts';
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, type Hex, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
-import { signedMessage } from '../../protocol/crypto/signature.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
-import { publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
+import { digestBytes } from '../../protocol/params.ts';
 import {
+  emptyReport,
   type ForgetReport,
   type ForgetView,
   forgetCodec,
   forgetMessage,
-  forgetReportSchema,
   keptGroupCountMax,
+  readReport,
+  signReport,
 } from '../api-schema/forget-view.ts';
 import { poll, withTimeout } from '../base/async.ts';
-import { nativeSha256 } from '../base/crypto.ts';
 import { nameText } from '../storage/blob-files.ts';
 import { firstUse } from '../storage/blob-uses.ts';
 import { readPlaces, readSignedJob } from '../storage/jobs.ts';
@@ -37,10 +37,10 @@ export class ForgetError extends ProtocolError<{ code: 'JOB_OTHER_SUBMITTER' }> 
 
 /** Answers a peer. A validator signs its report, because it may pass through a relay. */
 export async function answerForget(parts: Parts, request: Uint8Array): Promise<Uint8Array> {
-  const report = utf8(JSON.stringify(await forgetHere(parts, await ownedJobs(parts, request))));
+  const report = await forgetHere(parts, await ownedJobs(parts, request));
   const { keys } = parts.options;
   if (keys === null) return new Uint8Array();
-  return concatBytes(keys.publicKey, keys.sign(reportMessage(parts, request, report)), report);
+  return signReport(report, request, keys, parts.rules.network);
 }
 
 /**
@@ -53,43 +53,32 @@ export async function forgetEverywhere(
   seats: readonly Seat[],
   others: readonly Seat[],
 ): Promise<ForgetView> {
-  const { network, options } = parts;
+  const { network, options, rules } = parts;
   const jobs = await ownedJobs(parts, request);
-  const reports = new Map<Hex | null, ForgetReport>();
+  const reports = new Map<string | null, ForgetReport & { readonly signed: string | null }>();
   const signal = AbortSignal.timeout(limitsMs.answer);
   const ask = async (peer: string): Promise<void> => {
     const answer = await network.request(peer, 'forget', request, signal, answerBytesMax);
-    const key = answer.subarray(0, publicKeyBytes);
-    const signature = answer.subarray(publicKeyBytes, publicKeyBytes + signatureBytes);
-    const text = answer.subarray(publicKeyBytes + signatureBytes);
-    if (
-      text.length > 0 &&
-      parts.rules.suite.verify(key, reportMessage(parts, request, text), signature)
-    )
-      reports.set(hex(key), forgetReportSchema.parse(JSON.parse(new TextDecoder().decode(text))));
+    const report = readReport(answer, request, rules.network);
+    if (report !== null) reports.set(report.key, report);
   };
   const [own] = await Promise.all([
     forgetHere(parts, jobs),
     Promise.allSettled(network.peers().map(ask)),
   ]);
   const ownKey = options.keys && hex(options.keys.publicKey);
-  reports.set(ownKey, own);
+  reports.set(ownKey, {
+    ...own,
+    signed: options.keys && hex(signReport(own, request, options.keys, rules.network)),
+  });
   const keys = new Set([...[...seats, ...others].map(({ publicKey }) => hex(publicKey)), ownKey]);
   const nodes = [...keys].map((key, at) => ({
-    ...(reports.get(key) ?? emptyReport('no-answer')),
+    ...(reports.get(key) ?? { ...emptyReport('no-answer'), signed: null }),
     key,
     seat: at < seats.length ? at : null,
     isOwn: key === ownKey,
   }));
   return { nodes };
-}
-
-function reportMessage({ rules }: Parts, request: Uint8Array, report: Uint8Array): Uint8Array {
-  return signedMessage('forgotten', rules.network, concatBytes(nativeSha256(request), report));
-}
-
-function emptyReport(state: ForgetReport['state']): ForgetReport {
-  return { state, deletedBytes: 0, kept: [] };
 }
 
 type OwnedJobs = { readonly known: readonly Uint8Array[]; readonly hasUnknown: boolean };
@@ -118,7 +107,9 @@ async function forgetHere(parts: Parts, { known, hasUnknown }: OwnedJobs): Promi
   work.catch((reason: unknown) => tell(parts, { kind: 'failed', reason, fatal: false }));
   const report = await withTimeout(work, limitsMs.report, () => emptyReport('working'));
   // A node that has lost its database, but not its blobs, cannot tell whose they are.
-  const mayHaveData = hasUnknown && (await firstUse(parts.store, 'earlier'))?.cids[0] !== undefined;
+  const mayHaveData =
+    hasUnknown &&
+    (await firstUse(parts.store, 'earlier', new Uint8Array(digestBytes)))?.cids[0] !== undefined;
   return mayHaveData ? { ...report, state: 'no-record' } : report;
 }
 

@@ -164,3 +164,15 @@ export function budgetOfPeers(
     return had > 0;
   };
 }
+
+/** Only a guest's sponsor could fetch the input of its job. */
+export function withoutGuestJobs(
+  judge: GossipValidator,
+  isGuest: (peer: string) => boolean,
+): GossipValidator {
+  return (topic, bytes, from) => {
+    const message = topic === 'jobs' && isGuest(from) ? readGossip(topic, bytes) : null;
+    const isJob = message?.topic === 'jobs' && message.item.kind === 'job';
+    return isJob ? ignore('JOB_FROM_GUEST') : judge(topic, bytes, from);
+  };
+}

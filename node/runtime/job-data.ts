@@ -67,7 +67,9 @@ export function createJobData(store: Store, blobs: Blobs, now: () => number = Da
       const changes = useChanges(user, cids, now());
       // Every job over a list would write the same rows again.
       if (user.kind !== 'list' || (await store.get('use', changes[0]!.key)) === null)
-        await store.batch(changes, { durable: user.kind !== 'job' && user.kind !== 'list' });
+        await store.batch(changes, {
+          durable: user.kind === 'data-put' || user.kind === 'forgotten',
+        });
       if (running === null) return;
       for (const name of [
         ...changes.map(({ key }) => hex(key)),

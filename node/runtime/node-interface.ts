@@ -15,6 +15,7 @@ import type { DissentView } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { ForgetView } from '../api-schema/forget-view.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
+import type { BlobUser } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { DamageCounts } from './damage.ts';
@@ -109,8 +110,8 @@ export type AnwansiNode = {
   readonly storeFailures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
   /** The last time that our seat failed to read an object; null if it never has. */
   readonly storeTrouble: () => StoreTrouble | null;
-  /** Exempts a blob from `forget` and from the retention time. */
-  readonly keepBlob: (cid: Uint8Array) => Promise<void>;
+  /** Records who uses uploaded blobs, which decides when they may be deleted. */
+  readonly noteUse: (user: BlobUser, cids: readonly Uint8Array[]) => Promise<void>;
   /** Deletes the data of jobs here and on all peers. @throws ForgetError, CodecError */
   readonly forget: (request: Uint8Array) => Promise<ForgetView>;
   readonly isForgotten: (job: Uint8Array) => Promise<boolean>;

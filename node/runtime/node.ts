@@ -25,7 +25,7 @@ import { mark, unreachable } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
-import { ignore, ProtocolError } from '../../protocol/errors.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
@@ -62,7 +62,12 @@ import { prune, pruneStep } from '../storage/retention.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
 import { answerForget } from './forget.ts';
-import { type GossipInputs, type GossipValidator, judgeByChain } from './gossip-admission.ts';
+import {
+  type GossipInputs,
+  type GossipValidator,
+  judgeByChain,
+  withoutGuestJobs,
+} from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import { endedUseChanges } from './job-data.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
@@ -343,12 +348,7 @@ function gossipListener(
     gossipInputs(parts, driver),
   );
   return {
-    judge: (topic, bytes, from) => {
-      const ofGuest =
-        topic === 'jobs' && parts.network.isGuest?.(from) ? readGossip(topic, bytes) : null;
-      const isJob = ofGuest?.topic === 'jobs' && ofGuest.item.kind === 'job';
-      return isJob ? ignore('JOB_FROM_GUEST') : byChain(topic, bytes, from);
-    },
+    judge: withoutGuestJobs(byChain, (peer) => parts.network.isGuest?.(peer) ?? false),
     heard: (topic, bytes, from, sentMs) => {
       const vote = hear(parts, driver, { topic, bytes, from, sentMs });
       if (vote !== null && vote.seat === driver.state().rules.seat)

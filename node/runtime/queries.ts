@@ -82,7 +82,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));
       return selected.find((one) => one instanceof StoreError)?.message ?? null;
     },
-    keepBlob: (cid) => parts.jobData.note({ kind: 'data-put' }, [cid]),
+    noteUse: parts.jobData.note,
     forget: (request) =>
       forgetEverywhere(
         parts,

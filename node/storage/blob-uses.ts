@@ -17,9 +17,10 @@ import { pages } from './records.ts';
 
 /**
  * In the order of their numbers in the store. `earlier` has the blobs that were there before uses were
- * recorded, and `started` marks that this was done. `forgotten` marks a job.
+ * recorded, and `started` marks that this was done. `forgotten` marks a job. `upload` has the blobs of a job
+ * that may still come.
  */
-const useKinds = ['started', 'earlier', 'data-put', 'job', 'forgotten', 'list'] as const;
+const useKinds = ['started', 'earlier', 'data-put', 'job', 'forgotten', 'list', 'upload'] as const;
 export type UseKind = (typeof useKinds)[number];
 
 export const useCidCountMax = 512;
@@ -38,10 +39,13 @@ const useCodec = codec(
 
 export type BlobUser = {
   readonly kind: UseKind;
-  /** The id of a job, or the root of a list. */
+  /** The id of a job, the root of a list, or the submitter of an upload. */
   readonly id?: Uint8Array;
   readonly submitter?: Uint8Array;
 };
+
+/** An older client does not say whether its upload is from `data put`, so no submitter may delete it. */
+export const olderClient: BlobUser = { kind: 'earlier', id: new Uint8Array(digestBytes).fill(1) };
 
 export type UseRow = {
   readonly kind: UseKind;

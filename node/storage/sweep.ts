@@ -12,7 +12,7 @@ import { type Cid, cidDigest, formatCid, listCid } from '../../protocol/merkle/c
 import { immediate } from '../base/async.ts';
 import type { Store } from '../base/interfaces.ts';
 import { isList } from './blob-files.ts';
-import { readUses, type UseRow, useCidCountMax } from './blob-uses.ts';
+import { firstUse, readUses, type UseRow, useCidCountMax } from './blob-uses.ts';
 import type { Blobs } from './blobs.ts';
 import type { BusyReason } from './erase.ts';
 import { uploadMsMax } from './quota.ts';
@@ -69,7 +69,9 @@ export async function sweepBlobs(parts: SweepParts): Promise<SweepOutcome> {
     kind === 'job' ? !due.has(id) : kind === 'data-put' || atMs + keepMs > nowMs;
   const kept = await usersOf(store, doomed, isLive);
   for (const name of kept.keys()) doomed.delete(name);
-  const busy = await parts.erase(doomed);
+  const uploads = await uploadsOfOthers(parts, doomed, due);
+  for (const name of uploads.keys()) doomed.delete(name);
+  const busy = new Map([...uploads, ...(await parts.erase(doomed))]);
   for (const [name, why] of busy) kept.set(name, [{ why, job: null }]);
 
   const busyLists = await entriesAmong(store, busy);
@@ -85,6 +87,36 @@ export async function sweepBlobs(parts: SweepParts): Promise<SweepOutcome> {
   for await (const row of readUses(store, 'earlier')) if (!isLive(row)) await parts.drop(row);
   await dropEvicted(parts, due);
   return { kept, hasExpired: [...due].some((job) => !forgotten.has(job)) };
+}
+
+/** Those of the blobs that were recently uploaded by a submitter who has no due job over them. */
+async function uploadsOfOthers(
+  parts: SweepParts,
+  names: ReadonlySet<string>,
+  due: ReadonlySet<Hex>,
+): Promise<ReadonlyMap<string, BusyReason>> {
+  const { store, nowMs, drop } = parts;
+  const uploaded = new Map<Hex, string[]>();
+  for await (const row of readUses(store, 'upload')) {
+    const found = uploaded.get(row.id) ?? [];
+    if (row.atMs + uploadMsMax <= nowMs) await drop(row);
+    else if (found.push(...row.cids.map(formatCid).filter((name) => names.has(name))) > 0)
+      uploaded.set(row.id, found);
+  }
+  const submitters = new Map<Hex, Hex>();
+  for (const job of uploaded.size === 0 ? [] : due) {
+    const row = await firstUse(store, 'job', unhex(job)!);
+    if (row !== null) submitters.set(job, hex(row.submitter));
+  }
+  const kept = new Map<string, BusyReason>();
+  for (const [submitter, found] of uploaded) {
+    const own = await blobsOfJobs(
+      parts,
+      [...due].filter((job) => submitters.get(job) === submitter),
+    );
+    for (const name of found) if (!own.has(name)) kept.set(name, 'upload');
+  }
+  return kept;
 }
 
 /** A job's last row is written when it ends. */

@@ -2,7 +2,7 @@
 // Method: four processes of a closed network. Each input has a random marker, which is searched for before
 // and after the deletion.
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
@@ -34,6 +34,12 @@ async function holders(marker: string): Promise<string[]> {
   expect(files.filter((file) => file.startsWith(place.temporary))).toEqual([]);
   return founders.filter((name) => files.some((file) => file.startsWith(`${path(name)}/`)));
 }
+
+const withoutHeader = (name: string) => (url: string, init: RequestInit) => {
+  const headers = new Headers(init.headers);
+  headers.delete(name);
+  return fetch(url, { ...init, headers });
+};
 
 const count = (file: string, key = paid) =>
   json('a', `sql "select sum(length(name)) from '${file}'" ${key} --receipt ${file}.receipt`);
@@ -100,6 +106,22 @@ test("another submitter's job and `data put` keep their data", async () => {
   await cli('a', 'job forget other.receipt --key-file other.key');
   expect(await holders(marker)).toEqual(['a']);
   await cli('a', `data get ${cid} --out again.csv`);
+});
+
+test('an upload for the next job of another account is kept, and so is that of an older client', async () => {
+  const node = client('a');
+  payroll('next.csv', 50);
+  payroll('older.csv', 50);
+  await node.putBlob(readFileSync(path('next.csv')), { submitter: new Uint8Array(32).fill(7) });
+  await client('a', { fetch: withoutHeader('blob-keep') }).putBlob(readFileSync(path('older.csv')));
+  for (const [name, why] of [
+    ['next', 'upload'],
+    ['older', 'earlier'],
+  ]) {
+    const { job } = await json('a', `run wordcount --input ${name}.csv ${paid}`);
+    const { nodes } = await json('a', `job forget ${job} ${paid}`);
+    expect(nodes[0].kept).toMatchObject([{ why, isProgram: false }]);
+  }
 });
 
 test('a killed validator finishes the deletion by itself, and an offline one when asked again', async () => {

@@ -12,16 +12,23 @@ const stored = {
   201: { description: 'The upload was stored.', content: { 'application/json': blobSchema } },
 };
 
+const headers = z.object({
+  'Blob-Submitter': z.string().optional().openapi({
+    description:
+      'The public key of an account, in hex. For an hour, no other account can delete the blobs.',
+  }),
+});
+
 export const blobDeclarations = {
   putBlob: {
     method: 'post',
     path: '/v1/blobs',
     summary: 'Store a blob',
-    headers: z.object({
-      'Blob-Keep': z
-        .literal('true')
-        .optional()
-        .openapi({ description: 'Exempts the blob from `job forget` and the retention time.' }),
+    headers: headers.extend({
+      'Blob-Keep': z.enum(['true', 'false']).optional().openapi({
+        description:
+          '`true` exempts the blob from `job forget` and the retention time. Without the header, it is exempt only from `job forget`.',
+      }),
     }),
     body: { types: [bytesType], bytesMax: blobBytesMax },
     answers: stored,
@@ -32,6 +39,7 @@ export const blobDeclarations = {
     path: '/v1/blob-sets',
     summary: 'Store many small blobs, each prefixed with its 4-byte big-endian length',
     body: { types: [bytesType], bytesMax: blobSetBytesMax },
+    headers,
     answers: stored,
     problems: [429, 507],
   },
@@ -40,6 +48,7 @@ export const blobDeclarations = {
     path: '/v1/lists',
     summary: 'Store a list of content ids: the input of a job',
     body: { types: [bytesType, cborType], bytesMax: listBlobBytesMax },
+    headers,
     answers: stored,
     problems: [429, 507],
   },
@@ -48,6 +57,7 @@ export const blobDeclarations = {
     path: '/v1/blob-checks',
     summary: 'Find which content ids the node is missing, and renew the blobs that it has',
     body: { types: [bytesType], bytesMax: askedCountMax * cidBytes },
+    headers,
     answers: jsonAnswer('What to upload.', lackingSchema),
     problems: [429, 507],
   },

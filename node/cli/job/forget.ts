@@ -100,9 +100,9 @@ const stateTexts: Readonly<Record<ForgetReport['state'], string>> = {
 const keptTexts: Readonly<Record<ForgetReport['kept'][number]['why'], string>> = {
   job: 'also used by',
   'data-put': 'stored with `data put`',
-  earlier: 'stored before an upgrade or a restore; only blobs.keep_days deletes it',
+  earlier: 'stored by an earlier release, or before a restore; only blobs.keep_days deletes it',
   'in-use': 'needed by a table, a machine or an open job; deleted after that',
-  upload: 'uploaded again within the last hour; deleted after that',
+  upload: 'uploaded for another job within the last hour; deleted after that',
 };
 
 function nodeLines({

@@ -55,6 +55,7 @@ export async function remoteConnection(
     signal,
     retryPolicy,
     jobName: values.name,
+    submitter: (): Uint8Array => keys.publicKey,
   });
   const keys = await ownKeys(gateway.genesis, values.keyFile, context);
   const note = values.detach ? () => undefined : context.output.detail;

@@ -31,7 +31,7 @@ import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import { joinBlobs } from '../../api-schema/blob-set.ts';
 import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
-import { type ForgetView, signForget } from '../../api-schema/forget-view.ts';
+import { type ForgetView, signedReports, signForget } from '../../api-schema/forget-view.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type AcceptedJob,
@@ -82,7 +82,12 @@ import {
 } from './json-request.ts';
 import { type LatestReads, latestKey, latestReads } from './latest.ts';
 import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
-import { type StoreEndpoints, storeEndpoints } from './store-endpoints.ts';
+import {
+  type StoreEndpoints,
+  storeEndpoints,
+  type Uploading,
+  uploadHeaders,
+} from './store-endpoints.ts';
 import {
   type Asking,
   createTransport,
@@ -132,7 +137,7 @@ export {
 };
 
 /** With `ifLacking`, the client first asks whether the node has the bytes, unless they are small. */
-type Putting = Asking & { readonly ifLacking?: boolean };
+type Putting = Uploading & { readonly ifLacking?: boolean };
 
 /** `keep` exempts the blob from `forget` and from the node's retention time. */
 type PuttingOne = Putting & { readonly keep?: boolean };
@@ -389,7 +394,11 @@ function jobEndpoints(
         keys,
         network,
       );
-      return call(transport, routes.forgetJobs, { body, ...slow }, asking);
+      return signedReports(
+        await call(transport, routes.forgetJobs, { body, ...slow }, asking),
+        body,
+        network,
+      );
     },
     cancel: async (id, asking) => {
       await download(transport, routes.cancelJob, byId(id), jsonBytesMax, asking);
@@ -471,7 +480,7 @@ function blobEndpoints(
     return cids.map((cid) => names?.has(hex(cid)) ?? true);
   };
   const putBlob: Client['putBlob'] = async (source, { keep, ...asking } = {}) => {
-    const headers = keep ? { 'blob-keep': 'true' } : {};
+    const headers = { ...uploadHeaders(asking), 'blob-keep': String(keep === true) };
     if (source instanceof Uint8Array) {
       const cid = blobCid(source);
       if (!keep && !(await wanted([cid], source.length, asking))[0]) return cid;
@@ -495,7 +504,8 @@ function blobEndpoints(
       if (!takesNoSets)
         try {
           const body = joinBlobs(blobs);
-          const put = () => call(transport, routes.putBlobSet, { body }, asking);
+          const put = () =>
+            call(transport, routes.putBlobSet, { body, headers: uploadHeaders(asking) }, asking);
           named(await explained(transport, put, asking), blobCid(body));
           return cids;
         } catch (error) {
@@ -508,7 +518,7 @@ function blobEndpoints(
     putList: async (entries, asking) => {
       const { cid, bytes } = listBlob(entries);
       if (!(await wanted([cid], bytes.length, asking))[0]) return cid;
-      const request = { contentType: cborType, body: bytes };
+      const request = { contentType: cborType, body: bytes, headers: uploadHeaders(asking) };
       const put = () => call(transport, routes.putList, request, asking);
       return named(await explained(transport, put, asking), cid);
     },

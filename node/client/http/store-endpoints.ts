@@ -10,7 +10,7 @@ import type { Asking, Transport } from './transport.ts';
 
 export type StoreEndpoints = {
   /** Returns the blobs that the node lacks. The node retains the others like fresh uploads. */
-  readonly lacking: (cids: readonly Cid[], asking?: Asking) => Promise<readonly Cid[]>;
+  readonly lacking: (cids: readonly Cid[], asking?: Uploading) => Promise<readonly Cid[]>;
   /** Why the node would not read these objects for this account; null if it would. */
   readonly storeRefusal: (
     urls: readonly string[],
@@ -20,6 +20,13 @@ export type StoreEndpoints = {
   /** Why the node and its peers could not read the objects of a job (not verified). */
   readonly storeFailures: (id: string, asking?: Asking) => Promise<readonly StoreFailureView[]>;
 };
+
+/** For an hour, no account other than `submitter` can have the upload deleted. */
+export type Uploading = Asking & { readonly submitter?: Uint8Array | undefined };
+
+export function uploadHeaders({ submitter }: Uploading = {}): Readonly<Record<string, string>> {
+  return submitter ? { 'blob-submitter': hex(submitter) } : {};
+}
 
 function* piecesOf<T>(all: readonly T[]): Generator<readonly T[], void, undefined> {
   for (let at = 0; at < all.length; at += askedCountMax) yield all.slice(at, at + askedCountMax);
@@ -42,7 +49,9 @@ export function storeEndpoints(transport: Transport): StoreEndpoints {
       const lacking: Cid[] = [];
       for (const asked of piecesOf(cids)) {
         const body = concatBytes(...asked);
-        const found = await unlessOld(() => call(transport, routes.checkBlobs, { body }, asking));
+        const found = await unlessOld(() =>
+          call(transport, routes.checkBlobs, { body, headers: uploadHeaders(asking) }, asking),
+        );
         lacking.push(...(found?.lacking.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
       }
       return lacking;

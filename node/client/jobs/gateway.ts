@@ -123,6 +123,8 @@ export type RemoteOptions = {
   /** Stores the blobs that are downloaded again for the measurement. */
   readonly files: Pick<Files, 'write'>;
   readonly signal: AbortSignal;
+  /** The account whose jobs the uploads are for. */
+  readonly submitter?: () => Uint8Array;
   /** The name under which the node lists the submitted jobs. */
   readonly jobName?: string | undefined;
   /** Retry policy for node outages while a submitted job is followed. Default: no retries. */
@@ -136,7 +138,7 @@ export type RemoteOptions = {
  */
 export async function remoteGateway(
   client: Client,
-  { files, signal, jobName, retryPolicy = { awayMs: 0 } }: RemoteOptions,
+  { files, signal, jobName, submitter, retryPolicy = { awayMs: 0 } }: RemoteOptions,
 ): Promise<Gateway> {
   const [status, genesis] = await Promise.all([
     client.status({ signal }),
@@ -149,6 +151,11 @@ export async function remoteGateway(
       said: status.network,
       found: hex(network),
     });
+  const uploading = (signal: AbortSignal) => ({
+    signal,
+    ifLacking: true,
+    submitter: submitter?.(),
+  });
   const placed = new Set<string>();
   let rules = rulesOf(status, genesis);
   const source = (signal: AbortSignal): FateSource => ({
@@ -173,16 +180,16 @@ export async function remoteGateway(
       return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };
     },
     uplink: async (bytes, signal) => (await client.uplink?.(bytes, { signal })) ?? null,
-    putBlob: (bytes, signal) => client.putBlob(bytes, { signal, ifLacking: true }),
-    putBlobs: (blobs, signal) => client.putBlobs(blobs, { signal, ifLacking: true }),
-    putList: (entries, signal) => client.putList(entries, { signal, ifLacking: true }),
-    lacking: (cids, signal) => client.lacking(cids, { signal }),
+    putBlob: (bytes, signal) => client.putBlob(bytes, uploading(signal)),
+    putBlobs: (blobs, signal) => client.putBlobs(blobs, uploading(signal)),
+    putList: (entries, signal) => client.putList(entries, uploading(signal)),
+    lacking: (cids, signal) => client.lacking(cids, uploading(signal)),
     storeRefusal: (urls, submitter, signal) => client.storeRefusal(urls, submitter, { signal }),
     putPlaces: async (places, signal) => {
       const pages: Cid[] = [];
       for (const page of encodePlaces(places))
-        pages.push(await client.putBlob(page, { signal, ifLacking: true }));
-      return client.putList(pages, { signal });
+        pages.push(await client.putBlob(page, uploading(signal)));
+      return client.putList(pages, uploading(signal));
     },
     storeFailure: async (job, signal) =>
       placed.has(hex(job)) ? failureText(await client.storeFailures(hex(job), { signal })) : null,

@@ -64,7 +64,9 @@ export async function openJobSession(
     away: () => emit({ kind: 'node-away' }),
     catchingUp: (text: string) => emit({ kind: 'note', text }),
   };
-  const gateway = await remoteGateway(node, { files, signal, jobName, retryPolicy });
+  const account = keys ?? devAccount(0);
+  const submitter = (): Uint8Array => account.publicKey;
+  const gateway = await remoteGateway(node, { files, signal, jobName, submitter, retryPolicy });
   if (keys === undefined && !isDevGenesis(gateway.genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   return {
@@ -73,7 +75,7 @@ export async function openJobSession(
     gateway,
     executor,
     files,
-    keys: keys ?? devAccount(0),
+    keys: account,
     trust: trustOf(trust) ?? parseTrust(await node.trust({ signal })),
     suite: portableSuite,
   };

@@ -1,7 +1,7 @@
 // Goal: only a job's submitter can have it deleted, an open job is kept, and no confirmation can be forged.
 // Method: the parts of a node that deletion uses, with a peer whose answers the test changes.
 import { expect, onTestFinished, test } from 'vitest';
-import { forgetCodec, signForget } from '../../../node/api-schema/forget-view.ts';
+import { forgetCodec, signedReports, signForget } from '../../../node/api-schema/forget-view.ts';
 import { nativeKeys, nativeSuite } from '../../../node/base/crypto.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { answerForget, forgetEverywhere } from '../../../node/runtime/forget.ts';
@@ -107,4 +107,20 @@ test('a node with blobs of unknown origin does not confirm a job that it does no
   const jobData = createJobData(Object.assign(node.store, openMemoryStore()), node.blobs);
   await jobData.restore({} as never);
   expect(await state()).toBe('no-record');
+});
+
+test('a client believes only what each validator has signed for its request', async () => {
+  const request = honest();
+  const { nodes } = await forgetEverywhere(await nodeOf(0), request, [0, 1].map(devSeat), []);
+  const [own, silent] = nodes;
+  const seen = (node: object, asked = request) =>
+    signedReports({ nodes: [node as never] }, asked, network).nodes[0]!;
+  expect(seen({ ...own, deletedBytes: 99 })).toEqual({
+    ...own,
+    state: 'confirmed',
+    deletedBytes: 6,
+  });
+  expect(seen(own!, honest()).state).toBe('no-answer');
+  for (const lie of [{}, { signed: own!.signed }, { key: null }])
+    expect(seen({ ...silent, state: 'confirmed', ...lie }).state).toBe('no-answer');
 });

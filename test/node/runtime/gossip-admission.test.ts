@@ -2,7 +2,11 @@
 // can order. Funded jobs pass, and no peer is penalized for messages that it only forwards.
 // Method: real signed jobs and a real replica state, with a fake clock.
 import { expect, test } from 'vitest';
-import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
+import {
+  jobBytesPerSecondMax,
+  judgeByChain,
+  withoutGuestJobs,
+} from '../../../node/runtime/gossip-admission.ts';
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { accept, ignore } from '../../../protocol/errors.ts';
 import { type Job, signedJobCodec } from '../../../protocol/job/job.ts';
@@ -141,4 +145,15 @@ test('a transaction that the pool would not keep is not forwarded', () => {
   replica.hear('jobs', bid(80n));
   const verdicts = [80n, 81n, 91n].map((price) => judgeOne('jobs', bid(price), 'a'));
   expect(verdicts).toEqual([accept, ignore('TRANSACTION_UNDERBID'), accept]);
+});
+
+test('a job is ignored if it comes from a guest', () => {
+  const filtered = withoutGuestJobs(
+    () => accept,
+    (peer) => peer === 'guest',
+  );
+  const job = signedJobCodec.encode(simulatedJob(network, header, {}));
+  expect(filtered('jobs', job, 'guest')).toEqual(ignore('JOB_FROM_GUEST'));
+  expect(filtered('jobs', job, 'member')).toEqual(accept);
+  expect(filtered('statements', job, 'guest')).toEqual(accept);
 });

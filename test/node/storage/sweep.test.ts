@@ -41,7 +41,7 @@ async function scene(keepMs?: number, earlier: number[] = []) {
   });
   const run = async (job: number, items: number[]) => {
     const list = listBlob(items.map(cid));
-    await data.note({ kind: 'job', id: idOf(job) }, [list.cid]);
+    await data.note({ kind: 'job', id: idOf(job), submitter: idOf(job) }, [list.cid]);
     await blobs.putAs(list.cid, list.bytes);
     await data.noteEntries(list.cid);
     await blobs.putAll(items.map(item));
@@ -180,4 +180,23 @@ test('a worker reports a clear cache only after its running tasks have ended', a
   task.resolve();
   await expect.poll(cleaner.cleared, { timeout: 60_000 }).toBe('next');
   expect(await stored()).toEqual([]);
+});
+
+test("another submitter's upload is kept for an hour, but not the submitter's own", async () => {
+  const { data, run, forget, stored, after } = await scene();
+  await data.note({ kind: 'upload', id: idOf(0) }, [0, 1, 2].map(cid));
+  await data.note({ kind: 'upload', id: idOf(1) }, [cid(1)]);
+  await run(0, [0, 1, 2]);
+  await run(1, [3]);
+  await forget(1);
+  expect((await forget(0)).get(formatCid(cid(1)))).toMatchObject([{ why: 'upload' }]);
+  expect(await stored()).toEqual([1]);
+  expect(await after(1 / 24)).toEqual([]);
+});
+
+test('only four reports are prepared at once', async () => {
+  const { data } = await scene();
+  const reports = await Promise.all(numbers.map(() => data.sweepFor([])));
+  expect(reports.filter(Boolean)).toHaveLength(4);
+  expect(await data.sweepFor([])).not.toBeNull();
 });

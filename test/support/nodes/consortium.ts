@@ -26,8 +26,12 @@ export function newConsortium() {
   const firms: Record<string, Firm> = {};
   const path = (...parts: string[]) => join(place.directory, ...parts);
   const url = (name: string) => `http://127.0.0.1:${firms[name]!.apiPort}`;
-  const client = (name: string) =>
-    createClient({ url: url(name), token: readFileSync(path(name, 'api-token'), 'utf8').trim() });
+  const client = (name: string, options = {}) =>
+    createClient({
+      ...options,
+      url: url(name),
+      token: readFileSync(path(name, 'api-token'), 'utf8').trim(),
+    });
 
   /** Runs a command as a firm's operator, who passes no token. Double quotes group words. */
   const cli = async (name: string, line: string, exitCode: number | 'any' = 0) => {

@@ -115,7 +115,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     transitionCost: notForViews,
     watch: notForViews,
     stop: notForViews,
-    keepBlob: notForViews,
+    noteUse: async () => {},
     forget: notForViews,
     isForgotten: async () => false,
   };

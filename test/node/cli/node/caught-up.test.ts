@@ -4,14 +4,17 @@ import { expect, test } from 'vitest';
 import { caughtUp } from '../../../../node/cli/node/seat.ts';
 import { ClientError } from '../../../../node/program/error.ts';
 
-function waitFor(answers) {
+function waitFor(answers: string[]) {
   const status = async () => {
     const sync = answers.shift();
     if (sync === 'down')
       throw new ClientError({ code: 'CLIENT_UNREACHABLE', url: 'node', reason: 'refused' });
     return { sync, final: { timeMs: 0 }, startedAt: new Date(0).toISOString() };
   };
-  return caughtUp({ status }, { output: { note() {} }, signal: new AbortController().signal });
+  return caughtUp(
+    { status } as never,
+    { output: { note() {} }, signal: new AbortController().signal } as never,
+  );
 }
 
 test('a restart during the wait is tolerated', async () => {
