@@ -67,7 +67,7 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
 }
 
 function isWork(action: Action): boolean {
-  if (action.kind === 'table') return ['create', 'apply'].includes(action.change.kind);
+  if (action.kind === 'table') return ['create', 'apply', 'order'].includes(action.change.kind);
   return action.kind === 'transfer' || action.kind === 'update';
 }
 

@@ -1,10 +1,11 @@
 /** Runs the jobs of `compute` and of tables in this process, each as one lane, on blobs in memory. */
+
 import { unreachable } from '../../protocol/assert.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import type { Job } from '../../protocol/job/job.ts';
 import { foldFuelOf } from '../../protocol/job/paid-fuel.ts';
-import { runTableLane } from '../../protocol/ledger/tables/run-lane.ts';
-import type { ComputeTask, TableTask } from '../../protocol/ledger/tasks/store.ts';
+import { runTableLane, type TableLaneTask } from '../../protocol/ledger/tables/run-lane.ts';
+import type { ComputeTask } from '../../protocol/ledger/tasks/store.ts';
 import { textBytesMax } from '../../protocol/machine/value.ts';
 import { blobCid, listBlob, verifyListBlob } from '../../protocol/merkle/blob.ts';
 import { type Cid, formatCid, listCid } from '../../protocol/merkle/cid.ts';
@@ -71,7 +72,7 @@ export class SimulatedJobs {
     return value;
   }
 
-  tableLane(task: TableTask, program: SimulatedProgram | undefined): Uint8Array {
+  tableLane(task: TableLaneTask, program: SimulatedProgram | undefined): Uint8Array {
     return this.drive(runTableLane(task, { lane: 0, lanes: 1 }), program).value;
   }
 

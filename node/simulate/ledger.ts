@@ -1,4 +1,5 @@
 /** Machines and tables on the real ledger, whose lanes are run here instead of by seats. */
+
 import { fees } from '../../contracts-sim/fees.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -7,6 +8,7 @@ import type { ClosedLane } from '../../protocol/ledger/job-record.ts';
 import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { laneTaskOf } from '../../protocol/ledger/tables/run-lane.ts';
 import { beginTasks, endTasks, hasTaskBacklog } from '../../protocol/ledger/task-scheduler.ts';
 import { Unexpected } from '../../protocol/machine/json.ts';
 import { laneResultCodec, runSharedLane } from '../../protocol/machine/shared-lane.ts';
@@ -333,8 +335,13 @@ export class SimulatedLedger {
       const outcome = this.jobs.compute(task);
       return outcome === null || isFaulty() ? null : outcome;
     }
-    if (task.kind === 'gather' || task.kind === 'step')
-      return isFaulty() ? null : this.jobs.tableLane(task, this.#programOf(task.job.program));
+    if ('table' in task)
+      return isFaulty()
+        ? null
+        : this.jobs.tableLane(
+            laneTaskOf(this.#ledger.cursor, task),
+            this.#programOf(task.job.program),
+          );
     if (task.kind !== 'shared') return null;
     const programs = task.turns.map(({ program }) => this.#programOf(program));
     if (programs.includes(undefined) || isFaulty()) return null;

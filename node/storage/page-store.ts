@@ -32,7 +32,8 @@ const pageFileBytes = 32 * 1024 * 1024;
 /** A reason to keep a page or blob. It is added to any existing reasons. */
 export type LeaseReason =
   | { readonly isHeld: true }
-  | { readonly runMs: number }
+  /** What a seat votes for stays held after the run, like the pages of a former holder. */
+  | { readonly runMs: number; readonly isVote?: boolean }
   | { readonly untilMs: number };
 
 export type NamedPage = { readonly cid: Uint8Array; readonly bytes: Uint8Array };
@@ -278,7 +279,13 @@ async function putPages(
 }
 
 function extended(lease: Lease, why: LeaseReason): Lease {
-  if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
+  if ('runMs' in why)
+    return {
+      ...lease,
+      isHeld: lease.isHeld || why.isVote === true,
+      leftEpoch: null,
+      runMs: Math.max(lease.runMs ?? 0, why.runMs),
+    };
   if ('untilMs' in why) return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
   return lease.isHeld && lease.leftEpoch === null
     ? lease
@@ -286,14 +293,16 @@ function extended(lease: Lease, why: LeaseReason): Lease {
 }
 
 /** Returns the same object if nothing changes. @see spec/protocol/storage.md B25 */
-function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNeeds): Lease {
-  const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
-  if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
+function settledLease(lease: Lease, { versions, runMs, epoch, timeMs }: TableNeeds): Lease {
+  // A held page keeps its `runMs`, so that an older state cannot release it, even after a restart.
+  if (lease.runMs !== null && lease.runMs >= runMs) return lease;
+  if (!lease.isHeld) return lease.runMs === null ? lease : { ...lease, runMs: null };
+  if (versions === null || versions.own.has(lease.name)) return lease;
   mark('B25');
   if (!versions.all.has(lease.name)) return releasedLease(lease, timeMs);
   return lease.leftEpoch === null ? { ...lease, leftEpoch: epoch } : lease;
 }
 
 function releasedLease(lease: Lease, timeMs: number): Lease {
-  return { ...lease, isHeld: false, leftEpoch: null, untilMs: timeMs + retiredMs };
+  return { ...lease, isHeld: false, leftEpoch: null, runMs: null, untilMs: timeMs + retiredMs };
 }

@@ -137,7 +137,9 @@ export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
 export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
   const isKnown = (action: Action): boolean =>
     action.kind === 'table'
-      ? features.tables
+      ? action.change.kind === 'order'
+        ? features.orders
+        : features.tables
       : features.guardedSeats ||
         !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
   return (

@@ -22,6 +22,12 @@ export type BatchEvent = {
   | { readonly kind: 'batch-job'; readonly job: Uint8Array }
   /** Negative if the writer got a part of the deposit back. */
   | { readonly kind: 'batch-deposit'; readonly tokens: bigint }
+  | {
+      readonly kind: 'order-ended';
+      readonly fee: bigint;
+      readonly work: bigint;
+      readonly deposit: bigint;
+    }
   | { readonly kind: 'batch-ended'; readonly number: number }
 );
 

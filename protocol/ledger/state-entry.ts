@@ -177,6 +177,12 @@ const kinds = {
   'table-bytes': [],
   'table-places': [],
   'table-waiting': [number],
+  order: [digest, publicKey, number],
+  'table-orders': [digest],
+  'order-page': [digest, number],
+  'table-group': [digest],
+  outcomes: [digest, publicKey],
+  outcome: [digest, publicKey, number],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** The kind of entry that a state key refers to. */

@@ -124,7 +124,7 @@ export const stateKeys = {
   sets: () => utf8('sets'),
 };
 
-function uint64Big(value: bigint): Uint8Array {
+export function uint64Big(value: bigint): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigUint64(0, value);
   return bytes;

@@ -1,4 +1,5 @@
 /** The bid of a pending transaction, which determines its priority in the pool and in a block. */
+
 import {
   type Action,
   isFree,
@@ -15,7 +16,7 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { offenderOf } from '../ledger/epochs/evidence.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { emptySize, tableDepositOf } from '../ledger/tables/lifecycle-and-deposit.ts';
+import { emptySize, tableDepositOf } from '../ledger/tables/deposit.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { total } from '../machine/value.ts';
 import { blockTransactionCountMax } from '../params.ts';
@@ -88,7 +89,7 @@ export function spentBy(actions: readonly Action[], unit: bigint): bigint {
       return total(action.sends.map(({ tokens, budget }) => tokens + budget));
     if (action.kind !== 'table') return 0n;
     if (action.change.kind === 'create') return tableDepositOf(emptySize, unit);
-    return action.change.kind === 'apply' ? action.change.budget : 0n;
+    return 'budget' in action.change ? action.change.budget : 0n;
   };
   return total(actions.map(spent));
 }

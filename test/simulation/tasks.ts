@@ -1,11 +1,12 @@
 /** Runs the lanes that the ledger orders for machines and tables, without a sandbox. */
+
 import { taskOutcome } from '../../node/runtime/machines/turns.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { runTableLane } from '../../protocol/ledger/tables/run-lane.ts';
+import { laneTaskOf, runTableLane } from '../../protocol/ledger/tables/run-lane.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import { textOf } from '../../protocol/machine/value.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
@@ -48,9 +49,9 @@ function compute(
   const { map, price } = duty.task!;
   const store = machineStore(new StateCursor(map));
   const task = store.task(duty.job).get()!;
-  if (task.kind === 'gather' || task.kind === 'step') {
+  if ('table' in task) {
     host.program = isFalse ? falseBank : bankProgram;
-    return host.run(runTableLane(task, duty, smallPages));
+    return host.run(runTableLane(laneTaskOf(store.cursor, task), duty, smallPages));
   }
   if (task.kind !== 'turn' && task.kind !== 'shared')
     throw new Error(`the simulation cannot run a task of kind ${task.kind}`);

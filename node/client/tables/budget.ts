@@ -3,7 +3,7 @@
 import { contractsOf, machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
-import { tableDepositOf } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
+import { tableDepositOf } from '../../../protocol/ledger/tables/deposit.ts';
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';

@@ -22,14 +22,25 @@ export function createTransitionCosts(): TransitionCosts {
   const byTag = recent<RunningCost | null>(batchCountMax);
   const byNumber = recent<RunningCost>(batchCountMax);
   const byJob = new Map<string, RunningCost>();
+  /** If an order gets a record of its own, that is the next event. */
+  let lastOrder: { readonly name: string; readonly cost: RunningCost } | null = null;
   const take = (event: LedgerEvent): void => {
     if (event.kind === 'admin') return;
     const name = `${hex(event.table)}/${hex(event.writer)}/${event.tag}`;
-    const cost = byTag.get(name);
+    const cost =
+      event.kind === 'batch-ended' && lastOrder?.name === name ? lastOrder.cost : byTag.get(name);
+    lastOrder = null;
     if (event.kind === 'batch-queued') {
       // Batches that share a tag cannot be told apart, so their costs stay unknown.
       const fresh = { queue: event.fee, jobs: 0n, deposit: 0n, openJobs: 0 };
       byTag.set(name, cost === undefined ? fresh : null);
+      return;
+    }
+    if (event.kind === 'order-ended') {
+      lastOrder = {
+        name,
+        cost: { queue: event.fee, jobs: event.work, deposit: event.deposit, openJobs: 0 },
+      };
       return;
     }
     if (!cost) return;

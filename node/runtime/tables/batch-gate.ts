@@ -1,5 +1,5 @@
 /**
- * Keeps an `apply` transaction out of the pool until this node has its batch and its program.
+ * Keeps an `apply` or `order` out of the pool until this node has its batch and its program.
  *
  * All tables share 128 job slots, and a job whose input nobody has occupies its slot until its seats
  * give up. A leader that has the input can serve it to those seats. A node forwards such a transaction
@@ -52,8 +52,9 @@ export type BatchGate = {
 function inputsOf({ transaction }: SignedTransaction): readonly NamedInput[] {
   const inputs: NamedInput[] = [];
   for (const action of transaction.actions) {
-    if (action.kind !== 'table' || action.change.kind !== 'apply') continue;
-    const { batch, program } = action.change;
+    if (action.kind !== 'table' || !('budget' in action.change)) continue;
+    const { program } = action.change;
+    const batch = action.change.kind === 'apply' ? action.change.batch : null;
     if (batch !== null) inputs.push({ cid: batch.cid, bytesMax: batch.bytes });
     if (program !== null) inputs.push({ cid: program, bytesMax: programBytesMax });
   }

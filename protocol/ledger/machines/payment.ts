@@ -7,6 +7,7 @@ import { seatsOf } from '../epochs/epoch-change.ts';
 import { rulesOfLane } from '../job-record.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import { paidSlots } from '../jobs/jobs.ts';
+import type { TaskLedger } from '../tasks/store.ts';
 import type { MachineLedger } from './store.ts';
 
 /** The keys of the seats that a settled turn pays. */
@@ -22,7 +23,7 @@ export function earnersOf(
 
 /** @see spec/protocol/machine.md U22 */
 export function payTurn(
-  { rules, credit }: MachineLedger,
+  { rules, credit }: TaskLedger,
   keys: readonly Uint8Array[],
   tokens: bigint,
 ): void {

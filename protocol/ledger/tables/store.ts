@@ -75,7 +75,7 @@ const runShape = struct({
 /** The transition in progress. `budget` is the remaining budget. */
 export type TableRun = ShapeOf<typeof runShape>;
 
-const recordShape = struct({
+export const transitionShape = struct({
   number: countShape,
   ...tableIdentityFields,
   writer: addressShape,
@@ -90,8 +90,8 @@ const recordShape = struct({
   endedHeight: uint(heightMax),
 });
 /** How a transition ended. The record contains everything that its receipt shows. */
-export type TransitionRecord = ShapeOf<typeof recordShape>;
-export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, recordShape);
+export type TransitionRecord = ShapeOf<typeof transitionShape>;
+export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, transitionShape);
 
 /** Maximum concurrent table jobs. Even with turns and computations, too few to raise the fee of jobs. */
 export const placeCountMax = 128;

@@ -1,10 +1,12 @@
 /** The jobs of a transition, with their fuel limits and deadlines. */
+
 import { mark } from '../../assert.ts';
 import type { Job } from '../../job/job.ts';
 import { batchFuelMax } from '../../machine/turn.ts';
 import { minBigInt } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { fuelMax, slowItemMsMax } from '../../params.ts';
+import { groupFuelMax } from '../../table/order-formats.ts';
 import {
   byteFuel,
   callBaseFuel,
@@ -86,4 +88,10 @@ export function stepTask(
   const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
   const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };
   return { kind: 'step', job, table, input, parts };
+}
+
+export function groupTask(ledger: TaskLedger, table: Uint8Array, head: TableHead): TableTask {
+  const own = { program: head.program ?? noProgram, subtasks: 1, fuelItem: 2n * groupFuelMax };
+  const job = tableJob(ledger, head, own, { bytes: listEntryCost * head.pages, fuel: 0n });
+  return { kind: 'group', job: { ...job, fee: 0n }, table };
 }

@@ -1,6 +1,7 @@
 // Goal: each line of spec/protocol/table.md holds, even with hostile programs, writers and provers.
 // Method: run transitions in memory against a simple interpreter and at their limits. Run scenarios on
 // a bare ledger, and check genuine, forged and corrupted proofs.
+
 import { describe, expect, test } from 'vitest';
 import { nativeSuite } from '../../../node/base/crypto.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
@@ -9,7 +10,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
+import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
 import { placeCountMax } from '../../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import {

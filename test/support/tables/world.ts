@@ -1,4 +1,5 @@
 /** A bare ledger with tables, whose seats compute in memory and keep the pages of their buckets. */
+
 import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
@@ -9,8 +10,18 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
-import { runTableLane, type TableLaneResult } from '../../../protocol/ledger/tables/run-lane.ts';
+import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
+import {
+  type EndedOrder,
+  type OrderStore,
+  orderEntryCodec,
+  orderStore,
+} from '../../../protocol/ledger/tables/order-store.ts';
+import {
+  laneTaskOf,
+  runTableLane,
+  type TableLaneResult,
+} from '../../../protocol/ledger/tables/run-lane.ts';
 import {
   type TableHead,
   type TableStore,
@@ -29,11 +40,12 @@ import {
 } from '../../../protocol/table/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
+import { groupResultCodec } from '../../../protocol/table/order-formats.ts';
 import type { PageLimits } from '../../../protocol/table/page.ts';
 import { gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';
-import { TableHost } from './model.ts';
+import { linesOf, TableHost } from './model.ts';
 
 export const smallPages: PageLimits = { rows: 4, bytes: 200 };
 export const bankId = blobCid(utf8('the bank'));
@@ -198,6 +210,35 @@ export class TableWorld extends LedgerWorld {
     };
   }
 
+  order(
+    table: Uint8Array,
+    lines: readonly unknown[],
+    options: Partial<TableChangeOf<'order'>> = {},
+  ): TableChangeOf<'order'> {
+    const terms = { fuel: 10_000n, rounds: 8, expected: null, budget: 10_000n };
+    return {
+      kind: 'order',
+      table,
+      tag: this.#serial++,
+      lines: linesOf(lines),
+      program: bankId,
+      ...terms,
+      ...options,
+    };
+  }
+
+  orders(table: Uint8Array): OrderStore {
+    return orderStore(new StateCursor(this.tip.map), table);
+  }
+
+  /** Null while the order waits. */
+  outcome(account: number, { table, tag }: TableChangeOf<'order'>): EndedOrder | null {
+    const entry = this.orders(table)
+      .order({ writer: this.address(account), tag })
+      .get();
+    return entry?.kind === 'ended' ? entry : null;
+  }
+
   /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
   settle(table: Uint8Array, stage: 'storing' | null = null): void {
     for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
@@ -223,6 +264,9 @@ export class TableWorld extends LedgerWorld {
       );
     return total([
       ...values('account/').map(codec('tokens', 16, tokensShape).decode),
+      ...values('order/')
+        .map(orderEntryCodec.decode)
+        .map((entry) => (entry.kind === 'waiting' ? entry.order.budget : 0n)),
       ...values('job/').map((bytes) => recordCodec.decode(bytes).escrow),
       ...[...this.#tables.values()].flatMap((table) => [
         head(table).get()!.deposit,
@@ -241,7 +285,13 @@ export class TableWorld extends LedgerWorld {
     const name = `${hex(id)}/${lane}`;
     const honest =
       this.#results.get(name) ??
-      this.host.run(runTableLane(task, { lane, lanes: record.plan!.lanes }, smallPages));
+      this.host.run(
+        runTableLane(
+          laneTaskOf(new StateCursor(this.tip.map), task),
+          { lane, lanes: record.plan!.lanes },
+          smallPages,
+        ),
+      );
     this.#results.set(name, honest);
     const value = lie === 'value' ? lies[task.kind] : honest.value;
     this.host.put(value);
@@ -251,6 +301,21 @@ export class TableWorld extends LedgerWorld {
 
 const nothing = { parts: [], messages: 0, partBytes: 0, refusals: null, refused: 0 };
 const lies = {
+  group: groupResultCodec.encode({
+    ...emptySize,
+    log: { cid: bankId, bytes: 1 },
+    results: [
+      {
+        failure: null,
+        fuel: 2n ** 40n,
+        growth: 0,
+        round: 1,
+        messages: 1,
+        refusals: null,
+        refused: 0,
+      },
+    ],
+  }),
   gather: gatheredCodec.encode({ kind: 'done', ...emptySize, ...nothing }),
   step: steppedCodec.encode([{ kind: 'failed', part: 0, failure: tableFailure('MADE_UP') }]),
 };

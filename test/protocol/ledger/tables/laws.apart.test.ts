@@ -18,9 +18,8 @@ afterEach(() => {
   planted.bug = '';
 });
 
-vi.mock('../../../../protocol/ledger/tables/lifecycle-and-deposit.ts', async (original) => {
-  const real =
-    await original<typeof import('../../../../protocol/ledger/tables/lifecycle-and-deposit.ts')>();
+vi.mock('../../../../protocol/ledger/tables/lifecycle.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/ledger/tables/lifecycle.ts')>();
   const goOn: typeof real.goOn = (ledger, run, size, task) => {
     const head = tableStore(ledger.cursor).head(task.table);
     if (planted.bug === 'the head moves with each round')

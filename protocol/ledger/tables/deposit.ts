@@ -1,0 +1,57 @@
+/** The deposit of a table, and the limit on the size of all tables. */
+
+import { mark } from '../../assert.ts';
+import { emptyTableList } from '../../table/page.ts';
+import { listEntryCost, type TableSize, tableBytesMax } from '../../table/round-formats.ts';
+import { defaultTableBytes } from '../genesis.ts';
+import type { TaskLedger } from '../tasks/store.ts';
+import { isGroup } from './order-store.ts';
+import { type TableHead, type TableRun, tableStore } from './store.ts';
+
+/** The deposit for a table's head and program, which every node stores, in units of price. */
+const headPrices = 1_024n;
+
+export const emptySize: TableSize = { root: emptyTableList.cid, pages: 1, rows: 0, bytes: 0 };
+
+export function sizeOf({ root, pages, rows, bytes }: TableSize): TableSize {
+  return { root, pages, rows, bytes };
+}
+
+/** Empty pages count too, because keys can be chosen to create many of them. */
+function storedBytes({ pages, bytes }: TableSize): number {
+  return bytes + listEntryCost * (pages - 1);
+}
+
+/** The base deposit plus one unit of price per KiB. @see spec/protocol/table.md Z44 */
+export function tableDepositOf(size: TableSize, price: bigint): bigint {
+  mark('Z44');
+  return price * (headPrices + (BigInt(storedBytes(size)) + 1_023n) / 1_024n);
+}
+
+export function resize({ cursor }: TaskLedger, from: TableSize, to: TableSize): void {
+  const place = tableStore(cursor).bytes();
+  place.set((place.get() ?? 0) + storedBytes(to) - storedBytes(from) || null);
+}
+
+/** Why a table cannot grow to a size, or null. */
+export function lackOfRoom(
+  { cursor, rules, price }: TaskLedger,
+  head: TableHead,
+  size: TableSize,
+  run: Pick<TableRun, 'writer' | 'budget'>,
+): string | null {
+  const growth = storedBytes(size) - storedBytes(head);
+  const all = (tableStore(cursor).bytes().get() ?? 0) + growth;
+  if (growth > 0 && all > (rules.genesis.tableBytes ?? defaultTableBytes)) return 'TABLES_FULL';
+  // The orders of a group have their own budgets, which its seats have checked.
+  return !isGroup(run) && tableDepositOf(size, price) - head.deposit > run.budget
+    ? 'TABLE_BUDGET'
+    : null;
+}
+
+/** The bytes by which a table may still grow. */
+export function roomFor({ cursor, rules }: TaskLedger, head: TableHead): number {
+  const free =
+    (rules.genesis.tableBytes ?? defaultTableBytes) - (tableStore(cursor).bytes().get() ?? 0);
+  return Math.max(0, Math.min(free, tableBytesMax - head.bytes));
+}

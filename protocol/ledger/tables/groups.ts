@@ -1,0 +1,136 @@
+/** The job of a group: chooses its orders, and applies its result. */
+
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import { jobId } from '../../job/job.ts';
+import { votesFor } from '../../lane/votes.ts';
+import { groupOrderCountMax, groupResultCodec, noSuccessCode } from '../../table/order-formats.ts';
+import type { BlockContext } from '../context.ts';
+import { rulesOfLane } from '../job-record.ts';
+import { planOf } from '../jobs/draw.ts';
+import type { EndedJob } from '../jobs/end.ts';
+import { openJob } from '../jobs/order.ts';
+import type { GroupTask, TaskLedger } from '../tasks/store.ts';
+import { batchMs, turnLossExponent } from '../tasks/task.ts';
+import { roomFor } from './deposit.ts';
+import { dropTask } from './job-slots.ts';
+import { failRun, leaveRun } from './lifecycle.ts';
+import { failOrder } from './order-outcomes.ts';
+import { inRotation, queuedOrders, removeOrders } from './order-queue.ts';
+import { orderStore, waitingOrder } from './order-store.ts';
+import { orderFault } from './orders.ts';
+import { type TableRun, tableStore } from './store.ts';
+import { beginStoring, completeRun, tableHolders } from './storing.ts';
+
+/** The weight of ending one order, and of choosing it for a group. */
+const endWeight = 100;
+const chooseWeight = 10;
+/** Deadlines allow one unit of time for each such number of orders. */
+const timedOrderCount = 32;
+
+/**
+ * The orders are chosen only now, at the end of a block, so that those of this block take part.
+ * @see spec/protocol/orders.md Z64
+ */
+export function orderGroup(
+  ledger: TaskLedger,
+  block: BlockContext,
+  { job, table }: GroupTask,
+): void {
+  mark('Z64');
+  const { cursor, rules, price, timeMs } = ledger;
+  const head = tableStore(cursor).head(table).get()!;
+  const store = orderStore(cursor, table);
+  const next = inRotation(queuedOrders(store))
+    .slice(0, groupOrderCountMax)
+    .map((name) => waitingOrder(store, name));
+  const { refused = [], chosen = [] } = Object.groupBy(next, (order) =>
+    orderFault(head, order) === null ? 'chosen' : 'refused',
+  );
+  for (const order of refused) failOrder(ledger, table, order, orderFault(head, order)!);
+  removeOrders(store, refused);
+  cursor.load!.weight += chooseWeight * next.length + endWeight * refused.length;
+  if (chosen.length === 0 || !sameBytes(job.program, head.program!)) {
+    dropTask(ledger, jobId(job));
+    leaveRun(ledger, table);
+    return;
+  }
+  const { root, version, adversary } = head;
+  const lossExponent = turnLossExponent(head, block.height);
+  const { perLane } = planOf(
+    { lossExponent, adversary, tier: 'ledger', subtasks: 1 },
+    rules.seats.length,
+    0,
+  );
+  store.group().set({
+    terms: {
+      table,
+      root,
+      version,
+      timeMs,
+      price,
+      rate: price * BigInt(perLane),
+      room: roomFor(ledger, head),
+    },
+    orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
+    isHeld: false,
+    result: null,
+    earners: [],
+  });
+  const slowItemMs = job.slowItemMs + batchMs * Math.floor(chosen.length / timedOrderCount);
+  openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
+}
+
+/** A seat stores the new pages before it votes, so a vote is as good as `stored`. @see spec/protocol/orders.md Z69 */
+export function noteVoters(
+  { cursor, rules }: TaskLedger,
+  { table }: GroupTask,
+  { id, record, hidden }: EndedJob,
+): void {
+  mark('Z69');
+  const lane = hidden[0]!;
+  if (lane.accepted === null) return;
+  const isVote = votesFor(
+    lane,
+    rulesOfLane(id, record, rules.genesis.parameters, 0),
+    lane.accepted,
+  );
+  const voters = new Set(lane.slots.filter(isVote).map(({ seat }) => seat));
+  const place = orderStore(cursor, table).group();
+  if (2 * voters.size > tableHolders(record, rules)[0]!.length)
+    place.set({ ...place.get()!, isHeld: true });
+}
+
+/** Charged when the job ends, even if the orders then wait for the holders. */
+export function groupWeight({ cursor }: TaskLedger, { table }: GroupTask): number {
+  return endWeight * orderStore(cursor, table).group().get()!.orders.length;
+}
+
+/** @see spec/protocol/orders.md Z68 */
+export function afterGroup(
+  ledger: TaskLedger,
+  { job, table }: GroupTask,
+  run: TableRun,
+  value: Uint8Array | null,
+): void {
+  mark('Z68');
+  const store = orderStore(ledger.cursor, table);
+  const group = store.group().get()!;
+  const result = value && tryDecode(groupResultCodec, value);
+  if (result === null || result.results.length > group.orders.length) {
+    failRun(ledger, table, 'TABLE_DAMAGED');
+    return;
+  }
+  store.group().set({ ...group, result, earners: ledger.earners(jobId(job)).get()! });
+  const isSameSeats = sameBytes(
+    ledger.cursor.job(jobId(job))!.plan!.seatSetHash,
+    ledger.rules.seatSet,
+  );
+  if (tableStore(ledger.cursor).head(table).get()!.isDeleted)
+    failRun(ledger, table, 'TABLE_DELETED');
+  else if (result.results.every(({ failure }) => failure !== null))
+    failRun(ledger, table, noSuccessCode);
+  else if (group.isHeld && isSameSeats) completeRun(ledger, table, result);
+  else beginStoring(ledger, table, run, result);
+}

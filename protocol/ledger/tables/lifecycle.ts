@@ -1,0 +1,156 @@
+/** Begins and ends the runs of a table. */
+
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { jobId } from '../../job/job.ts';
+import { tableFailure } from '../../table/failure.ts';
+import { orderFuelMax } from '../../table/order-formats.ts';
+import { roundCountMax, type TableSize } from '../../table/round-formats.ts';
+import type { TableTask, TaskLedger } from '../tasks/store.ts';
+import { sizeOf, tableDepositOf } from './deposit.ts';
+import { askForPlace } from './job-slots.ts';
+import { endGroup } from './order-outcomes.ts';
+import { groupWriter, isGroup, orderStore } from './order-store.ts';
+import { advanceHead, newRun, type UnstagedRun, writeRecord } from './records.ts';
+import {
+  type TableHead,
+  type TableRun,
+  type TransitionRecord,
+  type TransitionRequest,
+  tableStore,
+} from './store.ts';
+import { gatherTask, groupTask } from './task.ts';
+
+export function mayWrite(
+  { owner, writers }: TableHead,
+  { writer, isEdit }: Pick<TransitionRequest, 'writer' | 'isEdit'>,
+): boolean {
+  return (
+    sameBytes(writer, owner) ||
+    (!isEdit && (writers?.some((one) => sameBytes(one, writer)) ?? true))
+  );
+}
+
+/**
+ * Returns why a table refuses a batch, or null. The program must match, because an owner could
+ * otherwise switch programs to spend the writer's budget.
+ */
+export function requestFault(
+  head: TableHead,
+  request: Pick<TransitionRequest, 'writer' | 'isEdit' | 'program'>,
+): string | null {
+  if (!mayWrite(head, request)) return 'TABLE_NOT_WRITER';
+  if (request.isEdit) return null;
+  if (head.program === null) return 'TABLE_NO_PROGRAM';
+  return sameBytes(head.program, request.program!) ? null : 'TABLE_OTHER_PROGRAM';
+}
+
+/**
+ * Begins a group or the first queued batch, unless the table has a run. The two kinds alternate.
+ * @see spec/protocol/table.md Z37; orders.md Z63
+ */
+export function beginNext(ledger: TaskLedger, table: Uint8Array, followsGroup = false): void {
+  const store = tableStore(ledger.cursor);
+  if (store.run(table).get() !== null) return;
+  const queue = store.queue(table).get();
+  const hasOrders = orderStore(ledger.cursor, table).count().get() !== null;
+  if (queue !== null && (followsGroup || !hasOrders))
+    beginBatch(ledger, table, queue[0]!, queue.slice(1));
+  else if (hasOrders) beginGroup(ledger, table);
+}
+
+function beginGroup(ledger: TaskLedger, table: Uint8Array): void {
+  mark('Z63');
+  const head = tableStore(ledger.cursor).head(table).get()!;
+  const run = newRun(ledger, {
+    writer: groupWriter,
+    tag: 0n,
+    batch: null,
+    each: null,
+    isEdit: false,
+    fuel: orderFuelMax,
+    rounds: roundCountMax,
+    program: head.program,
+    expected: null,
+    budget: 0n,
+  });
+  goOn(ledger, run, head, groupTask(ledger, table, head));
+}
+
+function beginBatch(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  request: TransitionRequest,
+  rest: readonly TransitionRequest[],
+): void {
+  const store = tableStore(ledger.cursor);
+  mark('Z37');
+  store.queue(table).set(rest.length > 0 ? rest : null);
+  const head = store.head(table).get()!;
+  const input = {
+    root: head.root,
+    batch: request.batch,
+    isEach: request.each !== null,
+    values: [],
+  };
+  goOn(
+    ledger,
+    newRun(ledger, request),
+    head,
+    gatherTask(ledger, table, head, input, request.batch?.bytes ?? 0),
+  );
+}
+
+/** Makes a task the next task of a run. */
+export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task: TableTask): void {
+  const job = jobId(task.job);
+  ledger.task(job).set(task);
+  askForPlace(ledger, job);
+  tableStore(ledger.cursor)
+    .run(task.table)
+    .set({ ...run, stage: { kind: 'computing', job, ...sizeOf(size) } });
+}
+
+/** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
+export function endRun(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  outcome: TransitionRecord['outcome'],
+): void {
+  const run = tableStore(ledger.cursor).run(table).get()!;
+  if (isGroup(run)) endGroup(ledger, table, run, outcome);
+  else endBatch(ledger, table, run, outcome);
+  leaveRun(ledger, table);
+}
+
+function endBatch(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  run: TableRun,
+  outcome: TransitionRecord['outcome'],
+): void {
+  writeRecord(ledger, table, run, outcome);
+  if (outcome.kind !== 'done') return;
+  const head = tableStore(ledger.cursor).head(table).get()!;
+  const deposit = tableDepositOf(outcome, ledger.price);
+  // A refund goes to the owner; otherwise one writer could take what another has deposited.
+  const { writer, tag } = run;
+  const tokens = deposit - head.deposit;
+  const payer = tokens > 0n ? writer : head.owner;
+  ledger.credit(payer, -tokens);
+  if (sameBytes(payer, writer))
+    ledger.cursor.events.push({ kind: 'batch-deposit', table, writer, tag, tokens });
+  advanceHead(ledger, table, outcome, deposit);
+}
+
+/** Removes the current run, and begins the next one. */
+export function leaveRun(ledger: TaskLedger, table: Uint8Array): void {
+  const place = tableStore(ledger.cursor).run(table);
+  const followsGroup = isGroup(place.get()!);
+  place.set(null);
+  beginNext(ledger, table, followsGroup);
+}
+
+export function failRun(ledger: TaskLedger, table: Uint8Array, code: string, detail = ''): void {
+  endRun(ledger, table, { kind: 'failed', failure: tableFailure(code, detail) });
+}

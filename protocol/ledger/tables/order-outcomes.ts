@@ -1,0 +1,199 @@
+/** Ends orders: settles their budgets, and writes their outcomes and the record of their group. */
+
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { minBigInt, total } from '../../machine/value.ts';
+import { blobCid } from '../../merkle/blob.ts';
+import { tableFailure } from '../../table/failure.ts';
+import {
+  noSuccessCode,
+  notSmallCode,
+  type OrderResult,
+  orderCharges,
+  type TableOrder,
+} from '../../table/order-formats.ts';
+import { payTurn } from '../machines/payment.ts';
+import type { TaskLedger } from '../tasks/store.ts';
+import { tableDepositOf } from './deposit.ts';
+import { removeOrders } from './order-queue.ts';
+import { type EndedOrder, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
+import { advanceHead, nextRecord, type UnstagedRun, writeRecord } from './records.ts';
+import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
+
+/** The fee for storing an outcome, in units of price. */
+export const orderFeePrices = 4n;
+/** A writer's last outcomes are always kept, and so are all recent ones. */
+export const keptOutcomes = { count: 64, ms: 600_000 };
+
+type Outcome = TransitionRecord['outcome'];
+
+/** What an order pays for its work. */
+function workCharge({ terms }: RunningGroup, order: TableOrder, result: OrderResult): bigint {
+  return minBigInt(orderCharges(terms, result).work, order.budget);
+}
+
+/** An order in the form of a batch that has begun. Its budget is settled separately. */
+function asRun(order: TableOrder, timeMs: number, result?: OrderResult): UnstagedRun {
+  const { lines, ...fields } = order;
+  const { round = 0, messages = 0, refusals = null, refused = 0 } = result ?? {};
+  const batch = { cid: blobCid(lines), bytes: lines.length };
+  return {
+    ...fields,
+    batch,
+    each: null,
+    isEdit: false,
+    budget: 0n,
+    timeMs,
+    round,
+    messages,
+    refusals,
+    refused,
+  };
+}
+
+/** @see spec/protocol/orders.md Z72, Z73 */
+function writeOutcome(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  order: TableOrder,
+  ended: Omit<EndedOrder, 'kind'>,
+): void {
+  mark('Z72');
+  const { cursor, timeMs } = ledger;
+  const { writer, tag, budget } = order;
+  const { fee, work, deposit, refund } = ended.cost;
+  const store = orderStore(cursor, table);
+  store.order(order).set({ kind: 'ended', ...ended });
+  ledger.credit(writer, budget - work - deposit);
+  cursor.events.push({
+    kind: 'order-ended',
+    table,
+    writer,
+    tag,
+    fee,
+    work,
+    deposit: deposit - refund,
+  });
+
+  const before = store.kept(writer).get() ?? { first: 0, next: 0, removedMs: 0 };
+  const next = before.next + 1;
+  let { first, removedMs } = before;
+  store.outcome(writer, before.next).set({ tag, endedMs: timeMs });
+  // Two at a time, so that what a burst has left behind shrinks.
+  for (; first < before.first + 2 && next - first > keptOutcomes.count; first++) {
+    const oldest = store.outcome(writer, first).get()!;
+    if (timeMs < oldest.endedMs + keptOutcomes.ms) break;
+    mark('Z73');
+    store.outcome(writer, first).set(null);
+    store.order({ writer, tag: oldest.tag }).set(null);
+    removedMs = oldest.endedMs;
+  }
+  store.kept(writer).set({ first, next, removedMs });
+}
+
+/** Fails an order that is in no group. The caller removes it from the queue. */
+export function failOrder(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  order: TableOrder,
+  code: string,
+): void {
+  const run = asRun(order, ledger.timeMs);
+  const outcome = { kind: 'failed', failure: tableFailure(code) } as const;
+  const record = nextRecord(ledger, table, run, outcome);
+  const cost = { fee: orderFeePrices * ledger.price, work: 0n, deposit: 0n, refund: 0n };
+  writeOutcome(ledger, table, order, { record, place: 0, count: 1, log: null, cost });
+  writeRecord(ledger, table, run, outcome);
+}
+
+/**
+ * Divides an increase of the deposit among the orders that added bytes. Each first pays for its own growth.
+ * What is then still missing is the weight of new pages.
+ * @see spec/protocol/orders.md Z70
+ */
+function depositShares(
+  group: RunningGroup,
+  orders: readonly TableOrder[],
+  increase: bigint,
+): readonly bigint[] {
+  mark('Z70');
+  const shares = orders.map(() => 0n);
+  let missing = increase;
+  for (const isFirstPass of [true, false])
+    for (const [at, result] of missing > 0n ? group.result!.results.entries() : []) {
+      if (result.failure !== null || result.growth === 0) continue;
+      const left = orders[at]!.budget - workCharge(group, orders[at]!, result) - shares[at]!;
+      const own = isFirstPass ? minBigInt(orderCharges(group.terms, result).deposit, left) : left;
+      const share = minBigInt(own, missing);
+      shares[at]! += share;
+      missing -= share;
+    }
+  return shares;
+}
+
+/** @see spec/protocol/orders.md Z71 */
+export function endGroup(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  run: TableRun,
+  outcome: Outcome,
+): void {
+  mark('Z71');
+  const store = orderStore(ledger.cursor, table);
+  const group = store.group().get();
+  if (group === null) return;
+  const {
+    terms: { timeMs },
+    result,
+  } = group;
+  const head = tableStore(ledger.cursor).head(table).get()!;
+  const orders = group.orders
+    .slice(0, result?.results.length)
+    .map((name) => waitingOrder(store, name));
+  const count = orders.length;
+  const log = result?.log ?? null;
+  const increase =
+    outcome.kind === 'done' ? tableDepositOf(outcome, ledger.price) - head.deposit : 0n;
+  const freed = increase < 0n ? -increase : 0n;
+  const charges = result?.results.map((own, at) => workCharge(group, orders[at]!, own)) ?? [];
+  payTurn(ledger, group.earners, total(charges));
+  const shares = depositShares(group, orders, increase);
+  // An order may have failed only because of an earlier one, which the failure of the group undoes.
+  const isUndone = outcome.kind === 'failed' && outcome.failure.code !== noSuccessCode;
+  const records = orders.map((order, place) => {
+    const own = result?.results[place];
+    const end: Outcome =
+      own?.failure && !isUndone ? { kind: 'failed', failure: own.failure } : outcome;
+    const record = nextRecord(ledger, table, asRun(order, timeMs, own), end);
+    const cost = {
+      fee: orderFeePrices * ledger.price,
+      work: charges[place] ?? 0n,
+      deposit: shares[place]!,
+      refund: count === 1 && sameBytes(order.writer, head.owner) ? freed : 0n,
+    };
+    writeOutcome(ledger, table, order, { record, place, count, log, cost });
+    return record;
+  });
+  const first = records[0]!.outcome;
+  if (count > 1)
+    writeRecord(ledger, table, { ...run, ...totalsOf(records), timeMs, batch: log }, outcome);
+  else if (first.kind === 'done' || first.failure.code !== notSmallCode)
+    writeRecord(ledger, table, asRun(orders[0]!, timeMs, result?.results[0]), first);
+  if (outcome.kind === 'done') {
+    ledger.credit(head.owner, freed);
+    advanceHead(ledger, table, outcome, head.deposit + total(shares) - freed);
+  }
+  removeOrders(store, orders);
+  store.group().set(null);
+}
+
+function totalsOf(
+  records: readonly TransitionRecord[],
+): Pick<TableRun, 'round' | 'messages' | 'refused'> {
+  const done = records.filter(({ outcome }) => outcome.kind === 'done');
+  return {
+    round: Math.max(0, ...done.map(({ round }) => round)),
+    messages: done.reduce((sum, { messages }) => sum + messages, 0),
+    refused: done.reduce((sum, { refused }) => sum + refused, 0),
+  };
+}

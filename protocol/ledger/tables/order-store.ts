@@ -1,0 +1,132 @@
+/** What the state stores about orders, and under which keys. */
+
+import { assert } from '../../assert.ts';
+import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
+import { hash, uint64 } from '../../crypto/hash.ts';
+import { addressShape, tokensShape } from '../../machine/value.ts';
+import { seatCountMax, timeMsMax } from '../../params.ts';
+import {
+  batchTagShape,
+  type GroupLog,
+  groupOrderCountMax,
+  groupResultShape,
+  groupTermsShape,
+  logNameShape,
+  orderShape,
+  type TableOrder,
+} from '../../table/order-formats.ts';
+import { countShape } from '../../table/round-formats.ts';
+import type { StateCursor } from '../state.ts';
+import { uint64Big } from '../state.ts';
+import { transitionShape } from './store.ts';
+
+/** The number of waiting orders that one entry of the state lists. */
+export const orderPageCount = 32;
+export const waitingOrderCountMax = 2_048;
+
+/** The writer of a group's run, and of the record of several orders. No account has this address. */
+export const groupWriter: Uint8Array = /* @__PURE__ */ hash('machine', 'group');
+
+export function isGroup({ writer }: { readonly writer: Uint8Array }): boolean {
+  return sameBytes(writer, groupWriter);
+}
+
+const orderEntryShape = union({
+  waiting: struct({ order: orderShape }),
+  ended: struct({
+    /** The order as a transition. Its number, versions and roots are those of its whole group. */
+    record: transitionShape,
+    /** Its index among the `count` orders of the group. */
+    place: uint(groupOrderCountMax - 1),
+    count: uint(groupOrderCountMax, 1),
+    /** Null if the order did not run. */
+    log: nullable(logNameShape),
+    /** What the writer paid. `refund` is the deposit that a single order of the owner has freed. */
+    cost: struct({
+      fee: tokensShape,
+      work: tokensShape,
+      deposit: tokensShape,
+      refund: tokensShape,
+    }),
+  }),
+});
+export type OrderEntry = ShapeOf<typeof orderEntryShape>;
+export type EndedOrder = Extract<OrderEntry, { kind: 'ended' }>;
+export const orderEntryCodec: Codec<OrderEntry> = /* @__PURE__ */ codec(
+  'order',
+  8_192,
+  orderEntryShape,
+);
+
+const nameShape = struct({ writer: addressShape, tag: batchTagShape });
+export type OrderName = ShapeOf<typeof nameShape>;
+
+const groupShape = struct({
+  terms: groupTermsShape,
+  orders: list(nameShape, groupOrderCountMax, 1),
+  /** Whether enough seats voted for the result, so that an honest one has its pages. */
+  isHeld: bool,
+  result: nullable(groupResultShape),
+  earners: list(addressShape, 4 * seatCountMax),
+});
+export type RunningGroup = ShapeOf<typeof groupShape>;
+
+const groupCodec = /* @__PURE__ */ codec('group', 2 * 1024 * 1024, groupShape);
+const pageCodec = /* @__PURE__ */ codec(
+  'waiting orders',
+  2_048,
+  list(nameShape, orderPageCount, 1),
+);
+const countCodec = /* @__PURE__ */ codec('order count', 16, uint(waitingOrderCountMax, 1));
+const keptCodec = /* @__PURE__ */ codec(
+  'kept outcomes',
+  64,
+  struct({ first: countShape, next: countShape, removedMs: uint(timeMsMax) }),
+);
+const outcomeCodec = /* @__PURE__ */ codec(
+  'kept outcome',
+  32,
+  struct({ tag: batchTagShape, endedMs: uint(timeMsMax) }),
+);
+
+export const orderKeys = {
+  order: (table: Uint8Array, { writer, tag }: OrderName) =>
+    concatBytes(utf8('order/'), table, writer, uint64Big(tag)),
+  count: (table: Uint8Array) => concatBytes(utf8('table-orders/'), table),
+  page: (table: Uint8Array, page: number) => concatBytes(utf8('order-page/'), table, uint64(page)),
+  group: (table: Uint8Array) => concatBytes(utf8('table-group/'), table),
+  kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(utf8('outcomes/'), table, writer),
+  outcome: (table: Uint8Array, writer: Uint8Array, number: number) =>
+    concatBytes(utf8('outcome/'), table, writer, uint64(number)),
+};
+
+/** The part of the state that the orders of one table use. */
+export function orderStore(cursor: StateCursor, table: Uint8Array) {
+  return {
+    order: (name: OrderName) => cursor.place(orderEntryCodec, orderKeys.order(table, name)),
+    /** The waiting orders, which include those of the running group. */
+    count: () => cursor.place(countCodec, orderKeys.count(table)),
+    page: (page: number) => cursor.place(pageCodec, orderKeys.page(table, page)),
+    group: () => cursor.place(groupCodec, orderKeys.group(table)),
+    /** The numbers of a writer's outcomes, and the time at which the last removed one had ended. */
+    kept: (writer: Uint8Array) => cursor.place(keptCodec, orderKeys.kept(table, writer)),
+    outcome: (writer: Uint8Array, number: number) =>
+      cursor.place(outcomeCodec, orderKeys.outcome(table, writer, number)),
+  };
+}
+export type OrderStore = ReturnType<typeof orderStore>;
+
+export function waitingOrder(store: OrderStore, name: OrderName): TableOrder {
+  const entry = store.order(name).get();
+  assert(entry?.kind === 'waiting', 'a queued order has not ended');
+  return entry.order;
+}
+
+/** What the seats of a table's running group compute. */
+export function groupLogOf(cursor: StateCursor, table: Uint8Array): GroupLog {
+  const store = orderStore(cursor, table);
+  const { terms, orders } = store.group().get()!;
+  return { terms, orders: orders.map((name) => waitingOrder(store, name)) };
+}
