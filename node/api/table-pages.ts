@@ -90,7 +90,8 @@ export function tableReader({ tables }: ApiParts['node']) {
     },
     page: async (table: Uint8Array, { cid, prefix, bytes }: TablePage, signal: AbortSignal) =>
       bytes === 0 ? new Uint8Array(0) : read(table, { cid, prefix, bytesMax: bytes }, signal),
-    refusals: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
+    /** Refusals, a batch or a log. */
+    blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
       cid === null
         ? new Uint8Array(0)
         : read(table, { cid, prefix: null, bytesMax: roundBytesMax }, signal),

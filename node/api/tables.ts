@@ -164,9 +164,14 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
           unknown(`no cost on record for transition ${number}`),
       ),
     ),
+    route(routes.transitionBatch, async ({ params, request }) => {
+      const { cid } = recordAt(params).batch ?? unknown(`no batch in transition ${params.number}`);
+      const bytes = await reader.blob(unhex(params.address)!, cid, request.signal);
+      return bytesResponse(bytes, bytesType);
+    }),
     route(routes.transitionRefusals, async ({ params, request }) => {
       const { refusals } = recordAt(params);
-      const bytes = await reader.refusals(unhex(params.address)!, refusals, request.signal);
+      const bytes = await reader.blob(unhex(params.address)!, refusals, request.signal);
       return bytesResponse(bytes, bytesType);
     }),
   ];

@@ -125,6 +125,14 @@ export const tableDeclarations = {
     answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
     problems: [404, 503],
   },
+  transitionBatch: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/batch',
+    summary: 'The batch of a transition, or the log of a group of orders',
+    params: ofTransition,
+    answers: { 200: { description: 'The bytes that the record names.', content: bytesContent } },
+    problems: [404, 503],
+  },
   tableRow: {
     method: 'get',
     // The key is a query parameter, because a key such as `..` would not survive in a path.

@@ -43,6 +43,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       download(transport, routes.transitionReceipt, at(table, { number }), proofBytesMax, asking),
     refusals: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
+    batch: (table: Uint8Array, number: number) =>
+      download(transport, routes.transitionBatch, at(table, { number }), roundBytesMax, asking),
     rowProof: (table: Uint8Array, key: string) => {
       const request = { ...at(table, {}), query: { proof: true, key } };
       return download(transport, routes.tableRow, request, proofBytesMax, asking);
