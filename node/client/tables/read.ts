@@ -62,7 +62,7 @@ export async function provedRecord(
 ): Promise<ProvedRecord> {
   const receipt = await session.ask.receipt(table, number);
   const proved = audited(session, table, receipt);
-  if (proved.kind !== 'transition' || proved.record.number !== number)
+  if (proved.kind !== 'transition' || proved.order !== undefined || proved.record.number !== number)
     throw wrongAnswer('the receipt of another transition');
   return { record: proved.record, receipt };
 }

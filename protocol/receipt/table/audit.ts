@@ -1,13 +1,14 @@
 /**
- * Audits the proof of a row or the receipt of a transition, offline.
+ * Audits the proof of a row, or the receipt of a transition or an order, offline.
  *
- * Both are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
+ * All are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
  *
  * - A *row proof* proves the table's head in the state, one page under the head's root, and the lines
  *   of that page. A key belongs to exactly one page, so the same proof can show that a row is absent.
  * - A *transition receipt* proves the record that the ledger wrote when a batch was applied or failed.
+ * - An *order receipt* proves the outcome of one order, which contains a record of its own.
  *
- * Both rely on the seats that computed the table's transitions, so the audit also compares the
+ * All rely on the seats that computed the table's transitions, so the audit also compares the
  * table's error bound with the reader's policy (`../state/terms.ts`).
  *
  * `history.ts` audits a sequence of records, to show that only programs changed a table.
@@ -17,6 +18,7 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
+import { type EndedOrder, orderEntryCodec, orderKeys } from '../../ledger/tables/order-store.ts';
 import {
   type TableHead,
   type TransitionRecord,
@@ -48,7 +50,13 @@ import {
   skips,
   verdictOf,
 } from '../verdict.ts';
-import { type TableProof, tableProofCodec, tableProofMagic, tableProofVersion } from './proof.ts';
+import {
+  orderReceiptVersion,
+  type TableProof,
+  tableProofCodec,
+  tableProofMagic,
+  tableProofVersion,
+} from './proof.ts';
 
 /**
  * One line of an audit. The checks are `file`, the state proof checks, `table`, `row` (for the proof of
@@ -66,6 +74,9 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
     | 'reexecution';
 };
 
+/** An order's place in its group, the group's log, and what the order cost. */
+export type ProvedOrder = Omit<EndedOrder, 'kind' | 'record'>;
+
 /** What a file proves about a table. It says nothing about later blocks. */
 export type ProvedOfTable = { readonly table: Uint8Array } & (
   | {
@@ -75,7 +86,12 @@ export type ProvedOfTable = { readonly table: Uint8Array } & (
       /** As JSON; null if the table has no such row. */
       readonly value: string | null;
     }
-  | { readonly kind: 'transition'; readonly record: TransitionRecord }
+  | {
+      readonly kind: 'transition';
+      readonly record: TransitionRecord;
+      /** Set in the receipt of an order. The record's number and roots are then those of its group. */
+      readonly order?: ProvedOrder;
+    }
 );
 
 /** The result of {@link auditTableProof}. */
@@ -127,13 +143,14 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   const version = frontVersion(bytes, tableProofMagic);
   if (version === null)
     return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a row proof or a transition receipt');
-  if (version !== tableProofVersion)
+  if (version !== tableProofVersion && version !== orderReceiptVersion)
     return cannotTell(
       'TABLE_PROOF_VERSION',
-      `the file has format version ${version}, but this release reads version ${tableProofVersion}`,
+      `the file has format version ${version}, but this release reads versions ${tableProofVersion} and ${orderReceiptVersion}`,
     );
   const file = tryDecode(tableProofCodec, bytes);
-  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
+  if (file === null || (file.about.kind === 'order') !== (version === orderReceiptVersion))
+    return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
   return holds(`the file is a well-formed ${file.about.kind} proof (${bytes.length} bytes)`, file);
 }
 
@@ -166,7 +183,29 @@ export function recordOfEntry({
   return sameBytes(key, tableKeys.transition(table, record.number)) ? { table, record } : null;
 }
 
+/** For example, "order 3 of 40 in version 812". A failed order is in no version. */
+export function orderText({ version, outcome }: TransitionRecord, order: ProvedOrder): string {
+  const where = outcome.kind === 'done' ? `in version ${version + 1}` : `after version ${version}`;
+  return `order ${order.place + 1} of ${order.count} ${where}`;
+}
+
+function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOfTable> {
+  mark('Z80');
+  const other = fails(
+    'AUDIT_TABLE',
+    'the state proof in the file is not for an order that has ended',
+  );
+  const entry = value && tryDecode(orderEntryCodec, value);
+  if (entry?.kind !== 'ended') return other;
+  const { kind: _, record, ...order } = entry;
+  const table = tableAddress(network, record.owner, record.name);
+  if (!sameBytes(key, orderKeys.order(table, record))) return other;
+  const end = record.outcome.kind === 'done' ? 'was applied' : 'failed, so it had no effect';
+  return holds(`${orderText(record, order)} ${end}`, { kind: 'transition', table, record, order });
+}
+
 function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<ProvedOfTable> {
+  if (about.kind === 'order') return checkOrder(entry);
   mark('Z51');
   const other = fails(
     'AUDIT_TABLE',

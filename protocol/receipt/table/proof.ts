@@ -1,5 +1,6 @@
 /**
- * The format that proves a row of a table or its absence, and that serves as the receipt of a transition.
+ * The format that proves a row of a table or its absence, and that serves as the receipt of a transition
+ * or an order.
  */
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
@@ -13,11 +14,13 @@ import { stateProofBytesMax } from '../state/proof.ts';
 
 export const tableProofMagic = 'anwansi-table-proof';
 export const tableProofVersion = 1;
+/** Only the receipts of orders have this version, so that earlier releases can read the other kinds. */
+export const orderReceiptVersion = 2;
 
 const tableProofShape = struct({
   magic: text(tableProofMagic.length),
-  version: uint(tableProofVersion, tableProofVersion),
-  /** A state proof of the table's head (for a row) or of the transition's record (for a transition). */
+  version: uint(orderReceiptVersion, tableProofVersion),
+  /** A state proof of the table's head (for a row), the transition's record, or the order's entry. */
   state: bytesUpTo(stateProofBytesMax),
   about: union({
     row: struct({
@@ -29,6 +32,7 @@ const tableProofShape = struct({
       lines: bytesUpTo(pageLimits.bytes),
     }),
     transition: struct({}),
+    order: struct({}),
   }),
 });
 
@@ -71,4 +75,10 @@ export function issueRowProof({ state, key, pages, index, lines }: RowProofPiece
 /** @param state - A state proof of the transition's record. */
 export function issueTransitionReceipt(state: Uint8Array): Uint8Array {
   return tableProofCodec.encode({ ...front, state, about: { kind: 'transition' } });
+}
+
+/** @param state - A state proof of the entry of an order that has ended. */
+export function issueOrderReceipt(state: Uint8Array): Uint8Array {
+  const version = orderReceiptVersion;
+  return tableProofCodec.encode({ ...front, version, state, about: { kind: 'order' } });
 }
