@@ -57,6 +57,7 @@ export {
 export {
   auditTableProof,
   type ProvedOfTable,
+  type ProvedOrder,
   type TableAudit,
   type TableFinding,
 } from './receipt/table/audit.ts';

@@ -77,17 +77,18 @@ function reexecution(
       const { files } = executor;
       return reexecuteStages(work, { executor, files, scratch, width, signal, emit: () => {} });
     },
-    transition: async (table, record, copies) => {
+    transition: async (table, record, copies, order) => {
       const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');
       const executor = await sandbox();
       const client = await openClient(node, context);
-      return reexecuteTransition(table, record, {
+      const rerun = {
         node: client,
         executor,
         files: executor.files,
         copies,
         signal,
-      });
+      };
+      return reexecuteTransition(table, record, rerun, order);
     },
   };
 }

@@ -1,17 +1,20 @@
 /** Re-executes a whole transition locally and compares the result with its record. */
-import { hex, joinBytes } from '../../../protocol/bytes.ts';
+import { hex, joinBytes, sameBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
+import { blobCid, type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
-import type { TableFailure } from '../../../protocol/table/failure.ts';
-import { pageCodec } from '../../../protocol/table/page.ts';
+import type { ProvedOrder } from '../../../protocol/receipt/table/audit.ts';
 import {
-  runTransition,
-  type TransitionInput,
-  type TransitionResult,
-} from '../../../protocol/table/table.ts';
-import { cidView } from '../../api-schema/table-views.ts';
+  type RecordedRun,
+  rerunInput,
+  rerunRecord,
+  type TransitionEnd,
+} from '../../../protocol/receipt/table/rerun.ts';
+import { type CheckOutcome, cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
+import type { TableWork } from '../../../protocol/table/host.ts';
+import { noSuccessCode } from '../../../protocol/table/order-formats.ts';
+import { pageCodec } from '../../../protocol/table/page.ts';
+import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import {
@@ -25,7 +28,7 @@ import type { Client } from '../http/http.ts';
 import { tableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
 import { pagesOf } from './pages.ts';
-import { openVersion, type TableVersion, wrongAnswer } from './read.ts';
+import { nullIfUnavailable, openVersion, type TableVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {
   /** Not trusted: everything that the node sends is checked against the record. */
@@ -40,16 +43,15 @@ export type TransitionRerun = {
 /** The failures that follow from the rows, the batch and the program alone. */
 const computedCodes = [
   ...['TABLE_BATCH', 'TABLE_STEP_THREW', 'TABLE_SENT_REFUSED', 'TABLE_TOO_MANY_ROUNDS'],
-  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL'],
+  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL', noSuccessCode],
 ];
-
-type TransitionEnd = TransitionResult | { readonly failure: TableFailure };
 
 /** @param record - The record from a verified receipt. */
 export async function reexecuteTransition(
   table: Uint8Array,
   record: TransitionRecord,
   rerun: TransitionRerun,
+  order?: ProvedOrder,
 ): Promise<CheckOutcome<true>> {
   const { outcome } = record;
   if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))
@@ -57,9 +59,12 @@ export async function reexecuteTransition(
       `nothing was run again, because the failure ${outcome.failure.code} was not caused by the program`,
       true,
     );
-  let end: TransitionEnd;
   try {
-    ({ end } = await runLocally({ ...record, table }, rerun));
+    const run = { table, record, order };
+    const input = await fetchInput(run, rerun);
+    const copies = [...(rerun.copies ?? []), input];
+    const start = { ...record, table, batch: null };
+    return (await runOnVersion(rerunRecord(run, input), start, { ...rerun, copies })).end;
   } catch (error) {
     const kinds = [ApiError, ClientError, TableError, TableHostError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
@@ -68,26 +73,22 @@ export async function reexecuteTransition(
       `the transition could not be run again: ${(error as Error).message}`,
     );
   }
-  const { refusals, refused, messages, round: rounds } = record;
-  const claimed = endText(
-    outcome.kind === 'failed' ? outcome : { ...outcome, refusals, refused, messages, rounds },
-  );
-  return endText(end) === claimed
-    ? holds('the whole transition was run again on this computer, with the same outcome', true)
-    : fails(
-        'AUDIT_REEXECUTION',
-        `running it again gives ${endText(end)}, but the receipt says ${claimed}`,
-      );
 }
 
-function endText(end: TransitionEnd): string {
-  if ('failure' in end) {
-    const { code, detail, key, line } = end.failure;
-    return `the failure ${code} ${JSON.stringify({ detail, key, line })}`;
+/** A log and the lines of an order were never uploaded, so they are requested by the record's number. */
+async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Promise<Uint8Array> {
+  const { node, signal, copies = [] } = rerun;
+  const named = rerunInput(run);
+  if (named === null) return new Uint8Array();
+  const isNamed = (bytes: Uint8Array): boolean => sameBytes(blobCid(bytes), named.cid);
+  try {
+    return copies.find(isNamed) ?? (await fetchBlob(rerun, 'batch', named.cid, named.bytes));
+  } catch (error) {
+    const ask = tableEndpoints(node, { signal });
+    const bytes = await ask.batch(run.table, run.record.number).catch(nullIfUnavailable);
+    if (bytes === null || !isNamed(bytes)) throw error;
+    return bytes;
   }
-  const { root, rows, pages, bytes, messages, rounds, refused, refusals } = end;
-  const counts = JSON.stringify({ rows, pages, bytes, messages, rounds, refused });
-  return `the root ${cidView(root)} ${counts}${refusals === null ? '' : `, refusals ${cidView(refusals)}`}`;
 }
 
 /** Downloads a blob, which the HTTP client checks against its content id. */
@@ -112,11 +113,22 @@ export async function fetchBlob(
   return joinBytes(pieces);
 }
 
+type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
+type LocalRun<End> = { end: End; blobs: TableBlobs; before: TableVersion };
+
 /** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
-export async function runLocally(
-  input: TransitionInput & Pick<TransitionRecord, 'program' | 'version'>,
+export function runLocally(
+  input: LocalInput,
   rerun: TransitionRerun,
-): Promise<{ end: TransitionEnd; blobs: TableBlobs; before: TableVersion }> {
+): Promise<LocalRun<TransitionEnd>> {
+  return runOnVersion(runTransition(input), input, rerun);
+}
+
+async function runOnVersion<End>(
+  work: TableWork<End>,
+  input: LocalInput,
+  rerun: TransitionRerun,
+): Promise<LocalRun<End>> {
   const { node, executor, files, signal, copies = [] } = rerun;
   const { table, batch, program } = input;
   const blobs = new TableBlobs();
@@ -138,7 +150,7 @@ export async function runLocally(
   const programPath = module && (await files.write(module));
   const sandbox = programPath === null ? null : { executor, programPath, signal };
   try {
-    const end = await driveTable(runTransition(input), { blobs, sandbox, fetch });
+    const end = await driveTable(work, { blobs, sandbox, fetch });
     return { end, blobs, before };
   } finally {
     if (programPath !== null) await files.remove(programPath);

@@ -4,6 +4,7 @@ import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import type { ReexecutedSubtask } from '../../../protocol/receipt/job/reexecution.ts';
+import type { ProvedOrder } from '../../../protocol/receipt/table/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/verdict.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
@@ -69,6 +70,7 @@ export type Reexecution = {
     table: Uint8Array,
     record: TransitionRecord,
     copies: readonly Uint8Array[],
+    order?: ProvedOrder,
   ) => Promise<CheckOutcome<true>>;
 };
 

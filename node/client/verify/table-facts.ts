@@ -1,9 +1,14 @@
 /** The rows of a report about a table's row or transition. */
 import { hex } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
-import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import {
+  orderText,
+  type ProvedOfTable,
+  type ProvedOrder,
+} from '../../../protocol/receipt/table/audit.ts';
 import { oneLine } from '../../base/text.ts';
 import type { Fact, PartAccount } from './evidence.ts';
 import { counted, dateText } from './text.ts';
@@ -35,13 +40,31 @@ export function outcomeFacts(
   proved: ProvedOfTable,
   { height, timeMs }: ProvedEntry,
 ): readonly Fact[] {
-  if (proved.kind === 'transition') return factsOf(transitionTexts(proved.record));
+  if (proved.kind === 'transition')
+    return factsOf({
+      ...transitionTexts(proved.record),
+      ...groupTexts(proved.record, proved.order),
+    });
   return factsOf({
     version: `${proved.head.version}, root ${idText(proved.head.root)}`,
     key: JSON.stringify(proved.key),
     value: proved.value ?? 'none: the table has no such row',
     at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
   });
+}
+
+function groupTexts(
+  record: TransitionRecord,
+  order: ProvedOrder | undefined,
+): Readonly<Record<string, string>> {
+  if (isGroup(record))
+    return { group: 'the batch is a log of several orders, each with its own writer and outcome' };
+  if (order === undefined) return {};
+  if (order.count === 1) return { group: orderText(record, order) };
+  return {
+    ...(record.outcome.kind === 'failed' && { after: 'not changed by this order, which failed' }),
+    group: `${orderText(record, order)}; the roots are those of the whole group`,
+  };
 }
 
 function transitionTexts(record: TransitionRecord): Readonly<Record<string, string>> {

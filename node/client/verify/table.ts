@@ -1,11 +1,13 @@
-/** Reads the proof of a table's row, or the receipt of a transition. */
+/** Reads the proof of a table's row, or the receipt of a transition or an order. */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
+  orderText,
   type ProvedOfTable,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
@@ -89,7 +91,7 @@ async function compareCopies(
     findings.push(reportFinding('same-input', holds(isSameBatch, true)));
   if (reexecute !== undefined && !rows.some((row) => 'code' in row)) {
     const own = [copy, batch].flatMap((one) => one?.bytes ?? []);
-    const outcome = await reexecute.transition(proved.table, proved.record, own);
+    const outcome = await reexecute.transition(proved.table, proved.record, own, proved.order);
     findings.push(reportFinding('reexecution', outcome));
   }
   return { rows, findings, notes };
@@ -175,8 +177,17 @@ function tableOutcome(
     return { title, summary: 'This is what the table contained for the key at that time.', facts };
   }
   const hasFailed = proved.record.outcome.kind === 'failed';
+  if (proved.order !== undefined && proved.order.count > 1) {
+    const summary = hasFailed
+      ? 'The order failed, so it did not change the table.'
+      : `The network applied this batch to the table atomically, in version ${proved.record.version + 1}.`;
+    return { title: orderText(proved.record, proved.order), summary, hasFailed, facts };
+  }
+  const applied = isGroup(proved.record)
+    ? 'ran this group of orders'
+    : 'applied this batch to the table atomically';
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
-    : `The network applied this batch to the table atomically, which created version ${proved.record.version + 1}.`;
+    : `The network ${applied}, which created version ${proved.record.version + 1}.`;
   return { title: `transition ${proved.record.number}`, summary, hasFailed, facts };
 }

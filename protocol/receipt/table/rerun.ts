@@ -1,0 +1,151 @@
+/** Runs a proved transition, group or order again, and compares the result with its record. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import { isGroup } from '../../ledger/tables/order-store.ts';
+import type { TransitionRecord } from '../../ledger/tables/store.ts';
+import { blobCid } from '../../merkle/blob.ts';
+import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { type TableFailure, tableFailure } from '../../table/failure.ts';
+import { runGroup } from '../../table/group.ts';
+import { type TableWork, unlessFailed } from '../../table/host.ts';
+import {
+  type GroupLog,
+  type GroupResult,
+  groupLogCodec,
+  noSuccessCode,
+  orderBytesMax,
+} from '../../table/order-formats.ts';
+import { type PageLimits, pageLimits } from '../../table/page.ts';
+import { tableBytesMax } from '../../table/round-formats.ts';
+import { runTransition, type TransitionResult } from '../../table/table.ts';
+import { type CheckOutcome, fails, holds } from '../verdict.ts';
+import type { ProvedOrder } from './audit.ts';
+
+export type TransitionEnd = TransitionResult | { readonly failure: TableFailure };
+
+/** What a verified receipt shows. */
+export type RecordedRun = {
+  readonly table: Uint8Array;
+  readonly record: TransitionRecord;
+  readonly order?: ProvedOrder | undefined;
+};
+
+function needsLog({ record, order }: RecordedRun): boolean {
+  return isGroup(record) || (order?.count ?? 1) > 1;
+}
+
+/** The batch or the log that a rerun starts from. */
+export function rerunInput(run: RecordedRun): TransitionRecord['batch'] {
+  return run.order !== undefined && needsLog(run) ? run.order.log : run.record.batch;
+}
+
+/** @param input - The blob that {@link rerunInput} names. @see spec/protocol/table.md Z81 */
+export function* rerunRecord(
+  run: RecordedRun,
+  input: Uint8Array,
+  limits: PageLimits = pageLimits,
+): TableWork<CheckOutcome<true>> {
+  mark('Z81');
+  if (needsLog(run)) return yield* rerunGroup(run, input, limits);
+  if (run.order !== undefined) return yield* rerunOrder(run, input, limits);
+  const { table, record } = run;
+  const asBatch = compare(record, yield* runTransition({ ...record, table }, limits), 'transition');
+  if (asBatch.value || record.isEdit || record.each !== null || input.length > orderBytesMax)
+    return asBatch;
+  // A record does not say whether its batch was an order, whose rows reach the program in another sequence.
+  const asOrder = yield* rerunOrder(run, input, limits);
+  return asOrder.value ? asOrder : asBatch;
+}
+
+/** A single order needs no log: prices and room can only cause failures that are not rerun. */
+function* rerunOrder(
+  { table, record }: RecordedRun,
+  lines: Uint8Array,
+  limits: PageLimits,
+): TableWork<CheckOutcome<true>> {
+  const log: GroupLog = {
+    terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax },
+    orders: [{ ...record, lines, program: record.program!, expected: null, budget: 0n }],
+  };
+  const result = yield* unlessFailed(runGroup(log, limits));
+  return compare(record, 'failure' in result ? result : orderEnd(result, 0), 'transition');
+}
+
+function* rerunGroup(
+  run: RecordedRun,
+  input: Uint8Array,
+  limits: PageLimits,
+): TableWork<CheckOutcome<true>> {
+  const { record, order } = run;
+  const log = tryDecode(groupLogCodec, input);
+  if (log === null || !fitsRecord(log, run))
+    return fails('AUDIT_REEXECUTION', "the group's log contradicts the receipt that names it");
+  const result = yield* unlessFailed(runGroup(log, limits));
+  if ('failure' in result) return compare(record, result, 'group');
+  const { length } = result.results;
+  if (order !== undefined && (order.count !== length || order.place >= length))
+    return fails(
+      'AUDIT_REEXECUTION',
+      `the group runs ${length} orders, but the receipt says ${order.count}`,
+    );
+  return compare(record, order ? orderEnd(result, order.place) : groupEnd(result), 'group');
+}
+
+function fitsRecord({ terms, orders }: GroupLog, { table, record, order }: RecordedRun): boolean {
+  const isSameStart =
+    sameBytes(terms.table, table) &&
+    sameBytes(terms.root, record.root) &&
+    terms.version === record.version &&
+    terms.timeMs === record.timeMs &&
+    orders.every(({ program }) => sameBytes(program, record.program!));
+  if (!isSameStart || order === undefined) return isSameStart;
+  const own = orders[order.place];
+  return (
+    own?.tag === record.tag &&
+    own.fuel === record.fuel &&
+    own.rounds === record.rounds &&
+    sameBytes(own.writer, record.writer) &&
+    sameBytes(blobCid(own.lines), record.batch!.cid)
+  );
+}
+
+function orderEnd(result: GroupResult, place: number): TransitionEnd {
+  const { failure, round: rounds, ...counts } = result.results[place]!;
+  return failure === null ? { ...result, ...counts, rounds } : { failure };
+}
+
+function groupEnd(result: GroupResult): TransitionEnd {
+  const done = result.results.filter(({ failure }) => failure === null);
+  if (done.length === 0) return { failure: tableFailure(noSuccessCode) };
+  return {
+    ...result,
+    rounds: Math.max(...done.map(({ round }) => round)),
+    messages: done.reduce((sum, { messages }) => sum + messages, 0),
+    refused: done.reduce((sum, { refused }) => sum + refused, 0),
+    refusals: null,
+  };
+}
+
+function compare(record: TransitionRecord, end: TransitionEnd, what: string): CheckOutcome<true> {
+  const { outcome, refusals, refused, messages, round: rounds } = record;
+  const claimed = endText(
+    outcome.kind === 'failed' ? outcome : { ...outcome, refusals, refused, messages, rounds },
+  );
+  return endText(end) === claimed
+    ? holds(`the whole ${what} was run again on this computer, with the same outcome`, true)
+    : fails(
+        'AUDIT_REEXECUTION',
+        `running it again gives ${endText(end)}, but the receipt says ${claimed}`,
+      );
+}
+
+function endText(end: TransitionEnd): string {
+  if ('failure' in end) {
+    const { code, detail, key, line } = end.failure;
+    return `the failure ${code} ${JSON.stringify({ detail, key, line })}`;
+  }
+  const { root, rows, pages, bytes, messages, rounds, refused, refusals } = end;
+  const counts = JSON.stringify({ rows, pages, bytes, messages, rounds, refused });
+  return `the root ${formatCid(root as Cid)} ${counts}${refusals === null ? '' : `, refusals ${formatCid(refusals as Cid)}`}`;
+}
