@@ -171,6 +171,7 @@ const kinds = {
   table: [digest],
   'table-queue': [digest],
   'table-run': [digest],
+  'table-eras': [digest],
   /** The number is the record's number modulo the number of records that are kept. */
   transition: [digest, number],
   'tables-due': [number],

@@ -2,6 +2,8 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
+import { erasKey, type TableEras, tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   type TableHead,
   type TransitionRecord,
@@ -11,13 +13,19 @@ import {
 import { readerSlackMs } from '../../../protocol/receipt/chain-time.ts';
 import { stateProofBytesMax, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { headOfEntry, recordOfEntry } from '../../../protocol/receipt/table/audit.ts';
-import { auditedRecords, auditTableHistory } from '../../../protocol/receipt/table/history.ts';
+import {
+  auditedRecords,
+  auditedSpans,
+  auditTableHistory,
+  type TableHistory,
+} from '../../../protocol/receipt/table/history.ts';
 import {
   historyLimits,
   issueTableHistory,
   tableHistoryCodec,
 } from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { featuresOf, versionAt } from '../../../protocol/versions.ts';
 import { ApiError } from '../http/error.ts';
 import { type CopyComparison, notCompared } from '../verify/evidence.ts';
 import { type CommonReport, conclude } from '../verify/report.ts';
@@ -58,6 +66,8 @@ export type AuditedTable = {
 
 /** A record with its state proof, which has not been verified yet. */
 type ClaimedRecord = { readonly record: TransitionRecord; readonly proof: Uint8Array };
+type ClaimedEras = { readonly eras: TableEras; readonly proof: Uint8Array };
+type ClaimedHistory = Omit<TableHistory, 'programs'>;
 
 /** @throws TableError if a proof is invalid or stale, which says nothing about the table's owner */
 export async function auditTable(
@@ -81,14 +91,17 @@ export async function auditTable(
     throw new TableError('TABLE_UNKNOWN', 'the node has no such table');
   const head = claimedHead(headProof, table);
   if (head === null) throw wrongAnswer('a proof that is not about this table');
-  const { found, withheld } = await gatherRecords(session, table, head, since, saved?.records);
+  const summary = await latestEras(session, table, headProof, saved?.eras);
+  const start = { head, since, eras: summary?.eras ?? null };
+  const { found, withheld } = await gatherRecords(session, table, start, saved?.records);
   const records = found.map(({ record }) => record);
   const chosen = options.programs ?? (saved?.programs.length ? saved.programs : undefined);
   const evidence = issueTableHistory({
     since,
-    programs: chosen ?? defaultPrograms(head, records, since),
+    programs: chosen ?? defaultPrograms({ ...start, records }),
     head: headProof,
     records: found.map(({ proof }) => proof),
+    ...(summary && { eras: summary.proof }),
   });
   const audit = auditTableHistory(evidence, trust, { ...options, nowMs: Date.now(), notBeforeMs });
   if (audit.history === null) throw new TableError(audit.code!, audit.findings[0]!.because);
@@ -96,18 +109,18 @@ export async function auditTable(
     ({ kind }) => kind === 'edit' || kind === 'deletion',
   );
   // A node must not be able to choose the allowed program by hiding the record that made `since`.
-  if (withheld !== null && chosen === undefined && !failsAnyway)
+  if (withheld !== null && chosen === undefined && !failsAnyway && !hasEra(start.eras, since))
     throw new TableError('AUDIT_TABLE_GAP', `the node does not provide transition ${withheld}`);
   const comparison: CopyComparison =
     options.programs === undefined
       ? notCompared
       : { status: 'same', copy: 'a program that you allowed' };
-  const edited = auditedRecords(audit.history).filter(({ isEdit }) => isEdit);
+  const complete = auditedRecords(audit.history);
   const edits = await Promise.all(
-    edited.slice(0, explainedEditCountMax).map(async (record) => ({
-      version: record.version + 1,
-      changed: await editedRows(session, table, record),
-    })),
+    firstEdits(audit.history).map(async (version) => {
+      const record = complete.find((one) => one.version + 1 === version);
+      return { version, changed: record ? await editedRows(session, table, record) : null };
+    }),
   );
   const report = conclude(
     evidenceOfHistory(audit, trust, () => comparison),
@@ -116,12 +129,46 @@ export async function auditTable(
   return { report, edits, evidence };
 }
 
-function defaultPrograms(
-  head: TableHead,
-  records: readonly TransitionRecord[],
-  since: number,
-): readonly Uint8Array[] {
-  const sources = [...auditedRecords({ records, since: since - 1 }), head];
+/** The versions that the first edits made. */
+function firstEdits(history: ClaimedHistory): readonly number[] {
+  const versions: number[] = [];
+  for (const span of auditedSpans(history).filter(({ origin }) => origin === 'edit'))
+    for (
+      let at = span.version;
+      at <= span.lastVersion && versions.length < explainedEditCountMax;
+      at++
+    )
+      versions.push(at);
+  return versions;
+}
+
+/** Nothing made version 0, so the era of version 1 counts for it. */
+function hasEra(summary: TableHistory['eras'], version: number): boolean {
+  const first = summary?.eras[0];
+  return (
+    first !== undefined && first.version <= Math.max(version, 1) && version <= summary!.version
+  );
+}
+
+/** Fetched after the head, so that the eras reach its version. A node cannot replace saved eras with older ones. */
+async function latestEras(
+  { node, signal, genesis }: TableSession,
+  table: Uint8Array,
+  headProof: Uint8Array,
+  saved: Uint8Array | undefined,
+): Promise<ClaimedEras | undefined> {
+  const { sharedTables } = featuresOf(versionAt(claimedEntry(headProof)!.final, genesis));
+  const fresh = sharedTables ? await node.stateProof(erasKey(table), { signal }) : undefined;
+  const found = [fresh, saved].flatMap((proof) => {
+    const value = proof && claimedEntry(proof)?.value;
+    const eras = value && tryDecode(tableErasCodec, value);
+    return proof && eras ? [{ eras, proof }] : [];
+  });
+  return found.sort((a, b) => b.eras.next - a.eras.next)[0];
+}
+
+function defaultPrograms(history: ClaimedHistory): readonly Uint8Array[] {
+  const sources = [...auditedSpans({ ...history, since: history.since - 1 }), history.head];
   return sources.flatMap(({ program }) => program ?? []).slice(0, 1);
 }
 
@@ -156,17 +203,29 @@ function readSaved(bytes: Uint8Array, table: Uint8Array, since: number | undefin
 /**
  * Walks back from the head to the record that made `since`. `withheld` is the number of a record that
  * the node did not provide, although the state at the head had it.
+ *
+ * Records add only their writers to what the eras prove. So the walk ends within the eras if the list of
+ * writers cannot be complete: at a group, or if the history is longer than the state's records.
  */
 async function gatherRecords(
   { ask }: TableSession,
   table: Uint8Array,
-  { transitions }: TableHead,
-  since: number,
+  start: Omit<ClaimedHistory, 'records'>,
   saved: readonly ClaimedRecord[] = [],
 ): Promise<{ readonly found: readonly ClaimedRecord[]; readonly withheld: number | null }> {
+  const { head, since, eras } = start;
+  const { transitions } = head;
+  const isLong = head.version - since > transitionCountMax;
+  // Saved records can lead up to eras that begin after `since`.
+  const savedVersion = auditedRecords({ records: saved.map(({ record }) => record), since }).reduce(
+    (reached, { version }) => (version === reached ? reached + 1 : reached),
+    since,
+  );
+  const erasSuffice = (record: TransitionRecord): boolean =>
+    record.number < (eras?.next ?? 0) && (isLong || isGroup(record)) && hasEra(eras, savedVersion);
   const known = new Map<number, ClaimedRecord>();
-  // Leave room for the proof of the head, and for the framing.
-  let bytesLeft = historyLimits.bytes - 2 * stateProofBytesMax;
+  // Leave room for the proofs of the head and the eras, and for the framing.
+  let bytesLeft = historyLimits.bytes - 3 * stateProofBytesMax;
   const keep = (one: ClaimedRecord): void => {
     if (!known.has(one.record.number)) bytesLeft -= one.proof.length;
     known.set(one.record.number, one);
@@ -195,9 +254,18 @@ async function gatherRecords(
     for (const [index, one] of group.entries()) {
       if (one === null) withheld = numbers[index]!;
       else keep(one);
-      isComplete = one !== null && one.record.version < since;
+      isComplete = one !== null && (one.record.version < since || erasSuffice(one.record));
       if (isComplete) break;
     }
+  }
+  // The report also shows the root of `since`, and the rows of the first edits.
+  const records = [...known.values()].map(({ record }) => record);
+  const made = new Set(auditedRecords({ records, since }).map(({ version }) => version + 1));
+  for (const version of new Set([since + 1, ...firstEdits({ ...start, records })])) {
+    if (made.has(version) || !hasEra(eras, version)) continue;
+    const [view] = (await ask.transitions(table, { limit: 1 }, { version: `${version - 1}` })).data;
+    const one = view && view.number < transitions && (await fetch(view.number));
+    if (one) keep(one);
   }
   return { found: [...known.values()].sort((a, b) => a.record.number - b.record.number), withheld };
 }

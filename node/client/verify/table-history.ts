@@ -1,7 +1,9 @@
 /** Reads the history of a table, which `table audit` gathers. */
 import { hex } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   auditedRecords,
+  auditedSpans,
   auditTableHistory,
   type HistoryFault,
   type ProvedHistory,
@@ -26,12 +28,14 @@ type HistorySummary = {
   readonly name: string;
   readonly owner: string;
   readonly since: number;
-  readonly sinceRoot: string;
+  /** Null if that version lies inside an era, and the file does not have its record. */
+  readonly sinceRoot: string | null;
   readonly version: number;
   readonly root: string;
   readonly height: number;
   readonly timeMs: number;
   readonly programs: readonly VersionMaker[];
+  /** Leaves out the versions of groups, and those for which the file has only an era. */
   readonly writers: readonly VersionMaker[];
 };
 
@@ -91,7 +95,7 @@ function programRows(
   compare: (program: Uint8Array) => CopyComparison,
 ): readonly Dependency[] {
   const counts = new Map(makersOf(history, 'program').map(({ id, versions }) => [id, versions]));
-  const used = [...auditedRecords(history), history.head].flatMap(({ program }) => program ?? []);
+  const used = [...auditedSpans(history), history.head].flatMap(({ program }) => program ?? []);
   return [...new Map(used.map((program) => [idText(program), program]))].map(([id, program]) => ({
     role: 'program',
     description: `${id}, ${counted(counts.get(id) ?? 0, 'version')}`,
@@ -102,19 +106,27 @@ function programRows(
 
 function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly VersionMaker[] {
   const counts = new Map<string, number>();
-  const ids = auditedRecords(history).flatMap((record) => record[role] ?? []);
-  for (const id of ids.map(idText)) counts.set(id, (counts.get(id) ?? 0) + 1);
+  const add = (maker: Uint8Array | null, versions: number): void => {
+    if (maker !== null) counts.set(idText(maker), (counts.get(idText(maker)) ?? 0) + versions);
+  };
+  if (role === 'program')
+    for (const span of auditedSpans(history))
+      add(span.program, span.lastVersion - span.version + 1);
+  else for (const record of auditedRecords(history)) add(isGroup(record) ? null : record.writer, 1);
   return [...counts].map(([id, versions]) => ({ id, versions }));
 }
 
 function summaryOf(history: ProvedHistory): HistorySummary {
-  const { table, head, since, height, timeMs } = history;
+  const { table, head, since, height, timeMs, records, eras } = history;
+  const start =
+    [...records, head].find(({ version }) => version === since) ??
+    eras?.eras.find(({ version }) => version === since + 1);
   return {
     table: hex(table),
     name: head.name,
     owner: hex(head.owner),
     since,
-    sinceRoot: idText((auditedRecords(history)[0] ?? head).root),
+    sinceRoot: start?.root ? idText(start.root) : null,
     version: head.version,
     root: idText(head.root),
     height,
@@ -126,6 +138,8 @@ function summaryOf(history: ProvedHistory): HistorySummary {
 
 function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
   const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
+  const unnamed = writers.reduce((left, { versions }) => left - versions, version - since);
+  const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
   const claim =
     since === version
       ? `The table has no version after ${since}.`
@@ -137,7 +151,8 @@ function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOut
         name: 'writer',
         text: `${accountText(id, trust)}, ${counted(versions, 'version')}`,
       })),
-      { name: 'from', text: `version ${since}, root ${sinceRoot}` },
+      ...(unnamed > 0 ? [others] : []),
+      { name: 'from', text: `version ${since}, root ${sinceRoot ?? 'not shown'}` },
       { name: 'to', text: `version ${version}, root ${root}` },
       {
         name: 'at',

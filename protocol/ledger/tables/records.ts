@@ -4,6 +4,7 @@ import { mark } from '../../assert.ts';
 import type { TableSize } from '../../table/round-formats.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { resize, sizeOf } from './deposit.ts';
+import { advanceEras } from './eras.ts';
 import {
   type TableRun,
   type TransitionRecord,
@@ -66,6 +67,7 @@ export function writeRecord(
   const head = store.head(table).get()!;
   const record = nextRecord(ledger, table, run, outcome);
   const { number, writer, tag } = record;
+  if (ledger.rules.features.sharedTables) advanceEras(ledger.cursor, table, record);
   store.transition(table, number).set(record);
   store.head(table).set({ ...head, transitions: number + 1 });
   ledger.credit(writer, run.budget);

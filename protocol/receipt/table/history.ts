@@ -2,12 +2,19 @@
  * Decides whether allowed programs made every version of a table after a given one.
  *
  * Each version has one origin: a complete transition, which leaves a record, or a deletion, which does
- * not. The audit passes only if it has a proved record for each version up to the proved head. So
- * leaving out a record can prevent a verdict, but cannot hide an edit or feign a deletion.
+ * not. The audit passes only if it has a proved record or era for each version up to the proved head.
+ * So leaving out a proof can prevent a verdict, but cannot hide an edit or feign a deletion.
  */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
+import {
+  eraOf,
+  erasKey,
+  type TableEra,
+  type TableEras,
+  tableErasCodec,
+} from '../../ledger/tables/eras.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
 import { frontVersion } from '../magic.ts';
@@ -23,7 +30,12 @@ import {
   verdictOf,
 } from '../verdict.ts';
 import { headOfEntry, headTerms, recordOfEntry, type TableFinding } from './audit.ts';
-import { tableHistoryCodec, tableHistoryMagic, tableHistoryVersion } from './history-proof.ts';
+import {
+  eraHistoryVersion,
+  tableHistoryCodec,
+  tableHistoryMagic,
+  tableHistoryVersion,
+} from './history-proof.ts';
 
 /** A claim about a table, with a head and records that are known to be genuine. */
 export type TableHistory = {
@@ -31,7 +43,11 @@ export type TableHistory = {
   readonly programs: readonly Uint8Array[];
   readonly head: TableHead;
   readonly records: readonly TransitionRecord[];
+  readonly eras?: TableEras | null;
 };
+
+/** Consecutive versions with the same origin. */
+export type VersionSpan = Omit<TableEra, 'root'> & { readonly lastVersion: number };
 
 /** The versions from `version` to `lastVersion`, which no allowed program is proved to have made. */
 export type HistoryFault = {
@@ -101,10 +117,11 @@ function readHistory(
   mark('Z54');
   const version = frontVersion(bytes, tableHistoryMagic);
   if (version === null) return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a table history');
-  if (version !== tableHistoryVersion)
+  if (version !== tableHistoryVersion && version !== eraHistoryVersion)
     return cannotTell('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
   const file = tryDecode(tableHistoryCodec, bytes);
-  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
+  if (file === null || (file.eras !== undefined) !== (version === eraHistoryVersion))
+    return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
   const first = audit(file.head);
   if (first.proved === null) return unproved(first);
   const found = headOfEntry(first.proved);
@@ -121,6 +138,8 @@ function readHistory(
       return fails('AUDIT_DUPLICATE_PART', `transition ${entry.record.number} occurs twice`);
     records.push(entry.record);
   }
+  const eras = file.eras && readEras(audit(file.eras), table);
+  if (eras?.value === null) return { ...eras, value: null };
   const { height, timeMs } = first.proved;
   const { since, programs } = file;
   mark('Z55');
@@ -129,7 +148,7 @@ function readHistory(
     return cannotTell('AUDIT_TABLE_STALE', `${shown}, which is out of date`);
   if (since > head.version)
     return cannotTell('TABLE_VERSION_UNKNOWN', `${shown}, so it has no version ${since} yet`);
-  const history = { since, programs, head, records };
+  const history = { since, programs, head, records, eras: eras?.value ?? null };
   const faults = historyFaults(history);
   if (faults === null)
     return fails(
@@ -138,6 +157,19 @@ function readHistory(
     );
   const terms = headTerms(head, first.proof!.final.version!);
   return holds(shown, { ...history, table, height, timeMs, terms, faults });
+}
+
+function readEras(state: StateAudit, table: Uint8Array): CheckOutcome<TableEras> {
+  mark('Z83');
+  if (state.proved === null) return unproved(state);
+  const { key, value } = state.proved;
+  const eras = value && tryDecode(tableErasCodec, value);
+  const isValid = eras?.eras.every(
+    ({ origin, program }) => (origin === 'program') === (program !== null),
+  );
+  return eras !== null && isValid && sameBytes(key, erasKey(table))
+    ? holds('the eras are proved', eras)
+    : fails('AUDIT_TABLE', 'the last proof in the file is not for the eras of this table');
 }
 
 function unproved({ findings, code }: StateAudit): CheckOutcome<never> {
@@ -150,6 +182,54 @@ export function auditedRecords({
   since,
 }: Pick<TableHistory, 'records' | 'since'>): readonly TransitionRecord[] {
   return records.filter(({ outcome, version }) => outcome.kind === 'done' && version >= since);
+}
+
+/** The parts of the eras that lie within the versions from `first` to `last`. */
+function eraSpans(
+  summary: TableHistory['eras'],
+  first: number,
+  last: number,
+): readonly VersionSpan[] {
+  const { eras = [], version: end = 0 } = summary ?? {};
+  return eras
+    .map(({ origin, program, version }, at) => ({
+      origin,
+      program,
+      version: Math.max(version, first),
+      lastVersion: Math.min((eras[at + 1]?.version ?? end + 1) - 1, last),
+    }))
+    .filter(({ version, lastVersion }) => version <= lastVersion);
+}
+
+/** The versions after `since` that an era or a record describes, each once and in ascending order. */
+export function auditedSpans(history: Omit<TableHistory, 'programs'>): readonly VersionSpan[] {
+  const spans = eraSpans(history.eras, history.since + 1, history.head.version);
+  const others = auditedRecords(history)
+    .map((record) => ({ ...eraOf(record), lastVersion: record.version + 1 }))
+    .filter(
+      ({ version }) =>
+        !spans.some((span) => span.version <= version && version <= span.lastVersion),
+    );
+  return [...spans, ...others].sort((a, b) => a.version - b.version);
+}
+
+/** The faults of versions that have no record in the history. */
+function unrecordedFaults(
+  history: TableHistory,
+  first: number,
+  last: number,
+): readonly HistoryFault[] {
+  const gap = (version: number, lastVersion: number): readonly HistoryFault[] =>
+    version > lastVersion ? [] : [{ kind: 'gap', version, lastVersion, program: null }];
+  const spans = eraSpans(history.eras, first, last);
+  if (spans.length === 0) return gap(first, last);
+  return [
+    ...gap(first, spans[0]!.version - 1),
+    ...spans
+      .filter(({ program }) => program === null || !isAllowed(history, program))
+      .map(({ origin, ...span }) => ({ kind: origin, ...span })),
+    ...gap(spans.at(-1)!.lastVersion + 1, last),
+  ];
 }
 
 function isAllowed({ programs }: TableHistory, program: Uint8Array): boolean {
@@ -178,8 +258,9 @@ export function historyFaults(history: TableHistory): readonly HistoryFault[] | 
     const covered = Math.max(previous.version, since);
     if (version > covered) {
       mark('Z57');
-      const kind = number === previous.number + 1 ? 'deletion' : 'gap';
-      add({ kind, version: covered + 1, lastVersion: version, program: null });
+      if (number > previous.number + 1)
+        unrecordedFaults(history, covered + 1, version).forEach(add);
+      else add({ kind: 'deletion', version: covered + 1, lastVersion: version, program: null });
     }
     previous = { number, version, root };
     if (next.outcome === null || next.outcome.kind !== 'done') continue;
