@@ -2,6 +2,7 @@
 import { z } from '@hono/zod-openapi';
 import { hex } from '../../protocol/bytes.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
+import { decisionKinds } from '../../protocol/ledger/tables/owners.ts';
 import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import type { TableSize } from '../../protocol/table/round-formats.ts';
@@ -34,6 +35,19 @@ export const tableSchema = z
     program: cid.nullable(),
     /** Writers in addition to the owner; null if anybody may write. */
     writers: z.array(address).nullable(),
+    /** If set, these owners control the table in place of `owner`. A sealed table has no threshold. */
+    control: z
+      .object({
+        owners: z.array(address),
+        threshold: count.nullable(),
+        reservesBulk: z.boolean(),
+        since: count,
+      })
+      .optional(),
+    /** The pending approvals, oldest first. Approvals of the same change have the same id. */
+    approvals: z
+      .array(z.object({ owner: address, kind: z.enum(decisionKinds), id: address, untilMs: count }))
+      .optional(),
     loss: z.string(),
     adversary: z.enum(adversaryWords),
     version: count,

@@ -4,6 +4,7 @@ import { hex, unhex } from '../../protocol/bytes.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { approvalsOf } from '../../protocol/ledger/tables/owners.ts';
 import {
   type TableHead,
   type TableRun,
@@ -98,6 +99,14 @@ function tableView({ header, cursor, store, table, head }: ReturnType<typeof tab
     name: head.name,
     program: head.program && cidView(head.program),
     writers: head.writers?.map(hex) ?? null,
+    ...(head.control && {
+      control: { ...head.control, owners: head.control.owners.map(hex) },
+      approvals: approvalsOf({ cursor, timeMs: header.timeMs }, table).pending.map((one) => ({
+        ...one,
+        owner: hex(one.owner),
+        id: hex(one.id),
+      })),
+    }),
     loss: `1e-${head.lossExponent}`,
     adversary: head.adversary,
     version: head.version,

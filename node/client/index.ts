@@ -64,6 +64,7 @@ export type { AuditedTable, TableAuditOptions } from './tables/audit.ts';
 export type { TableMessage, TableRow } from './tables/batch.ts';
 export type { DryRunOptions, DryRunResult } from './tables/dry-run.ts';
 export type { BatchTicket } from './tables/follow.ts';
+export type { OwnerSettings } from './tables/owners.ts';
 export type { TableRefusal, TableVersion } from './tables/read.ts';
 export {
   type NewTable,

@@ -3,6 +3,7 @@
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
 import type { Client } from '../../node/client/http/http.ts';
 import { short } from '../../node/client/machines/capability-text.ts';
+import { controlText } from '../../node/client/tables/control-text.ts';
 import { type TableEndpoints, tableEndpoints } from '../../node/client/tables/endpoints.ts';
 import { openVersion } from '../../node/client/tables/read.ts';
 import {
@@ -108,13 +109,15 @@ function tableRow({ address, name, rows, run }: TableView, chosen: string | unde
 
 function headParts(table: TableView): readonly HTMLElement[] {
   const state = table.deleted ? 'deleted' : versionText(table);
+  const owners = (table.control?.owners ?? [table.owner]).map((one) => short(one));
   const writers = table.writers && [
-    `${short(table.owner)} (owner)`,
+    ...owners.map((one) => `${one} (owner)`),
     ...table.writers.map((one) => short(one)),
   ];
   const facts = {
     State: state,
-    Owner: short(table.owner),
+    Owner: owners.join(', '),
+    ...(table.control && { Control: controlText(table.control) }),
     Writers: writers?.join(', ') ?? 'anyone',
     'Error probability': `at most ${table.loss}`,
   };

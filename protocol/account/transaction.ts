@@ -139,7 +139,7 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
     action.kind === 'table'
       ? action.change.kind === 'order'
         ? features.orders
-        : features.tables
+        : features['control' in action.change ? 'sharedTables' : 'tables']
       : features.guardedSeats ||
         !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
   return (

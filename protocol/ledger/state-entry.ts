@@ -172,6 +172,7 @@ const kinds = {
   'table-queue': [digest],
   'table-run': [digest],
   'table-eras': [digest],
+  'table-approvals': [digest],
   /** The number is the record's number modulo the number of records that are kept. */
   transition: [digest, number],
   'tables-due': [number],

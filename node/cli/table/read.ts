@@ -32,6 +32,7 @@ import {
   textOption,
   withTables,
 } from './open.ts';
+import { ownerLines } from './owners.ts';
 
 const atOption = textOption(
   'N|before',
@@ -193,8 +194,8 @@ export function tableLines(view: TableView): readonly string[] {
     `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
   return [
     `table    ${view.name}, ${view.address}`,
-    `owner    ${view.owner}`,
-    `writers  ${writers === null ? 'anybody' : ['the owner', ...writers].join(', ')}`,
+    ...ownerLines(view),
+    `writers  ${writers === null ? 'anybody' : [view.control ? 'the owners' : 'the owner', ...writers].join(', ')}`,
     `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
     `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
     `root     ${view.root}`,

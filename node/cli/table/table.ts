@@ -40,6 +40,7 @@ import {
   textOption,
   withTables,
 } from './open.ts';
+import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
 import { batchProgress } from './progress.ts';
 import { tableLines, tableReadCommands } from './read.ts';
 
@@ -107,6 +108,7 @@ const create = defineCommand({
     from: { kind: 'source', placeholder: 'FILE', describe: 'File with the initial rows.' },
     ...inputFileOptions,
     writers,
+    ...ownerOptions,
     loss: {
       ...textOption('P', 'Maximum error probability over the table’s lifetime.'),
       default: defaultLoss,
@@ -120,6 +122,7 @@ const create = defineCommand({
       const source = await openInputFile(from, values, context, 'Add --from FILE.');
       const share = values.adversary === undefined ? null : parseAdversary(values.adversary);
       const requested = {
+        ...(await ownerSettings(values, genesis)),
         lossExponent: parseLoss(values.loss),
         adversary: adversaryWords.find((word) => adversaryDenominator(word) === share),
         writers: await writersOf(values.writers, genesis),
@@ -327,6 +330,10 @@ const apply = defineCommand({
         })
         .finally(display.end)
         .catch(async (error: unknown) => {
+          if (error instanceof TableError && error.code === 'TABLE_APPROVAL_PENDING') {
+            await tickets.forget();
+            isReported = true;
+          }
           if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
           const { transition, receipt, key, line, cost = null } = error.detail;
           await finish(receipt, () => {
@@ -355,20 +362,31 @@ const apply = defineCommand({
 
 const configure = defineCommand({
   name: 'table configure',
-  summary: 'Change your table’s program or writers.',
+  summary: 'Change your table’s program, writers or owners, or seal it.',
   examples: [
     ['anwansi table configure bank --program bank', 'After you have built the folder again.'],
     ['anwansi table configure bank --writers dev1 dev2', 'Replace the list of writers.'],
+    ['anwansi table configure bank --owners dev0 dev1 dev2 --threshold 2', 'Share the table.'],
   ],
   arguments: { table },
-  options: { ...tableOptions, priceLimit, program: textOption('PROGRAM', programText), writers },
+  options: {
+    ...tableOptions,
+    priceLimit,
+    program: textOption('PROGRAM', programText),
+    writers,
+    ...ownerOptions,
+  },
   run: (context, values) => {
     const { program } = values;
-    if (program === undefined && values.writers.length === 0)
-      throw usageError('there is nothing to change', 'Give --program or --writers.');
+    if (program === undefined && values.writers.length === 0 && !hasOwnerOptions(values))
+      throw usageError(
+        'there is nothing to change',
+        'Give --program or --writers, or --owners, --threshold, --bulk or --seal.',
+      );
     return withTables(context, values, false, async ({ tables, table, genesis }) => {
       const before = await tables.status(table);
       const view = await tables.configure(table, {
+        ...(await ownerSettings(values, genesis)),
         program: program === undefined ? undefined : await programOf(program, context),
         writers: await writersOf(values.writers, genesis),
       });

@@ -1,7 +1,7 @@
 /** The rows of a report about a table's row or transition. */
 import { hex } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
-import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
@@ -9,8 +9,11 @@ import {
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { oneLine } from '../../base/text.ts';
+import { controlText } from '../tables/control-text.ts';
 import type { Fact, PartAccount } from './evidence.ts';
+import { accountText } from './submitters.ts';
 import { counted, dateText } from './text.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
@@ -26,6 +29,17 @@ export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
   const each = proved.kind === 'row' ? null : proved.record.each;
   const table = `${JSON.stringify(name)}, ${hex(proved.table)}`;
   return factsOf({ table, ...(each !== null && { each }) });
+}
+
+/** A creator can name any accounts as owners without their consent, so they never count as submitters. */
+export function controlFacts(
+  { control }: Pick<TableHead, 'control'>,
+  trust: Trust | null,
+): readonly Fact[] {
+  if (control === undefined) return [];
+  const owners = control.owners.map((key) => `co-owner ${accountText(hex(key), trust)}`);
+  const details = [...owners, 'these terms replace the powers of the owner who created the table'];
+  return [{ name: 'control', text: controlText(control), details }];
 }
 
 export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {

@@ -12,12 +12,13 @@ import {
 } from '../../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { oneLine } from '../../base/text.ts';
+import type { ControlView } from '../tables/control-text.ts';
 import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { accountText } from './submitters.ts';
 import { compareBlob } from './table.ts';
-import { idText } from './table-facts.ts';
+import { controlFacts, idText } from './table-facts.ts';
 import { counted, dateText } from './text.ts';
 
 /** A program or a writer, with the number of audited versions that it made. */
@@ -27,6 +28,7 @@ type HistorySummary = {
   readonly table: string;
   readonly name: string;
   readonly owner: string;
+  readonly control?: ControlView;
   readonly since: number;
   /** Null if that version lies inside an era, and the file does not have its record. */
   readonly sinceRoot: string | null;
@@ -77,14 +79,18 @@ export function evidenceOfHistory(
   const address = proved === null ? ` (${hex(table)})` : '';
   const context =
     proved === null
-      ? `, owned by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
+      ? `, ${head.control ? 'created' : 'owned'} by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
       : '';
   return {
     ...common,
     parts: parts.map((part) => ({ ...part, accounts: [{ role: 'owner', key: head.owner }] })),
     title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
     bounds: [{ kind: 'state', terms }],
-    question: [{ name: 'table', text: `${name}, ${hex(table)}` }, ...programRows(history, compare)],
+    question: [
+      { name: 'table', text: `${name}, ${hex(table)}` },
+      ...controlFacts(head, trust),
+      ...programRows(history, compare),
+    ],
     outcome: proved && historyOutcome(proved, trust),
   };
 }
@@ -125,6 +131,7 @@ function summaryOf(history: ProvedHistory): HistorySummary {
     table: hex(table),
     name: head.name,
     owner: hex(head.owner),
+    ...(head.control && { control: { ...head.control, owners: head.control.owners.map(hex) } }),
     since,
     sinceRoot: start?.root ? idText(start.root) : null,
     version: head.version,

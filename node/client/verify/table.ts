@@ -27,7 +27,7 @@ import {
 } from './evidence.ts';
 import type { FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
-import { idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
+import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
 import { counted, sentence } from './text.ts';
 
 export type TableFields = {
@@ -52,7 +52,11 @@ export async function tableEvidence(
     fields: { kind: 'table-proof', proved: { ...proved, height: state!.proved!.height } },
     findings: [...findings, ...compared.findings],
     bounds: [{ kind: 'state', terms: tableTerms(proved, state!.proof!.final.version!) }],
-    question: [...tableFacts(proved), ...compared.rows],
+    question: [
+      ...tableFacts(proved),
+      ...controlFacts(proved.kind === 'row' ? proved.head : proved.record, request.trust),
+      ...compared.rows,
+    ],
     outcome: tableOutcome(proved, state!.proved!, compared.findings),
     notes: compared.notes,
   };

@@ -11,6 +11,7 @@ import { sizeOf, tableDepositOf } from './deposit.ts';
 import { askForPlace } from './job-slots.ts';
 import { endGroup } from './order-outcomes.ts';
 import { groupWriter, isGroup, orderStore } from './order-store.ts';
+import { isOwner, useApprovals } from './owners.ts';
 import { advanceHead, newRun, type UnstagedRun, writeRecord } from './records.ts';
 import {
   type TableHead,
@@ -22,12 +23,12 @@ import {
 import { gatherTask, groupTask } from './task.ts';
 
 export function mayWrite(
-  { owner, writers }: TableHead,
+  head: TableHead,
   { writer, isEdit }: Pick<TransitionRequest, 'writer' | 'isEdit'>,
 ): boolean {
   return (
-    sameBytes(writer, owner) ||
-    (!isEdit && (writers?.some((one) => sameBytes(one, writer)) ?? true))
+    isOwner(head, writer) ||
+    (!isEdit && (head.writers?.some((one) => sameBytes(one, writer)) ?? true))
   );
 }
 
@@ -132,6 +133,7 @@ function endBatch(
   writeRecord(ledger, table, run, outcome);
   if (outcome.kind !== 'done') return;
   const head = tableStore(ledger.cursor).head(table).get()!;
+  if (run.isEdit) useApprovals(ledger, head, { ...run, kind: 'apply', table });
   const deposit = tableDepositOf(outcome, ledger.price);
   // A refund goes to the owner; otherwise one writer could take what another has deposited.
   const { writer, tag } = run;

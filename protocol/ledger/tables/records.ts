@@ -52,6 +52,7 @@ export function nextRecord(
     root,
     outcome,
     endedHeight: ledger.height,
+    ...(head.control && { control: head.control }),
   };
 }
 

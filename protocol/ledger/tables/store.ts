@@ -1,12 +1,22 @@
 /** What the state stores about tables, and under which keys. */
 import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
-import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
+import {
+  bool,
+  extended,
+  list,
+  nullable,
+  type ShapeOf,
+  struct,
+  uint,
+  union,
+} from '../../codec/schema.ts';
 import { uint64 } from '../../crypto/hash.ts';
 import { addressShape, tokensShape } from '../../machine/value.ts';
 import { heightMax, seatCountMax, timeMsMax } from '../../params.ts';
 import {
   tableBatchFields,
+  tableControlFields,
   tableNameShape,
   tableSettingFields,
   tableTermFields,
@@ -23,9 +33,14 @@ export const transitionCountMax = 8_192;
 /** The maximum number of tables whose storing deadline falls in the same second. */
 export const dueCountMax = 256;
 
+/** `owner` is the creator. If the table has `control`, the creator only names it and receives refunds. */
 const tableIdentityFields = { owner: addressShape, name: tableNameShape, ...tableTermFields };
 
-const headShape = struct({
+/** `since` is the version that the table had when these terms were set. */
+const controlShape = struct({ ...tableControlFields, since: countShape });
+export type TableControl = ShapeOf<typeof controlShape>;
+
+const headFields = {
   ...tableIdentityFields,
   ...tableSettingFields,
   createdHeight: uint(heightMax),
@@ -36,7 +51,8 @@ const headShape = struct({
   /** Counts transition records, including those of failed transitions. */
   transitions: countShape,
   isDeleted: bool,
-});
+};
+const headShape = extended(headFields, { control: controlShape });
 /** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
@@ -75,7 +91,7 @@ const runShape = struct({
 /** The transition in progress. `budget` is the remaining budget. */
 export type TableRun = ShapeOf<typeof runShape>;
 
-export const transitionShape = struct({
+const transitionFields = {
   number: countShape,
   ...tableIdentityFields,
   writer: addressShape,
@@ -88,7 +104,8 @@ export const transitionShape = struct({
   root: cidShape,
   outcome: union({ done: struct(tableSizeFields), failed: struct({ failure: tableFailureShape }) }),
   endedHeight: uint(heightMax),
-});
+};
+export const transitionShape = extended(transitionFields, { control: controlShape });
 /** How a transition ended. The record contains everything that its receipt shows. */
 export type TransitionRecord = ShapeOf<typeof transitionShape>;
 export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, transitionShape);
