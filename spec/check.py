@@ -18,6 +18,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 from checker.audit import audited, read_trust  # noqa: E402
+from checker.history import audited_history, is_history  # noqa: E402
 from checker.machine import audited_answer, is_of_answer  # noqa: E402
 from checker.stages import audited_stages, is_staged  # noqa: E402
 from checker.table import audited_table, is_of_table  # noqa: E402
@@ -52,6 +53,7 @@ def main():
     verdicts = []
     for data in files:
         audit = (audited_table if is_of_table(data) else
+                 audited_history if is_history(data) else
                  audited_stages if is_staged(data) else
                  audited_answer if is_of_answer(data) else audited)
         _, findings, verdict = audit(data, trust)

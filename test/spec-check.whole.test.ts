@@ -24,6 +24,8 @@ import { parseReceipt, receiptCodec } from '../protocol/receipt/job/receipt.ts';
 import { auditStateProof } from '../protocol/receipt/state/audit.ts';
 import { stateProofCodec } from '../protocol/receipt/state/proof.ts';
 import { auditTableProof } from '../protocol/receipt/table/audit.ts';
+import { auditTableHistory } from '../protocol/receipt/table/history.ts';
+import { isTableHistory } from '../protocol/receipt/table/history-proof.ts';
 import { isTableProof } from '../protocol/receipt/table/proof.ts';
 import {
   checkpointOf,
@@ -53,6 +55,7 @@ import { redrawnScene, rendered, scene } from './support/receipt/scene.ts';
 import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
 import { machineVectors } from './support/spec/vectors.ts';
 import { tableScene } from './support/tables/scene.ts';
+import { sharedScene } from './support/tables/shared-scene.ts';
 
 const firstRules = (seats: number) => devWorld(seats, 1);
 
@@ -97,9 +100,11 @@ function audited(bytes: Uint8Array, trust: Trust | null): string {
   const proof = auditStateProof(bytes, trust, options);
   const { verdict, findings } = isTableProof(bytes)
     ? auditTableProof(bytes, trust, options)
-    : proof.code === 'STATE_PROOF_NOT_A_PROOF'
-      ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
-      : proof;
+    : isTableHistory(bytes)
+      ? auditTableHistory(bytes, trust, options)
+      : proof.code === 'STATE_PROOF_NOT_A_PROOF'
+        ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
+        : proof;
   const refuting = findings.find(({ status }) => status === 'failed')?.check ?? '';
   return `${verdict.replace('-', ' ').toUpperCase()} ${refuting}`.trimEnd();
 }
@@ -407,6 +412,13 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       (wire, at): Case[] => (at % 47 === 0 ? [[`mutation ${at}`, dagCbor.encode(wire)]] : []),
     );
     expect(compare(changed)).not.toContain('VERIFIED');
+  });
+
+  test('order receipts and table histories', () => {
+    const { honest, rejected } = sharedScene();
+    expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
+    expect(compare([['eras', honest.eras]], null)).toEqual(['CANNOT TELL']);
+    expect(compare(rejected.map(([name, bytes]) => [name, bytes]))).not.toContain('VERIFIED');
   });
 
   test('table rows and transitions that are valid, forged, damaged or below the policy', () => {

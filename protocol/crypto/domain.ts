@@ -42,6 +42,7 @@ export type HashDomain =
   | 'table'
   | 'table-key'
   | 'table-holder'
+  | 'table-decision'
   | 'collection'
   | 'entry'
   | 'seal'

@@ -1,4 +1,4 @@
-"""Pages of tables, the proof of a row and the receipt of a transition, after table.md."""
+"""Pages of tables, the proof of a row and the receipt of a transition or an order, after table.md."""
 import json
 from decimal import Decimal
 from fractions import Fraction
@@ -55,6 +55,41 @@ def holders(table, prefix, keys, adversarial):
     return ranked[::-1][:2 * adversarial + 1]
 
 
+def proved_entry(state, kind):
+    """Z51, Z80: the table's address, its head or record, and the whole value."""
+    need(state.carried.value is not None, 'Z51: the key holds nothing')
+    entry = value = types[kind].read(state.carried.value)
+    if kind == 'order':
+        need(value.kind == 'ended', 'Z80: the order has not ended')
+        entry = value.record
+    address = tagged('table', state.id, entry.owner, entry.name)
+    rest = (b'' if kind == 'table' else entry.writer + uint64(entry.tag) if kind == 'order' else
+            uint64(entry.number % 8_192))
+    need(state.carried.key == f'{kind}/'.encode() + address + rest, f'Z51: the key of no {kind}')
+    return address, entry, value
+
+
+def table_name(address, entry):
+    name = f'table {address.hex()}, {entry.name!a}'
+    if not hasattr(entry, 'control'):
+        return name
+    terms = entry.control
+    power = 'sealed' if terms.threshold is None else f'threshold {terms.threshold}'
+    owners = ' '.join(owner.hex() for owner in terms.owners)
+    bulk = ', bulk batches reserved' if terms.reservesBulk else ''
+    return f'{name} ({power} since version {terms.since}, owners {owners}{bulk})'
+
+
+def checked_policy(entry, version, trust):
+    """Z53"""
+    policy = DEV_POLICY if trust == 'dev' else trust['policy']
+    if not ('exact' in policy['tiers'] and version in policy.get('rules', [version])
+            and Fraction(1, 10**entry.lossExponent) <= Fraction(policy['loss'])
+            and SHARES.index(entry.adversary) >= SHARES.index(policy['adversary'])):
+        raise Untold('Z53: weaker than the policy')
+    return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
+
+
 class TableProof:
     """The checks that follow those of its state proof."""
 
@@ -63,18 +98,14 @@ class TableProof:
         self.is_row = about.kind == 'row'
 
     def table(self):
-        """Z51"""
-        carried = self.state.carried
-        need(carried.value is not None, 'Z51: the key holds nothing')
-        self.entry = entry = types['table' if self.is_row else 'transition'].read(carried.value)
-        address = tagged('table', self.state.id, entry.owner, entry.name)
-        name = f'table {address.hex()}, {entry.name!a}'
+        address, entry, value = proved_entry(self.state, 'table' if self.is_row else self.about.kind)
+        self.entry, name = entry, table_name(address, entry)
         if self.is_row:
-            need(carried.key == b'table/' + address and not entry.isDeleted, 'Z51: not a table')
+            need(not entry.isDeleted, 'Z51: a deleted table')
             return f'{name}, version {entry.version}'
-        need(carried.key == b'transition/' + address + uint64(entry.number % 8_192),
-             'Z51: not a transition')
-        before = f'{name}: transition {entry.number} from version {entry.version}, {entry.root.hex()}'
+        what = (f'order {value.place + 1} of {value.count}' if self.about.kind == 'order' else
+                f'transition {entry.number}')
+        before = f'{name}: {what} from version {entry.version}, {entry.root.hex()}'
         if entry.outcome.kind == 'failed':
             return f'{before}, failed: {entry.outcome.failure.code!a}'
         return f'{before}, to {entry.outcome.root.hex()}'
@@ -97,14 +128,7 @@ class TableProof:
         return f'{about.key!a} is {ascii(found[0])[1:-1] if found else "absent"}'
 
     def policy(self):
-        """Z53"""
-        entry, version = self.entry, self.state.version
-        policy = DEV_POLICY if self.trust == 'dev' else self.trust['policy']
-        if not ('exact' in policy['tiers'] and version in policy.get('rules', [version])
-                and Fraction(1, 10**entry.lossExponent) <= Fraction(policy['loss'])
-                and SHARES.index(entry.adversary) >= SHARES.index(policy['adversary'])):
-            raise Untold('Z53: weaker than the policy')
-        return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
+        return checked_policy(self.entry, self.state.version, self.trust)
 
 
 def is_of_table(data):
@@ -113,10 +137,11 @@ def is_of_table(data):
 
 def audited_table(data, trust):
     """As `audited`, after Z50."""
-    if front(data, MAGICS)[1] != 1:
+    if front(data, MAGICS)[1] not in (1, 2):
         return None, [('file', 'unknown', 'Z50: another version')], 'CANNOT TELL'
     try:
         carried = types['table proof'].read(data)
+        need((carried.about.kind == 'order') == (carried.version == 2), 'the wrong version')
     except Refused as why:
         return None, [('file', 'failed', f'Z50: {why}')], 'REFUTED'
     if front(carried.state)[0] != 'anwansi-state-proof':

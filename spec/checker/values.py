@@ -381,23 +381,40 @@ count = uint(2**48)
 page = struct(prefix=bits, cid=cid, rows=uint(1_024), bytes=uint(65_536))
 table_terms = dict(owner=key, name=utf8(72, 1), lossExponent=uint(15, 1), adversary=adversary)
 table_size = dict(root=cid, pages=uint(2**18, 1), rows=count, bytes=uint(2**32))
-table = struct(
+control = dict(control=struct(owners=many(key, 16, 1), threshold=maybe(uint(16, 1)),
+                              reservesBulk=flag, since=count))
+table = extended(dict(
     **table_terms, program=maybe(cid), writers=maybe(many(key, 64)), createdHeight=height,
-    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag)
+    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag), control)
 table_failure = struct(code=text(64), detail=utf8(600), key=maybe(utf8(200)),
                        line=maybe(uint(2**32)))
-transition = struct(
+transition = extended(dict(
     number=count, **table_terms, writer=key, tag=tokens,
     batch=maybe(struct(cid=cid, bytes=uint(2**26, 1))), each=maybe(utf8(4_096, 1)), isEdit=flag,
     fuel=uint(2**30, 1), rounds=uint(8, 1), program=maybe(cid), timeMs=time, round=uint(8),
     messages=count, refusals=maybe(cid), refused=count, version=count, root=cid,
     outcome=union(done=struct(**table_size), failed=struct(failure=table_failure)),
-    endedHeight=height)
+    endedHeight=height), control)
+order = union(
+    waiting=struct(order=struct(
+        writer=key, tag=tokens, lines=data(2_048, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
+        program=cid, expected=maybe(count), budget=tokens)),
+    ended=struct(
+        record=transition, place=uint(255), count=uint(256, 1),
+        log=maybe(struct(cid=cid, bytes=uint(2**20, 1))),
+        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)))
+table_eras = struct(next=count, version=count, eras=many(struct(
+    version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
+    root=maybe(cid)), 64))
+carried_state = data(9 * 2**20 + 2**18, 0)
+table_history = extended(dict(
+    magic=text(21), version=uint(2, 1), since=count, programs=many(cid, 64), head=carried_state,
+    records=many(carried_state, 32_768)), dict(eras=carried_state))
 table_proof = struct(
-    magic=text(19), version=uint(1, 1), state=data(9 * 2**20 + 2**18, 0),
+    magic=text(19), version=uint(2, 1), state=carried_state,
     about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
                            lines=data(65_536, 0)),
-                transition=struct()))
+                transition=struct(), order=struct()))
 
 
 method, entry_key, context = utf8(32, 1), utf8(80, 1), utf8(256)
@@ -462,6 +479,10 @@ types = {
     'table page': Type(page, 320),
     'table': Type(table, 4_096),
     'transition': Type(transition, 8_192),
+    'table with control': Type(table, 4_096),
+    'order': Type(order, 8_192),
+    'table eras': Type(table_eras, 8_192),
+    'table history with eras': Type(table_history, 2**28),
     'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
     'capability': Type(capability, 4_096),
     'message': Type(machine_message, 131_072),

@@ -26,6 +26,8 @@ import {
   type StateKeyKind,
   stateKeyKinds,
 } from '../../../protocol/ledger/state-entry.ts';
+import { eraCountMax, erasKey, tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
+import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
 import {
   dueCountMax,
   placeCountMax,
@@ -48,7 +50,7 @@ import {
 import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.ts';
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import * as limit from '../../../protocol/params.ts';
-import { writerCountMax } from '../../../protocol/table/change.ts';
+import { ownerCountMax, writerCountMax } from '../../../protocol/table/change.ts';
 import {
   eachBytesMax,
   messageFuelMax,
@@ -196,7 +198,14 @@ const nonce = by(
 
 const count = 2 ** 48;
 const size = { root: cid, pages: pageCountMax, rows: count, bytes: tableBytesMax };
+const approvals = times(ownerCountMax, { owner: id, kind: 'delete' as const, id, untilMs: timeMs });
 const identity = {
+  control: {
+    owners: times(ownerCountMax, id),
+    threshold: ownerCountMax,
+    reservesBulk: true,
+    since: count,
+  },
   owner: id,
   name: word(72),
   lossExponent: limit.lossExponentMax,
@@ -441,6 +450,20 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   table: ofTables((store) => store.head(id), {
     ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
     ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
+  }),
+  'table-eras': at(({ cursor }) => cursor.place(tableErasCodec, erasKey(id)), {
+    next: count,
+    version: count,
+    eras: times(eraCountMax, {
+      version: count,
+      origin: 'program' as const,
+      program: cid,
+      root: cid,
+    }),
+  }),
+  'table-approvals': at(({ cursor }) => approvalsPlace(cursor, id), {
+    pending: approvals,
+    used: approvals,
   }),
   'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, options)),
   'table-run': ofTables((store) => store.run(id), {

@@ -2,6 +2,8 @@
 
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { adversaryWords } from '../../../protocol/job/job.ts';
+import { tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
+import { orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import {
@@ -10,6 +12,7 @@ import {
 } from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
+import { groupLogCodec, groupResultCodec } from '../../../protocol/table/order-formats.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import {
   type Gathered,
@@ -101,22 +104,59 @@ const gathered = (d: Draw): Gathered =>
       }
     : { kind: 'failed', failure: failure(d) };
 
+const head = (d: Draw) => ({
+  ...{ ...identity(d), ...settings(d), createdHeight: count(d), version: count(d), ...size(d) },
+  ...{ deposit: d.big(tokens), transitions: count(d), isDeleted: d.flag() },
+});
+const record = (d: Draw) => ({
+  ...{ number: count(d), ...identity(d), writer: d.digest(), ...batch(d) },
+  ...{ program: d.maybe(() => cid(d)), timeMs: count(d), round: d.int(8), messages: count(d) },
+  ...{ ...refusals(d), version: count(d), root: cid(d) },
+  outcome: d.flag()
+    ? { kind: 'done' as const, ...size(d) }
+    : { kind: 'failed' as const, failure: failure(d) },
+  endedHeight: count(d),
+});
+const control = (d: Draw) => ({
+  owners: d.many(3, () => d.digest(), 1),
+  threshold: d.maybe(() => d.int(16, 1)),
+  reservesBulk: d.flag(),
+});
+const controlled = (d: Draw) => ({ control: { ...control(d), since: count(d) } });
+const orderFields = (d: Draw) => ({
+  tag: d.big(tokens),
+  lines: d.bytes(1 + d.below(40)),
+  fuel: BigInt(d.int(2 ** 30, 1)),
+  rounds: d.int(8, 1),
+  program: cid(d),
+  expected: d.maybe(() => count(d)),
+  budget: d.big(tokens),
+});
+const order = (d: Draw) => ({ writer: d.digest(), ...orderFields(d) });
+const logName = (d: Draw) => ({ cid: cid(d), bytes: d.int(2 ** 20, 1) });
+
+const changeOfRules5 = (d: Draw): TableChange =>
+  d.flag()
+    ? { kind: 'order', table: d.digest(), ...orderFields(d) }
+    : { kind: 'configure', table: d.digest(), ...settings(d), control: control(d) };
+
+const transactionWith = (drawChange: typeof change) => (d: Draw) => ({
+  transaction: {
+    network: d.digest(),
+    account: d.digest(),
+    nonce: d.big(tokens),
+    latestMs: count(d),
+    price: d.big(tokens),
+    actions: [{ kind: 'table' as const, change: drawChange(d) }],
+  },
+  signature: d.bytes(64),
+});
+
 /** The types that a verifier of proofs needs. */
 export const provedTableTypes: readonly WireType[] = [
   wireType(pageCodec, page),
-  wireType(tableHeadCodec, (d) => ({
-    ...{ ...identity(d), ...settings(d), createdHeight: count(d), version: count(d), ...size(d) },
-    ...{ deposit: d.big(tokens), transitions: count(d), isDeleted: d.flag() },
-  })),
-  wireType(transitionCodec, (d) => ({
-    ...{ number: count(d), ...identity(d), writer: d.digest(), ...batch(d) },
-    ...{ program: d.maybe(() => cid(d)), timeMs: count(d), round: d.int(8), messages: count(d) },
-    ...{ ...refusals(d), version: count(d), root: cid(d) },
-    outcome: d.flag()
-      ? { kind: 'done' as const, ...size(d) }
-      : { kind: 'failed' as const, failure: failure(d) },
-    endedHeight: count(d),
-  })),
+  wireType(tableHeadCodec, head),
+  wireType(transitionCodec, record),
   wireType(tableProofCodec, (d) => ({
     ...{ magic: tableProofMagic, version: 1, state: d.bytes(8 + d.below(40)) },
     about: d.flag()
@@ -130,6 +170,47 @@ export const provedTableTypes: readonly WireType[] = [
         }
       : { kind: 'transition' as const },
   })),
+  wireType(tableHeadCodec, (d) => ({ ...head(d), ...controlled(d) }), 'table with control'),
+  wireType(orderEntryCodec, (d) =>
+    d.flag()
+      ? { kind: 'waiting' as const, order: order(d) }
+      : {
+          kind: 'ended' as const,
+          record: { ...record(d), ...(d.flag() && controlled(d)) },
+          place: d.int(255),
+          count: d.int(256, 1),
+          log: d.maybe(() => logName(d)),
+          cost: {
+            fee: d.big(tokens),
+            work: d.big(tokens),
+            deposit: d.big(tokens),
+            refund: d.big(tokens),
+          },
+        },
+  ),
+  wireType(tableErasCodec, (d) => ({
+    next: count(d),
+    version: count(d),
+    eras: d.many(3, () => ({
+      version: count(d),
+      origin: d.pick(['program', 'edit', 'deletion'] as const),
+      program: d.maybe(() => cid(d)),
+      root: d.maybe(() => cid(d)),
+    })),
+  })),
+  wireType(
+    tableHistoryCodec,
+    (d) => ({
+      magic: tableHistoryMagic,
+      version: 2,
+      since: count(d),
+      programs: d.many(2, () => cid(d)),
+      head: d.bytes(8),
+      records: d.many(3, () => d.bytes(8)),
+      eras: d.bytes(8),
+    }),
+    'table history with eras',
+  ),
 ];
 
 export const tableTypes: readonly WireType[] = [
@@ -147,15 +228,49 @@ export const tableTypes: readonly WireType[] = [
   ),
   wireType(steppedCodec, (d) => d.many(3, () => stepped(d), 1)),
   wireType(gatheredCodec, gathered),
+  wireType(signedTransactionCodec, transactionWith(change), 'signed transaction with a table'),
   wireType(
     signedTransactionCodec,
-    (d) => ({
-      transaction: {
-        ...{ network: d.digest(), account: d.digest(), nonce: d.big(tokens), latestMs: count(d) },
-        ...{ price: d.big(tokens), actions: [{ kind: 'table' as const, change: change(d) }] },
-      },
-      signature: d.bytes(64),
-    }),
-    'signed transaction with a table',
+    transactionWith(changeOfRules5),
+    'signed transaction with a table in rules 5',
   ),
+  wireType(
+    tableProofCodec,
+    (d) => ({
+      magic: tableProofMagic,
+      version: 2,
+      state: d.bytes(8),
+      about: { kind: 'order' as const },
+    }),
+    'order receipt',
+  ),
+  wireType(groupLogCodec, (d) => ({
+    terms: {
+      table: d.digest(),
+      root: cid(d),
+      version: count(d),
+      timeMs: count(d),
+      rate: d.big(tokens),
+      price: d.big(tokens),
+      room: count(d),
+    },
+    orders: d.many(3, () => order(d), 1),
+  })),
+  wireType(groupResultCodec, (d) => ({
+    ...size(d),
+    log: logName(d),
+    results: d.many(
+      3,
+      () => ({
+        failure: d.maybe(() => failure(d)),
+        fuel: BigInt(d.int(2 ** 40)),
+        growth: d.int(2 ** 20),
+        round: d.int(8),
+        messages: d.int(32),
+        refusals: d.maybe(() => cid(d)),
+        refused: d.int(32),
+      }),
+      1,
+    ),
+  })),
 ];

@@ -1,0 +1,106 @@
+"""The history of a table, after table.md."""
+from .audit import Untold, audited, front
+from .table import checked_policy, proved_entry, table_name
+from .values import Refused, need, types
+
+MAGICS = ['anwansi-table-history']
+
+
+class History:
+    """Each of the methods `file`, `table` and `policy` is one check."""
+
+    def __init__(self, data, trust):
+        self.data, self.trust = data, trust
+
+    def verified(self, proof):
+        if front(proof)[0] != 'anwansi-state-proof':
+            raise Untold('V59: not a state proof')
+        state, findings, verdict = audited(proof, self.trust)
+        if verdict != 'VERIFIED':
+            why = next(because for _, status, because in findings if status in ('failed', 'unknown'))
+            raise (Refused if verdict == 'REFUTED' else Untold)(why)
+        return state
+
+    def file(self):
+        """Z54, Z55"""
+        if front(self.data, MAGICS)[1] not in (1, 2):
+            raise Untold('Z54: another version')
+        self.claim = claim = types['table history with eras'].read(self.data)
+        need(hasattr(claim, 'eras') == (claim.version == 2), 'Z54: the wrong version')
+        self.state = self.verified(claim.head)
+        address, self.head, _ = proved_entry(self.state, 'table')
+        records = []
+        for proof in claim.records:
+            other, record, _ = proved_entry(self.verified(proof), 'transition')
+            need(other == address, 'Z54: a record of another table')
+            need(not records or records[-1].number != record.number, 'Z54: a repeated record')
+            records.append(record)
+        eras = self.eras(address) if claim.version == 2 else []
+        if (any(record.number >= self.head.transitions for record in records)
+                or claim.since > self.head.version):
+            raise Untold('Z55: the head is too old')
+        self.spans = within(self.walk(records, eras), claim.since + 1, self.head.version)
+        return f'{table_name(address, self.head)}, version {self.head.version}'
+
+    def eras(self, address):
+        """Z83"""
+        carried = self.verified(self.claim.eras).carried
+        need(carried.key == b'table-eras/' + address and carried.value is not None,
+             'Z83: not the eras of this table')
+        summary = types['table eras'].read(carried.value)
+        need(all((era.origin == 'program') == (era.program is not None) for era in summary.eras),
+             'Z83: an origin that does not fit its program')
+        ends = [era.version - 1 for era in summary.eras[1:]] + [summary.version]
+        return [(era.version, end, era.program) for era, end in zip(summary.eras, ends)]
+
+    def walk(self, records, eras):
+        """Z56, Z57: yields (first version, last version, program or None) for known origins."""
+        before, version, root = -1, 0, None
+        for one in [*records, self.head]:
+            number = one.transitions if one is self.head else one.number
+            need(number > before and one.version >= version
+                 and (one.version > version or root in (None, one.root)), 'Z56: out of order')
+            if number == before + 1:
+                yield version + 1, one.version, None
+            else:
+                yield from within(eras, version + 1, one.version)
+            before, version, root = number, one.version, one.root
+            if one is not self.head and one.outcome.kind == 'done':
+                version, root = version + 1, one.outcome.root
+                yield version, version, None if one.isEdit else one.program
+
+    def table(self):
+        """Z57 to Z59"""
+        head, since, allowed = self.head, self.claim.since, self.claim.programs
+        for first, _, program in self.spans:
+            need(program in allowed, f'Z58: no allowed program made version {first}')
+        need(not head.isDeleted and head.program in (None, *allowed),
+             'Z59: the table is deleted, or has another program')
+        if sum(last - first + 1 for first, last, _ in self.spans) != head.version - since:
+            raise Untold('Z57: the origin of a version is unknown')
+        return f'every version after {since} came from {[program.hex() for program in allowed]}'
+
+    def policy(self):
+        return checked_policy(self.head, self.state.version, self.trust)
+
+
+def within(spans, low, high):
+    cut = [(max(first, low), min(last, high), program) for first, last, program in spans]
+    return [span for span in cut if span[0] <= span[1]]
+
+
+def is_history(data):
+    return front(data, MAGICS)[0] is not None
+
+
+def audited_history(data, trust):
+    """As `audited`."""
+    history, findings = History(data, trust), []
+    for check in ('file', 'table', 'policy'):
+        try:
+            findings.append((check, 'ok', getattr(history, check)()))
+        except Untold as why:
+            return history, [*findings, (check, 'unknown', str(why))], 'CANNOT TELL'
+        except Refused as why:
+            return history, [*findings, (check, 'failed', str(why))], 'REFUTED'
+    return history, findings, 'VERIFIED'
