@@ -249,6 +249,24 @@ export type StateProofParts = {
 /** The empty history before height 0. */
 const noHistory: History = { hash: () => null, subtree: () => null };
 
+type ProofAnchors = Pick<Parameters<typeof issueStateProof>[0], 'history' | 'handovers'>;
+/** The reads in progress. All orders of a group ask for their receipts at the same moment. */
+const anchorReads = new WeakMap<ChainState, Promise<ProofAnchors>>();
+
+function readAnchors(store: Store, chain: ChainState): Promise<ProofAnchors> {
+  const { height, epoch } = chain.header;
+  const read = async (): Promise<ProofAnchors> => ({
+    handovers: await readHandovers(store, epoch),
+    history: height === 0 ? noHistory : await readHistory(store, height, [0]),
+  });
+  if (!anchorReads.has(chain))
+    anchorReads.set(
+      chain,
+      read().finally(() => anchorReads.delete(chain)),
+    );
+  return anchorReads.get(chain)!;
+}
+
 /**
  * The bytes of the proof, of presence or of absence, under the header of the final chain.
  * @throws StateProofError `STATE_PROOF_NOTHING_FINAL`, `STATE_PROOF_KEY_TOO_LONG`,
@@ -259,9 +277,13 @@ export async function stateProofOf(
   { genesis, store, chain, certificate }: StateProofParts,
 ): Promise<Uint8Array> {
   const { header, map } = chain;
-  const { height, epoch } = header;
-  const handovers = await readHandovers(store, epoch);
-  const history = height === 0 ? noHistory : await readHistory(store, height, [0]);
-  const pieces = { genesis, key, final: header, certificate, map, history, handovers };
+  const pieces = {
+    genesis,
+    key,
+    final: header,
+    certificate,
+    map,
+    ...(await readAnchors(store, chain)),
+  };
   return stateProofCodec.encode(issueStateProof(pieces));
 }
