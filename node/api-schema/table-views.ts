@@ -2,9 +2,15 @@
 import { z } from '@hono/zod-openapi';
 import { hex } from '../../protocol/bytes.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
-import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import {
+  type TransitionRecord,
+  type TransitionRequest,
+  transitionCountMax,
+} from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import type { TableSize } from '../../protocol/table/round-formats.ts';
+import { spanText } from '../base/text.ts';
 import { freshnessFields } from './schemas.ts';
 
 const address = z.string().regex(/^[0-9a-f]{64}$/);
@@ -22,6 +28,8 @@ const batch = {
   edit: z.boolean(),
   fuel: amount,
   roundsMax: count,
+  /** True for several orders that run together. `writer` is then no account, and `batch` is their log. */
+  group: z.boolean().optional(),
 };
 const requestFields = { ...batch, expected: count.nullable(), budget: amount };
 const tally = { round: count, messages: count, refused: count };
@@ -50,9 +58,16 @@ export const tableSchema = z
         job: address.nullable(),
         parts: count.nullable(),
         stored: count.nullable(),
+        /** Set if orders are running: their number, or 0 until they are chosen. */
+        orders: count.optional(),
       })
       .nullable(),
-    queue: z.array(z.object(requestFields)),
+    /** The bulk batches, and then the first of the waiting orders. */
+    queue: z.array(z.object({ ...requestFields, order: z.boolean().optional() })),
+    /** The number of all orders that wait for a group, if there are any. */
+    waitingOrders: count.optional(),
+    /** Set if versions are kept for less than a day: those replaced before `sinceMs` may be gone. */
+    retention: z.object({ sinceMs: count, limit: z.enum(['space', 'records']) }).optional(),
     /** Height of the final block that this view is based on. */
     height: count,
     timeMs: count,
@@ -60,6 +75,21 @@ export const tableSchema = z
   })
   .openapi('Table');
 export type TableView = z.infer<typeof tableSchema>;
+
+export function retentionText(
+  { sinceMs, limit }: NonNullable<TableView['retention']>,
+  timeMs: number,
+): string {
+  const reason =
+    limit === 'space'
+      ? "this node's space for replaced pages ran out (a quarter of blobs.quota_bytes)"
+      : `the network keeps only the table's last ${transitionCountMax} transitions`;
+  return `earlier versions go back ${spanText(timeMs - sinceMs)} instead of a day, because ${reason}`;
+}
+
+export function isTag(text: string): boolean {
+  return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n;
+}
 
 export const transitionSchema = z
   .object({
@@ -147,6 +177,7 @@ function batchView(of: Omit<TransitionRequest, 'expected' | 'budget'>) {
     edit: of.isEdit,
     fuel: `${of.fuel}`,
     roundsMax: of.rounds,
+    ...(isGroup(of) && { group: true }),
   };
 }
 

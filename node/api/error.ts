@@ -41,8 +41,8 @@ const messages = {
   API_EXPIRY_NOT_KEPT: () => 'this node does not have the state at that deadline',
   API_MACHINE_UNKNOWN: (detail: { address: string }) => `there is no machine at ${detail.address}`,
   API_TABLE_UNKNOWN: (detail: { what: string }) => `there is ${detail.what}`,
-  API_TABLE_UNAVAILABLE: (detail: { cid: string }) =>
-    `neither this node nor a holder can provide ${detail.cid}`,
+  API_TABLE_UNAVAILABLE: (detail: { cid: string; note?: string }) =>
+    `neither this node nor a holder can provide ${detail.cid}${detail.note ? `; ${detail.note}` : ''}`,
   API_BLOB_UNKNOWN: (detail: { cid: string }) => `this node does not have the blob ${detail.cid}`,
   API_BLOCK_UNKNOWN: (detail: { block: string }) =>
     `this node has no final block "${shown(detail.block)}"`,

@@ -30,7 +30,7 @@ export type ServerLimits = {
 };
 
 export const serverLimits: ServerLimits = {
-  connectionCountMax: 1_024,
+  connectionCountMax: 4_096,
   requestsPerConnectionMax: 10_000,
   headerBytesMax: 16 * 1024,
   headerCountMax: 64,

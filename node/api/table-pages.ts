@@ -16,7 +16,8 @@ import {
   type TablePage,
 } from '../../protocol/table/page.ts';
 import { roundBytesMax } from '../../protocol/table/round-formats.ts';
-import { cidView } from '../api-schema/table-views.ts';
+import { cidView, type TableView } from '../api-schema/table-views.ts';
+import { retiredMs } from '../storage/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { resumableWork } from './resumable.ts';
@@ -36,6 +37,20 @@ export type PageList = {
 /** The number of the oldest record that the state keeps. */
 export function oldestRecord({ transitions }: TableHead): number {
   return Math.max(0, transitions - transitionCountMax);
+}
+
+/** The tighter limit on earlier versions, if it leaves less than a day. */
+export function retentionOf(
+  store: TableStore,
+  table: Uint8Array,
+  timeMs: number,
+  evictedMs: number,
+): TableView['retention'] {
+  const oldest = oldestRecord(store.head(table).get()!);
+  const recordMs = oldest === 0 ? 0 : store.transition(table, oldest).get()!.timeMs;
+  const sinceMs = Math.max(recordMs, evictedMs);
+  if (sinceMs <= Math.max(0, timeMs - retiredMs)) return undefined;
+  return { sinceMs, limit: evictedMs > recordMs ? 'space' : 'records' };
 }
 
 /** Returns null for a version that the table never had, or whose records are no longer kept. */

@@ -2,11 +2,14 @@
 
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { parseJson } from '../../protocol/json.ts';
-import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import {
+  orderEntryCodec,
+  orderKeys,
+  orderStore,
+} from '../../protocol/ledger/tables/order-store.ts';
+import {
   type TableHead,
-  type TableRun,
   type TransitionRecord,
   tableHeadCodec,
   tableKeys,
@@ -14,14 +17,18 @@ import {
   transitionCodec,
 } from '../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
-import { issueRowProof, issueTransitionReceipt } from '../../protocol/receipt/table/proof.ts';
+import {
+  issueOrderReceipt,
+  issueRowProof,
+  issueTransitionReceipt,
+} from '../../protocol/receipt/table/proof.ts';
 import { rowInPage } from '../../protocol/table/page.ts';
 import { pathOf } from '../../protocol/table/row.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../api-schema/schemas.ts';
 import {
   cidView,
-  requestView,
+  retentionText,
   sizeView,
   type TablePageView,
   type TableView,
@@ -31,9 +38,11 @@ import {
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
+import { orderWaiter } from './order-waiters.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
-import { oldestRecord, rootOfVersion, tableReader } from './table-pages.ts';
+import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
+import { workView } from './table-work-view.ts';
 
 type Reader = ReturnType<typeof tableReader>;
 
@@ -42,6 +51,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
   return [
     ...headRoutes(parts),
     ...transitionRoutes(parts, reader),
+    ...orderRoutes(parts, reader),
     rowRoute(parts, reader),
     ...versionRoutes(parts, reader),
     ...restoreRoutes(parts, reader),
@@ -59,7 +69,8 @@ function tableAt(node: ApiParts['node'], address: string) {
   const store = tableStore(cursor);
   const table = unhex(address)!;
   const head = store.head(table).get() ?? unknown(`no table at ${address}`);
-  return { header, cursor, store, table, head };
+  const retention = () => retentionOf(store, table, header.timeMs, node.tables.evictedMs(table));
+  return { header, cursor, store, table, head, retention };
 }
 
 function headRoutes({ node }: ApiParts): readonly Route[] {
@@ -90,8 +101,13 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
   ];
 }
 
-function tableView({ header, cursor, store, table, head }: ReturnType<typeof tableAt>): TableView {
-  const run = store.run(table).get();
+function tableView({
+  header,
+  cursor,
+  table,
+  head,
+  retention,
+}: ReturnType<typeof tableAt>): TableView {
   return {
     address: hex(table),
     owner: hex(head.owner),
@@ -105,22 +121,11 @@ function tableView({ header, cursor, store, table, head }: ReturnType<typeof tab
     deposit: `${head.deposit}`,
     transitions: head.transitions,
     deleted: head.isDeleted,
-    run: run && runView(cursor, run),
-    queue: (store.queue(table).get() ?? []).map(requestView),
+    ...workView(cursor, table),
+    retention: retention(),
     height: header.height,
     timeMs: header.timeMs,
   };
-}
-
-function runView(cursor: StateCursor, run: TableRun): TableView['run'] {
-  const { stage, round, messages, refused } = run;
-  const front = { ...requestView(run), round, messages, refused };
-  if (stage.kind === 'storing')
-    return { ...front, stage: 'storing', job: null, parts: null, stored: stage.stored.length };
-  const task = machineStore(cursor).task(stage.job).get();
-  const parts = task?.kind === 'step' ? task.parts.length : null;
-  const job = hex(stage.job);
-  return { ...front, stage: parts === null ? 'gather' : 'step', job, parts, stored: null };
 }
 
 function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
@@ -177,6 +182,45 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
   ];
 }
 
+/** Milliseconds to wait for an order that is in no block. Its writer may then have to bid again. */
+const arrivalMsMax = 3_000;
+
+function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+  const awaitEnd = orderWaiter(node);
+  const orderAt = ({ address, writer, tag }: ParamsOf<typeof routes.orderReceipt>) => {
+    const order = { table: unhex(address)!, writer: unhex(writer)!, tag: BigInt(tag) };
+    const read = () =>
+      orderStore(new StateCursor(node.state().final.map), order.table).order(order).get();
+    return { order, read };
+  };
+  return [
+    route(routes.orderReceipt, async ({ params, query: { waitMs }, request: { signal } }) => {
+      const { order, read } = orderAt(params);
+      let entry = read();
+      const arrivalMs = entry === null ? Math.min(waitMs, arrivalMsMax) : 0;
+      if (entry === null) entry = await awaitEnd(order, arrivalMs, signal).then(read);
+      if (entry?.kind === 'waiting')
+        entry = await awaitEnd(order, waitMs - arrivalMs, signal).then(read);
+      if (entry === null) unknown(`no order with the tag ${order.tag}`);
+      if (entry.kind === 'waiting') return new Response(null, { status: 204 });
+      const state = await stateProof(orderKeys.order(order.table, order));
+      const { value } = stateProofCodec.decode(state);
+      if (value === null || orderEntryCodec.decode(value).kind !== 'ended')
+        throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the outcome' });
+      return bytesResponse(issueOrderReceipt(state), cborType);
+    }),
+    route(routes.orderRefusals, async ({ params, request: { signal } }) => {
+      const { order, read } = orderAt(params);
+      const entry = read();
+      if (entry?.kind !== 'ended') unknown(`no outcome of an order with the tag ${order.tag}`);
+      return bytesResponse(
+        await reader.blob(order.table, entry.record.refusals, signal),
+        bytesType,
+      );
+    }),
+  ];
+}
+
 function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
   return route(
     routes.tableRow,
@@ -208,13 +252,27 @@ function headIn(state: Uint8Array): TableHead {
 const comparisonMsMax = 2_000;
 
 function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+  /** Adds the likely reason to the error for a missing part of an earlier version. */
+  const explain =
+    ({ address, version }: ParamsOf<typeof routes.tablePages>) =>
+    (error: unknown): never => {
+      if (!(error instanceof ApiServerError) || error.detail.code !== 'API_TABLE_UNAVAILABLE')
+        throw error;
+      const { head, header, retention } = tableAt(node, address);
+      if (version === head.version) throw error;
+      const known = retention();
+      const note = known
+        ? retentionText(known, header.timeMs)
+        : 'holders keep earlier versions for a day, or less if they run out of space';
+      throw new ApiServerError({ ...error.detail, note });
+    };
   const listOf = async (
     { address, version }: ParamsOf<typeof routes.tablePages>,
     signal: AbortSignal,
   ) => {
     const { store, table, head } = tableAt(node, address);
     const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return reader.list(table, root, signal);
+    return reader.list(table, root, signal).catch(explain({ address, version }));
   };
   return [
     route(routes.tablePageList, async ({ params, request }) =>
@@ -246,7 +304,8 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
     route(routes.tablePage, async ({ params, request: { signal } }) => {
       const { pages } = await listOf(params, signal);
       const page = pages[params.index] ?? unknown(`no page ${params.index}`);
-      return bytesResponse(await reader.page(unhex(params.address)!, page, signal), bytesType);
+      const bytes = await reader.page(unhex(params.address)!, page, signal).catch(explain(params));
+      return bytesResponse(bytes, bytesType);
     }),
   ];
 }

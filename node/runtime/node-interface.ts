@@ -6,6 +6,7 @@ import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { Verdict } from '../../protocol/errors.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
+import type { LedgerEvent } from '../../protocol/ledger/events.ts';
 import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
 import type { SignedNonce } from '../../protocol/receipt/state/expiry-proof.ts';
@@ -37,6 +38,8 @@ export type NodeEvent =
       readonly chain: ChainState;
       /** Jobs that ended since the previous final block. */
       readonly ended: readonly EndedJob[];
+      /** The events of each block since then. */
+      readonly events?: readonly (readonly LedgerEvent[])[] | undefined;
     }
   | { readonly kind: 'progress'; readonly job: Hex; readonly seat: number; readonly items: number }
   /** This seat refused the program with this content id, because its result depends on value order. */

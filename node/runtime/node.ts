@@ -326,7 +326,7 @@ function followFinal(
   if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
     track(prune(store, final).then(() => undefined));
   track(parts.history.follow(final));
-  tell(parts, { kind: 'final', chain: final, ended: effect.ended });
+  tell(parts, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
 }
 
 /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */

@@ -84,6 +84,8 @@ export type TableShelf = {
   readonly drop: (table: Uint8Array) => Promise<void>;
   /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
   readonly expire: (timeMs: number) => Promise<void>;
+  /** When the newest data was retired that a table has lost to the size limit since the start; else 0. */
+  readonly evictedMs: (table: Uint8Array) => number;
   /** The size of a table's held pages, and of all its stored pages. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
   readonly close: () => Promise<void>;
@@ -107,6 +109,7 @@ export async function openTableShelf(
   const { disk, inTurn, remove, collect, close } = await openPageDisk(options, fileBytes);
   const { files, leases } = disk;
   const leasesOf = (table: Uint8Array) => leases.tables.get(leaseName(table));
+  const evicted = new Map<Hex, number>();
   return {
     has: (table, cid) => leasesOf(table)?.all.get(leaseName(cid))?.isPage === true,
     lacking: (table, pages) => {
@@ -181,9 +184,20 @@ export async function openTableShelf(
           .filter(({ leftEpoch }) => leftEpoch !== null);
         return leases.write(leaving.map((lease) => releasedLease(lease, timeMs)));
       }),
-    drop: (table) => inTurn(() => remove([...(leasesOf(table)?.all.values() ?? [])])),
+    drop: (table) =>
+      inTurn(() => {
+        evicted.delete(leaseName(table));
+        return remove([...(leasesOf(table)?.all.values() ?? [])]);
+      }),
     expire: (timeMs) =>
-      inTurn(() => remove(leases.expired(timeMs, options.retiredBytesMax))).finally(collect),
+      inTurn(() => {
+        const ended = leases.expired(timeMs, options.retiredBytesMax);
+        for (const { table, untilMs } of ended)
+          if (untilMs > timeMs)
+            evicted.set(table, Math.max(evicted.get(table) ?? 0, untilMs - retiredMs));
+        return remove(ended);
+      }).finally(collect),
+    evictedMs: (table) => evicted.get(leaseName(table)) ?? 0,
     bytes: (table) => {
       const sums = { held: 0, all: 0 };
       for (const { isPage, isHeld, bytes } of leasesOf(table)?.all.values() ?? []) {

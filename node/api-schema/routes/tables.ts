@@ -8,6 +8,7 @@ import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { bytesType, latestPageOf, pageOf } from '../schemas.ts';
 import {
+  isTag,
   restoreSchema,
   tableHoldingSchema,
   tablePageSchema,
@@ -33,6 +34,13 @@ const number = z
 const ofTable = z.strictObject({ address: hex32 });
 const ofTransition = z.strictObject({ address: hex32, number });
 const ofVersion = z.strictObject({ address: hex32, version: number });
+const ofOrder = z.strictObject({
+  address: hex32,
+  writer: hex32,
+  tag: z.string().refine(isTag, 'a whole number below 2^64'),
+});
+/** Milliseconds that a request may wait for an order: less than the timeout of clients. */
+const waitMsMax = 20_000;
 
 function isKey(key: string): boolean {
   return key !== '' && key.isWellFormed() && utf8(key).length <= rowKeyBytesMax;
@@ -131,6 +139,28 @@ export const tableDeclarations = {
     summary: 'The batch of a transition, or the log of a group of orders',
     params: ofTransition,
     answers: { 200: { description: 'The bytes that the record names.', content: bytesContent } },
+    problems: [404, 503],
+  },
+  orderReceipt: {
+    method: 'get',
+    path: '/v1/tables/{address}/orders/{writer}/{tag}',
+    summary: 'The receipt of an order; waits up to waitMs for the order to end',
+    params: ofOrder,
+    query: z.strictObject({
+      waitMs: z.coerce.number().int().min(0).max(waitMsMax).default(waitMsMax),
+    }),
+    answers: {
+      200: { description: 'The receipt.', content: cborContent },
+      204: { description: 'The order is still waiting or running.' },
+    },
+    problems: [404, 503],
+  },
+  orderRefusals: {
+    method: 'get',
+    path: '/v1/tables/{address}/orders/{writer}/{tag}/refusals',
+    summary: 'The messages of an order that its program has refused',
+    params: ofOrder,
+    answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
     problems: [404, 503],
   },
   tableRow: {

@@ -27,7 +27,7 @@ import { pageFetcher } from '../../network/page-fetch.ts';
 import { answerTableRequest } from '../../network/page-requests.ts';
 import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { shortAnswer, transfer } from '../../network/silence.ts';
-import { openTableShelf } from '../../storage/page-store.ts';
+import { openTableShelf, type TableShelf } from '../../storage/page-store.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
@@ -84,6 +84,7 @@ export type NodeTables = {
   ) => Promise<RestoreState>;
   /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
+  readonly evictedMs: TableShelf['evictedMs'];
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };
@@ -191,6 +192,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
       offer,
       health: () => ({ ...maintenance.report(), damaged }),
+      evictedMs: shelf.evictedMs,
       bytes: shelf.bytes,
     },
     lane: { shelf, supply, wrote: holder.look, running: new Map() },

@@ -70,6 +70,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     failure: () => options.failure ?? null,
     machines: createMachineIndex(() => undefined),
     tables: {
+      evictedMs: () => 0,
       offer: async () => 'lost',
       health: () => ({
         underreplicated: 0,
