@@ -2,7 +2,7 @@
 // interruptions or hidden records, false data from a node is never returned, and the console shows a
 // transition.
 // Method: use the library over HTTP against a network of four in this process, with the bank example
-// and Chromium.
+// and Chromium. It has rules 4, so all batches are bulk batches; see table-orders.whole.test.ts.
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -284,7 +284,7 @@ test('the routes match their OpenAPI document', async () => {
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
       ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
-      ['/changes', '/transitions/2/cost'],
+      ['/changes', '/transitions/2/cost', '/transitions/2/batch'],
       ['/versions/3/pages?cursor=1&limit=2', '/versions/0/pages', '/versions/3/pages/0'],
     ),
     400: [
@@ -296,6 +296,7 @@ test('the routes match their OpenAPI document', async () => {
     ],
     404: [
       '/transitions/99/cost',
+      '/transitions/99/batch',
       '/transitions/8192/receipt',
       '/versions/99/list',
       '/versions/1/pages/999',

@@ -4,7 +4,12 @@ import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
+import {
+  retentionText,
+  type TableHoldingView,
+  type TableView,
+  type TransitionView,
+} from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
 import type { TableRow } from '../../client/tables/batch.ts';
@@ -189,8 +194,9 @@ const log = defineCommand({
 
 export function tableLines(view: TableView): readonly string[] {
   const { run, writers } = view;
+  const unlisted = (view.waitingOrders ?? 0) - view.queue.filter(({ order }) => order).length;
   const requestText = (one: TableView['queue'][number]): string =>
-    `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
+    one.group ? batchText(one) : `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
   return [
     `table    ${view.name}, ${view.address}`,
     `owner    ${view.owner}`,
@@ -201,6 +207,8 @@ export function tableLines(view: TableView): readonly string[] {
     ...(run === null ? [] : [`running  ${requestText(run)}; ${stageText(run)}`]),
     ...(run?.job ? [`job      ${run.job}`] : []),
     ...view.queue.map((one) => `queued   ${requestText(one)}`),
+    ...(unlisted > 0 ? [`queued   and ${howMany(unlisted, 'more order')}`] : []),
+    ...(view.retention ? [`history  ${retentionText(view.retention, view.timeMs)}`] : []),
   ];
 }
 

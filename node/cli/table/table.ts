@@ -7,6 +7,7 @@ import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { total } from '../../../protocol/machine/value.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { isTag } from '../../api-schema/table-views.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { defaultLoss } from '../../base/defaults.ts';
@@ -176,11 +177,12 @@ function appliedLines(
   applied: AppliedBatch | DryRunResult,
   file: string | undefined,
 ): readonly string[] {
-  const { refusals, rounds: round } = applied;
+  const { refusals, rounds: round, order } = applied;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
   return [
     `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
     `root ${applied.root}`,
+    ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
     ...(refusals ?? [])
       .slice(0, shownCountMax)
       .map(
@@ -248,7 +250,7 @@ const apply = defineCommand({
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
-    fuel: countOption('N', 'Fuel for each message. Default: measured on a sample.', 1, 2 ** 30),
+    fuel: countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
     budget: textOption(
       'N',
       'Maximum cost in tokens; unused tokens are refunded. Default: estimated.',
@@ -391,10 +393,15 @@ const cancel = defineCommand({
   run: (context, values) =>
     withTables(context, values, false, async ({ tables, table, genesis }) => {
       const { tag } = values;
-      const { run, queue } = await tables.status(table);
-      const meant = [...(run === null ? [] : [run]), ...queue].filter((one) => one.tag === tag);
+      const { run, queue, waitingOrders = 0 } = await tables.status(table);
+      const meant = [...(run === null || run.group ? [] : [run]), ...queue].filter(
+        (one) => one.tag === tag,
+      );
       // Prefer the user's own batch, because another writer can use the same tag.
-      const { writer } = meant.find((one) => one.writer === hex(tables.account)) ?? meant[0] ?? {};
+      const listed = meant.find((one) => one.writer === hex(tables.account)) ?? meant[0];
+      // The status lists only the first waiting orders.
+      const mayBeUnlisted = waitingOrders > queue.filter(({ order }) => order).length && isTag(tag);
+      const writer = listed?.writer ?? (mayBeUnlisted ? hex(tables.account) : undefined);
       if (writer === undefined)
         throw catalogued(
           'TABLE_NOT_WAITING',

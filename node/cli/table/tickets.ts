@@ -15,6 +15,7 @@ const ticketSchema = z.object({
   tag: z.string().regex(/^\d{1,20}$/),
   since: z.number().int().min(0),
   latestMs: z.number().int(),
+  earliestMs: z.number().int().optional(),
 });
 
 /** Opens the ticket store. Call `forget` once the user has been told the outcome of the batch. */

@@ -1,20 +1,32 @@
 /** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
 
+import { hex } from '../../../protocol/bytes.ts';
 import { contractsOf, machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
 import { tableDepositOf } from '../../../protocol/ledger/tables/deposit.ts';
+import { orderFeePrices } from '../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { minBigInt } from '../../../protocol/machine/value.ts';
+import {
+  orderCharges,
+  orderFuelMax,
+  orderGrowthMax,
+} from '../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import {
+  byteFuel,
+  callBaseFuel,
+  listEntryCost,
   messageFuelMax,
   partCountMax,
   roundBytesMax,
 } from '../../../protocol/table/round-formats.ts';
+import { TableError } from './error.ts';
 import type { TransitionForecast } from './sample.ts';
+import type { OrderBasis, TableSession } from './session.ts';
 
 /** A message may use this many times the fuel of the most expensive sampled message. */
 const fuelFactor = 3n;
@@ -23,6 +35,46 @@ const roundFuelMin = 2n ** 29n;
 const messageFuelMin = 2n ** 14n;
 /** Lower bound on the average size of a page after a split, in bytes. */
 const splitPageBytes = 1_024;
+
+/** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
+const transactionPrices = 256n;
+
+/** Chooses a budget from `least` to `ample`. @throws TableError TRANSACTION_TOKENS */
+export function affordableBudget(
+  { genesis, account }: TableSession,
+  { tokens, fee, least, ample }: Readonly<Record<'tokens' | 'fee' | 'least' | 'ample', bigint>>,
+): bigint {
+  const needed = least + fee + transactionPrices * machinePrice({ genesis });
+  if (tokens < needed)
+    throw new TableError(
+      'TRANSACTION_TOKENS',
+      `account ${hex(account)} has ${tokens} tokens and needs ${needed}; unused tokens are refunded`,
+    );
+  // Leave half of the spare tokens for the account's other work.
+  return ample > least ? minBigInt(ample, least + (tokens - needed) / 2n) : least;
+}
+
+/** By default, enough for the most expensive order. @throws TableError TRANSACTION_TOKENS */
+export function orderBudget(
+  session: TableSession,
+  { head, status, tokens }: OrderBasis,
+  given: bigint | undefined,
+): bigint {
+  const price = machinePrice({ genesis: session.genesis });
+  // A lane needs at most one seat more than consensus tolerates as faulty.
+  const rate = price * BigInt(Math.ceil(status.seats / 3));
+  const listFuel = byteFuel * BigInt(listEntryCost * head.pages);
+  const charge = (fuel: bigint, growth: number): bigint => {
+    const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
+    return work + deposit;
+  };
+  return affordableBudget(session, {
+    tokens,
+    fee: orderFeePrices * price,
+    least: given ?? charge(2n * callBaseFuel, 0),
+    ample: given ?? charge(orderFuelMax, orderGrowthMax),
+  });
+}
 
 export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
   const most = Math.max(16, ...rounds.map(({ messages }) => messages));

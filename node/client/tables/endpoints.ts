@@ -45,6 +45,15 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
     batch: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionBatch, at(table, { number }), roundBytesMax, asking),
+    /** Empty if the order is still waiting. */
+    order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
+      const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };
+      return download(transport, routes.orderReceipt, request, proofBytesMax, asking);
+    },
+    orderRefusals: (table: Uint8Array, writer: Uint8Array, tag: string) => {
+      const request = at(table, { writer: hex(writer), tag });
+      return download(transport, routes.orderRefusals, request, roundBytesMax, asking);
+    },
     rowProof: (table: Uint8Array, key: string) => {
       const request = { ...at(table, {}), query: { proof: true, key } };
       return download(transport, routes.tableRow, request, proofBytesMax, asking);

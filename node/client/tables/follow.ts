@@ -1,6 +1,7 @@
-/** Follows a batch until it has a record, or until there is proof that it was never ordered. */
+/** Follows a bulk batch or an order until it ends, or until it is proved that no block included it. */
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
+import { orderKeys, orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   type TransitionRequest,
   tableKeys,
@@ -10,11 +11,20 @@ import {
 import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import { isInChain } from '../../../protocol/receipt/state/expiry-proof.ts';
+import { issueOrderReceipt } from '../../../protocol/receipt/table/proof.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import { awakeTimer, poll } from '../../base/async.ts';
+import { awakeTimer, poll, wait } from '../../base/async.ts';
+import { ClientError } from '../../program/error.ts';
+import { isNotFound } from '../http/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { TableError } from './error.ts';
-import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
+import {
+  type ProvedOutcome,
+  type ProvedRecord,
+  provedOutcome,
+  provedRecord,
+  wrongAnswer,
+} from './read.ts';
 import type { TableSession } from './session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
@@ -27,6 +37,8 @@ export type BatchTicket = {
   readonly since: number;
   /** Chain time after which the batch's transaction can no longer be ordered. */
   readonly latestMs: number;
+  /** Set only for an order: the chain time before which its transaction could not be ordered. */
+  readonly earliestMs?: number | undefined;
 };
 
 export type TransitionProgress =
@@ -34,6 +46,19 @@ export type TransitionProgress =
   | { readonly stage: 'queued'; readonly ahead: number }
   | NonNullable<TableView['run']>;
 
+/** A progress update while a batch is applied to a table. */
+export type ApplyProgress =
+  | TransitionProgress
+  | { readonly stage: 'resuming'; readonly tag: string }
+  | {
+      readonly stage: 'sending';
+      readonly tag: string;
+      readonly fuel: bigint;
+      readonly budget: bigint;
+    };
+
+/** Milliseconds that a node may hold a request for an order's receipt. */
+const orderWaitMs = 10_000;
 /** Polling interval in milliseconds. It starts below the block time and grows while nothing changes. */
 const pauseMs = { first: 50, most: 500 } as const;
 /** How long to wait for a stalled network, in milliseconds. */
@@ -45,15 +70,70 @@ const followMsMax = 6 * 3_600_000;
 export async function followBatch(
   session: TableSession,
   ticket: BatchTicket,
-  onProgress: (progress: TransitionProgress) => void = () => undefined,
+  onProgress?: (progress: TransitionProgress) => void,
 ): Promise<ProvedRecord | null> {
-  const { ask, signal } = session;
   const { tag, since, network } = ticket;
   if (network !== undefined && network !== hex(session.network))
     throw new TableError('TABLE_FATE_UNKNOWN', 'the batch was signed for another network');
+  if (ticket.earliestMs !== undefined) return followOrder(session, ticket, onProgress);
   const table = unhex(ticket.table)!;
+  const filter = { since: `${since}`, writer: hex(session.account), tag };
+  return followTable(session, ticket, onProgress, async (view, isListed) => {
+    if (isListed) return 'open';
+    const [found] = (await session.ask.transitions(table, { limit: 1 }, filter)).data;
+    if (found === undefined)
+      return view.timeMs > ticket.latestMs ? provedBatchFate(session, ticket) : 'open';
+    const proved = await provedRecord(session, table, found.number);
+    if (sameBytes(proved.record.writer, session.account) && `${proved.record.tag}` === tag)
+      return proved;
+    throw wrongAnswer('the receipt of another batch');
+  });
+}
+
+/** {@link followBatch} for the ticket of an order. */
+export function followOrder(
+  session: TableSession,
+  ticket: BatchTicket,
+  onProgress?: (progress: TransitionProgress) => void,
+): Promise<ProvedOutcome | null> {
+  return followTable(session, ticket, onProgress, async (view, isListed) => {
+    const isLate = !isListed && view.timeMs > ticket.latestMs;
+    const fate = isLate ? await provedOrderFate(session, ticket) : 'open';
+    return fate === 'open' ? ((await awaitOrder(session, ticket)) ?? 'open') : fate;
+  });
+}
+
+/** Waits a while for the receipt of an order. Null proves nothing. */
+export async function awaitOrder(
+  session: TableSession,
+  { table: address, tag }: BatchTicket,
+): Promise<ProvedOutcome | null> {
+  const { ask, account, signal } = session;
+  const table = unhex(address)!;
+  const askedAt = performance.now();
+  const receipt = await ask.order(table, account, tag, orderWaitMs).catch((error: unknown) => {
+    // The client's own timeout may be shorter than the wait.
+    if (isNotFound(error) || (error instanceof ClientError && error.code === 'CLIENT_TIMEOUT'))
+      return null;
+    throw error;
+  });
+  if (receipt?.length) return provedOutcome(session, table, tag, receipt);
+  // A node with too many waiting requests responds at once.
+  await wait(Math.max(0, askedAt + pauseMs.most - performance.now()), signal);
+  return null;
+}
+
+/** Reports the progress that the table's status shows, until `look` finds the end. */
+async function followTable<T>(
+  session: TableSession,
+  { table: address, tag }: BatchTicket,
+  onProgress: ((progress: TransitionProgress) => void) | undefined,
+  look: (view: TableView, isListed: boolean) => Promise<T | null | 'open'>,
+): Promise<T | null> {
+  const { ask, signal } = session;
+  const table = unhex(address)!;
   const writer = hex(session.account);
-  const withRetry = <T>(question: () => Promise<T>) =>
+  const withRetry = <A>(question: () => Promise<A>) =>
     retryWhileDown(question, { ...session.retryPolicy, signal });
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
     one?.writer === writer && one.tag === tag;
@@ -62,7 +142,7 @@ export async function followBatch(
   let height = 0;
   let reported = '';
   let pause = 0;
-  const check = async (): Promise<ProvedRecord | null | undefined> => {
+  const check = async (): Promise<T | null | undefined> => {
     if (still.isOver() || all.isOver())
       throw new TableError('TABLE_FATE_UNKNOWN', `the batch with the tag ${tag} has no record yet`);
     const view = await withRetry(() => ask.table(table));
@@ -70,22 +150,12 @@ export async function followBatch(
     let progress: TransitionProgress = { stage: 'sent' };
     if (isOwn(view.run)) progress = view.run!;
     else if (position >= 0) progress = { stage: 'queued', ahead: position + 1 };
-    else {
-      const filter = { since: `${since}`, writer, tag };
-      const [found] = (await withRetry(() => ask.transitions(table, { limit: 1 }, filter))).data;
-      if (found !== undefined) {
-        const proved = await withRetry(() => provedRecord(session, table, found.number));
-        if (isOwn({ writer: hex(proved.record.writer), tag: `${proved.record.tag}` }))
-          return proved;
-        throw wrongAnswer('the receipt of another batch');
-      }
-      if (view.timeMs > ticket.latestMs) {
-        const fate = await withRetry(() => provedBatchFate(session, ticket));
-        if (fate !== 'open') return fate;
-      }
-    }
+    const isListed = progress.stage !== 'sent';
     const isNew = JSON.stringify(progress) !== reported;
-    if (isNew) onProgress(progress);
+    if (isNew && isListed) onProgress?.(progress);
+    const end = await withRetry(() => look(view, isListed));
+    if (end !== 'open') return end;
+    if (isNew && !isListed) onProgress?.(progress);
     reported = JSON.stringify(progress);
     if (view.height > height) {
       still.clear();
@@ -107,15 +177,14 @@ export async function followBatch(
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
-async function provedBatchFate(
-  session: TableSession,
-  { table: address, tag, since, latestMs }: BatchTicket,
-): Promise<ProvedRecord | null | 'open'> {
-  const { node, trust, signal, account, network } = session;
-  const table = unhex(address)!;
+async function provedAfter(
+  { node, trust, signal, network }: TableSession,
+  latestMs: number,
+  keys: readonly Uint8Array[],
+): Promise<{ readonly cursor: StateCursor; readonly proofs: readonly Uint8Array[] } | 'open'> {
   const entries: ProvedEntry[] = [];
+  const proofs: Uint8Array[] = [];
   let reached = { epoch: 0, height: 0 };
-  const keys = [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)];
   for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
     const { proved, proof, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
@@ -128,8 +197,45 @@ async function provedBatchFate(
     if (proof!.final.epoch < reached.epoch || proved.height < reached.height) return 'open';
     reached = proof!.final;
     entries.push(proved);
+    proofs.push(bytes);
   }
-  const store = tableStore(new StateCursor(mapUpdate(emptyMap, entries)));
+  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1) };
+}
+
+/** An absent entry may have been removed, unless all removed outcomes are older than the order. */
+async function provedOrderFate(
+  session: TableSession,
+  { table: address, tag, latestMs, earliestMs }: BatchTicket,
+): Promise<ProvedOutcome | null | 'open'> {
+  const table = unhex(address)!;
+  const name = { writer: session.account, tag: BigInt(tag) };
+  const keys = [orderKeys.order(table, name), orderKeys.kept(table, name.writer)];
+  const state = await provedAfter(session, latestMs, keys);
+  if (state === 'open') return state;
+  const store = orderStore(state.cursor, table);
+  const entry = store.order(name).get();
+  if (entry?.kind === 'waiting') return 'open';
+  if (entry !== null)
+    return provedOutcome(session, table, tag, issueOrderReceipt(state.proofs[0]!));
+  const kept = store.kept(name.writer).get();
+  if (kept === null || earliestMs === undefined || kept.removedMs < earliestMs) return null;
+  throw new TableError('TABLE_FATE_UNKNOWN', 'the outcomes from that time are no longer kept');
+}
+
+async function provedBatchFate(
+  session: TableSession,
+  ticket: BatchTicket,
+): Promise<ProvedRecord | null | 'open'> {
+  const { account } = session;
+  const { tag, since, latestMs } = ticket;
+  const table = unhex(ticket.table)!;
+  // A store of tickets that was written for an earlier release may have dropped `earliestMs`.
+  const order = await provedOrderFate(session, ticket);
+  if (order !== null) return order;
+  const keys = [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)];
+  const state = await provedAfter(session, latestMs, keys);
+  if (state === 'open') return state;
+  const store = tableStore(state.cursor);
   const isOwn = (one: Pick<TransitionRequest, 'writer' | 'tag'> | null): boolean =>
     one !== null && `${one.tag}` === tag && sameBytes(one.writer, account);
   if ([...(store.queue(table).get() ?? []), store.run(table).get()].some(isOwn)) return 'open';

@@ -1,9 +1,17 @@
 /** Reads the rows, versions and records of a table, and accepts only what is proved. */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
-import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  transitionCountMax,
+} from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
-import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import {
+  auditTableProof,
+  type ProvedOfTable,
+  type ProvedOrder,
+} from '../../../protocol/receipt/table/audit.ts';
 import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
@@ -53,7 +61,28 @@ export async function provedHead(session: TableSession, table: Uint8Array): Prom
   return (await provedRow(session, table, '-')).head;
 }
 
-export type ProvedRecord = { readonly record: TransitionRecord; readonly receipt: Uint8Array };
+export type ProvedRecord = {
+  readonly record: TransitionRecord;
+  readonly receipt: Uint8Array;
+  readonly order?: ProvedOrder;
+};
+export type ProvedOutcome = Required<ProvedRecord> & { readonly blockTimeMs: number };
+
+/** Checks the receipt of one of this account's orders. */
+export function provedOutcome(
+  session: TableSession,
+  table: Uint8Array,
+  tag: string,
+  receipt: Uint8Array,
+): ProvedOutcome {
+  const proved = audited(session, table, receipt);
+  if (proved.kind !== 'transition' || proved.order === undefined)
+    throw wrongAnswer('a proof that is not the receipt of an order');
+  const { record, order, blockTimeMs } = proved;
+  if (`${record.tag}` !== tag || !sameBytes(record.writer, session.account))
+    throw wrongAnswer('the receipt of another order');
+  return { record, receipt, order, blockTimeMs };
+}
 
 export async function provedRecord(
   session: TableSession,
@@ -80,11 +109,13 @@ export type TableRefusal = {
 export async function provedRefusals(
   { ask }: TableSession,
   table: Uint8Array,
-  { number, refusals }: TransitionRecord,
+  { record: { number, refusals, writer, tag }, order }: ProvedRecord,
   lineOf?: (line: number) => number,
 ): Promise<readonly TableRefusal[]> {
   if (refusals === null) return [];
-  const bytes = await ask.refusals(table, number);
+  const bytes = await (order
+    ? ask.orderRefusals(table, writer, `${tag}`)
+    : ask.refusals(table, number));
   if (!sameBytes(blobCid(bytes), refusals))
     throw wrongAnswer('refusals that do not match the record');
   return refusalsIn(bytes, lineOf);
@@ -142,10 +173,15 @@ export async function provedVersion(
   const [left] = filter.version.startsWith('-')
     ? []
     : (await session.ask.transitions(table, { limit: 1 }, filter)).data;
+  const isOverwritten =
+    version >= 0 && version < head.version && head.transitions > transitionCountMax;
+  const reason = isOverwritten
+    ? `: only its last ${transitionCountMax} transitions are kept, even if they cover less than a day`
+    : '';
   if (left === undefined)
     throw new TableError(
       'TABLE_VERSION_UNKNOWN',
-      `the table is at version ${head.version}, and has no record of a version ${version}`,
+      `the table is at version ${head.version}, and has no record of a version ${version}${reason}`,
     );
   const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');

@@ -1,14 +1,25 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import type { Recent } from '../../../protocol/lru.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { outcomeText, type TransactionRequest, transactOn } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
-import type { Client } from '../http/http.ts';
+import type { Client, Status } from '../http/http.ts';
 import type { TableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
+
+/** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
+export type OrderBasis = {
+  readonly head: TableHead;
+  readonly status: Status;
+  readonly tokens: bigint;
+  readonly readMs: number;
+  readonly usedMs: number;
+};
 
 export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
   readonly node: Client;
@@ -18,6 +29,8 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly account: Uint8Array;
   readonly trust: Trust;
   readonly signal: AbortSignal;
+  /** By the address of the table. */
+  readonly orderBases: Recent<OrderBasis>;
   readonly executor: () => Promise<FiledExecutor>;
 };
 

@@ -14,13 +14,27 @@ export function versionText({
   return `version ${version}, ${howMany(rows, 'row')} in ${howMany(pages, 'page')}`;
 }
 
-export function stageText({ stage, round, parts, stored }: NonNullable<TableView['run']>): string {
+export function stageText({
+  stage,
+  round,
+  parts,
+  stored,
+  orders,
+}: NonNullable<TableView['run']>): string {
   if (stage === 'storing') return `storing the new pages: ${howMany(stored ?? 0, 'seat')} done`;
+  if (orders !== undefined)
+    return orders === 0 ? 'waiting to start' : `running ${howMany(orders, 'order')}`;
   if (stage === 'step') return `round ${round}: running ${howMany(parts ?? 0, 'part')}`;
   return round === 0 ? 'sorting the batch by page' : `round ${round}: collecting the results`;
 }
 
-export function batchText({ edit, batch, each }: TableView['queue'][number] | TransitionView) {
+export function batchText({
+  edit,
+  batch,
+  each,
+  group,
+}: TableView['queue'][number] | TransitionView) {
+  if (group) return 'group of orders';
   const parts = [batch && howMany(batch.bytes, 'byte'), each && `each ${cutText(each, 60)}`];
   return `${edit ? 'edit' : 'batch'} of ${parts.filter(Boolean).join(' and ')}`;
 }
