@@ -18,11 +18,13 @@ const operations: readonly Operation[] = (
     { kind: 'batch', outcome: 'acknowledged', version: 3 },
     { kind: 'job', outcome: 'acknowledged' },
     { kind: 'read', outcome: 'acknowledged' },
+    { kind: 'order', outcome: 'acknowledged', version: 4, place: 0, endedAt: 95 },
+    { kind: 'order', outcome: 'acknowledged', version: 4, place: 1 },
   ] as const
 ).map((facts, id) => ({ id, node: 0, startedAt: 10 * id, endedAt: 10 * id + 5, ...facts }));
 const valid: History = {
   operations,
-  effects: new Map([0, 2, 4, 5, 6].map((id) => [id, 1])),
+  effects: new Map([0, 2, 4, 5, 6, 8, 9].map((id) => [id, 1])),
   totals: [{ what: 'cents', before: 9, after: 9 }],
 };
 
@@ -45,6 +47,9 @@ test.each<[string, History]>([
   ['acknowledged job 6 took effect 2 times', withEffects(6, 2)],
   ['failed transfer 1 took effect 1 times', withEffects(1, 1)],
   ['unknown batch 3 took effect 2 times', withEffects(3, 2)],
+  ['acknowledged order 8 took effect 2 times', withEffects(8, 2)],
+  ['batches 8 and 9 made the same version', withFacts(9, { place: 0 })],
+  ['batch 9 was applied before the earlier batch 8', withFacts(8, { endedAt: 85 })],
   ['batches 4 and 5 made the same version', withFacts(5, { version: 2 })],
   ['batch 5 was applied before the earlier batch 4', withFacts(5, { version: 1 })],
   [

@@ -1,6 +1,6 @@
 /** Checks what clients were told against what the network did. */
 
-export const operationKinds = ['transfer', 'batch', 'job', 'read'] as const;
+export const operationKinds = ['transfer', 'batch', 'order', 'job', 'read'] as const;
 
 export type Operation = {
   readonly id: number;
@@ -12,8 +12,9 @@ export type Operation = {
   /** `failed` promises that there is no effect. `wrong` is a false result, or an error without a code. */
   readonly outcome: 'acknowledged' | 'failed' | 'unknown' | 'wrong';
   readonly reason?: string;
-  /** The version of the table that a batch made. */
+  /** The version of the table that a batch or an order made, and an order's place in that version. */
   readonly version?: number;
+  readonly place?: number | undefined;
 };
 
 export type History = {
@@ -38,9 +39,11 @@ export function violationsOf({ operations, effects, totals }: History): string[]
   const batches = operations.filter(({ version }) => version !== undefined);
   for (const one of batches)
     for (const other of batches) {
-      if (one.id < other.id && one.version === other.version)
+      const mayShare =
+        one.place !== undefined && other.place !== undefined && one.place !== other.place;
+      if (one.id < other.id && one.version === other.version && !mayShare)
         violations.push(`batches ${one.id} and ${other.id} made the same version`);
-      if (one.endedAt < other.startedAt && one.version! > other.version!)
+      if (one.endedAt < other.startedAt && one.version! + Number(mayShare) > other.version!)
         violations.push(`batch ${other.id} was applied before the earlier batch ${one.id}`);
     }
   return violations;

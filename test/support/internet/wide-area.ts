@@ -29,7 +29,7 @@ export type WideHost = {
 export type WideArea = {
   readonly hosts: readonly WideHost[];
   /** Gives all paths their delay and loss, which ends any partition, and all hosts this rate. */
-  readonly shape: (mbitPerSecond: number) => Promise<void>;
+  readonly shape: (mbitPerSecond: number, roundTripMs?: number) => Promise<void>;
   /** Limits each direction of one host's line. */
   readonly limit: (host: number, mbitPerSecond: number) => Promise<void>;
   /** Silently drops all packets between two groups of hosts. */
@@ -64,8 +64,8 @@ export async function openWideArea(count: number, folder: string): Promise<WideA
       const [sent, received] = value.split(' ').map(Number);
       return { sent: sent!, received: received! };
     };
-    const setPaths = async (a: number, b: number, loss: number): Promise<void> => {
-      const seconds = roundTripsMs[Math.max(a, b)]![Math.min(a, b)]! / 2_000;
+    const setPaths = async (a: number, b: number, loss: number, ms?: number): Promise<void> => {
+      const seconds = (ms ?? roundTripsMs[Math.max(a, b)]![Math.min(a, b)]!) / 2_000;
       for (const ends of [`${a} ${b}`, `${b} ${a}`]) await ask(`path ${ends} ${seconds} ${loss}`);
     };
     const limit: WideArea['limit'] = async (host, mbitPerSecond) => {
@@ -73,10 +73,10 @@ export async function openWideArea(count: number, folder: string): Promise<WideA
     };
     return {
       hosts: holders.map(hostOf),
-      shape: async (mbitPerSecond) => {
+      shape: async (mbitPerSecond, roundTripMs) => {
         for (const a of indexes) {
           await limit(a, mbitPerSecond);
-          for (const b of indexes.slice(0, a)) await setPaths(a, b, lossProbability);
+          for (const b of indexes.slice(0, a)) await setPaths(a, b, lossProbability, roundTripMs);
         }
       },
       limit,

@@ -15,6 +15,7 @@ import {
 } from '../../../node/client/index.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { orderMessageCountMax } from '../../../protocol/table/order-formats.ts';
 import { until } from '../until.ts';
 import { type DeployedNode, type Deployment, heightOf, outputOf } from './deployment.ts';
 import { type History, type Operation, operationKinds } from './history.ts';
@@ -23,13 +24,15 @@ const bank = { rows: 3_000, cents: 1_000 };
 /** The tokens of one transfer. All fees together are less, so they vanish when a total is rounded up. */
 const coin = 100_000;
 const coinCount = 5_000;
-const pausesMs = { transfer: 2_000, batch: 15_000, job: 8_000, read: 2_000 };
+/** The accounts that send orders through each node. */
+const writerCount = 8;
+const pausesMs = { transfer: 2_000, batch: 15_000, order: 5_000, job: 8_000, read: 2_000 };
 /** The errors that promise that a write has no effect. */
 const failureCodes = /_NOT_INCLUDED_IN_TIME$|^JOB_OUT_OF_WAVES$|^TABLE_BUSY$/;
 /** The errors that accuse a node of lying. All nodes here are honest. */
 const refutationCodes = /^AUDIT_|_WRONG$|_MISMATCH$/;
 
-type Result = Pick<Operation, 'outcome' | 'reason' | 'version'>;
+type Result = Pick<Operation, 'outcome' | 'reason' | 'version' | 'place'>;
 type Row = { readonly cents: number };
 
 export type Workload = {
@@ -61,26 +64,45 @@ export async function startWorkload(deployment: Deployment): Promise<Workload> {
     signal: aborting.signal,
   }));
   const tables = await Promise.all(sessions.map((session) => openTables(session)));
-  const loadedVersion = (await tables[0]!.get(table, 'a0')).version;
   const payer = nativeKeys(new Uint8Array(randomBytes(32)));
   const payment = (to: Uint8Array, coins: number) =>
     [{ kind: 'transfer', to, tokens: BigInt(coins * coin) }] as const;
   await transact({ ...sessions[0]!, actions: payment(payer.publicKey, coinCount) });
+  const writers = await Promise.all(
+    sessions.map(async (session) => {
+      const all = Array.from({ length: writerCount }, () =>
+        nativeKeys(new Uint8Array(randomBytes(32))),
+      );
+      await transact({
+        ...session,
+        actions: all.flatMap(({ publicKey }) => payment(publicKey, 100)),
+      });
+      return Promise.all(all.map((keys) => openTables({ ...session, keys })));
+    }),
+  );
   await awaitSameHeight(nodes);
 
-  const acts: Record<Operation['kind'], (node: number, id: number) => Promise<Result>> = {
+  /** `padding` adds transfers of a row to itself. */
+  const write = async (writer: TableAccount, id: number, padding: number): Promise<Result> => {
+    const key = `a${id % bank.rows}`;
+    const payees: string[] = [`trace${id}`, 'batches', ...Array(padding).fill(key)];
+    const messages = payees.map((to) => ({ key, message: { to, cents: 1 } }));
+    const { version, order } = await writer.apply(table, { messages });
+    return { outcome: 'acknowledged', version, place: order?.place };
+  };
+  const acts: Record<
+    Operation['kind'],
+    (node: number, id: number, writer: number) => Promise<Result>
+  > = {
     transfer: async (node, id) => {
       const actions = payment(payeeOf(id), 1);
       const { state } = await transact({ ...sessions[node]!, keys: payer, actions });
       const outcomes = { ordered: 'acknowledged', gone: 'failed', unknown: 'unknown' } as const;
       return { outcome: outcomes[state] };
     },
-    batch: async (node, id) => {
-      const key = `a${id % bank.rows}`;
-      const messages = [`trace${id}`, 'batches'].map((to) => ({ key, message: { to, cents: 1 } }));
-      const { version } = await tables[node]!.apply(table, { messages });
-      return { outcome: 'acknowledged', version };
-    },
+    // Half of the bulk batches are first tried as orders.
+    batch: (node, id) => write(tables[node]!, id, orderMessageCountMax / (1 + (id % 2))),
+    order: (node, id, writer) => write(writers[node]![writer]!, id, 0),
     job: async (node, id) => {
       const result = await run('primes', { ...sessions[node]!, params: { from: 0, to: id } });
       return compared(Number(/\d+/.exec(result.text())), primesBelow(id));
@@ -88,23 +110,31 @@ export async function startWorkload(deployment: Deployment): Promise<Workload> {
     // A node may be behind, but the row must belong to the version that it names.
     read: async (node) => {
       const { value, version } = await tables[node]!.get<Row>(table, 'batches');
-      return compared(value?.cents ?? 0, version - loadedVersion);
+      // Each write adds one row, and the first also adds the counter.
+      const { count } = await tables[node]!.rows(table, version);
+      return compared(value?.cents ?? 0, Math.max(0, count - bank.rows - 1));
     },
   };
 
   const operations: Operation[] = [];
   let nextId = 1_000;
   let isFinishing = false;
-  const repeat = async (kind: Operation['kind'], node: number): Promise<void> => {
+  const repeat = async (kind: Operation['kind'], node: number, writer: number): Promise<void> => {
     while (!isFinishing && !aborting.signal.aborted) {
       const id = nextId++;
       const startedAt = performance.now();
-      const result = await acts[kind](node, id).catch(resultOfError);
+      const result = await acts[kind](node, id, writer).catch(resultOfError);
       operations.push({ id, kind, node, startedAt, endedAt: performance.now(), ...result });
       if (!isFinishing) await wait(pausesMs[kind]);
     }
   };
-  const clients = operationKinds.flatMap((kind) => nodes.map((_, node) => repeat(kind, node)));
+  const clients = operationKinds.flatMap((kind) =>
+    nodes.flatMap((_, node) =>
+      Array.from({ length: kind === 'order' ? writerCount : 1 }, (_, writer) =>
+        repeat(kind, node, writer),
+      ),
+    ),
+  );
   return {
     operations,
     abort: () => aborting.abort(),
@@ -163,7 +193,7 @@ async function historyOf(
   const effects = new Map<number, number>();
   let coins = Math.ceil(await coinsOf(payer));
   for (const { id, kind } of operations) {
-    if (kind === 'batch') effects.set(id, balances.get(`trace${id}`) ?? 0);
+    if (kind === 'batch' || kind === 'order') effects.set(id, balances.get(`trace${id}`) ?? 0);
     if (kind === 'job') effects.set(id, jobs.filter((to) => to === id).length);
     if (kind !== 'transfer') continue;
     effects.set(id, await coinsOf(payeeOf(id)));
