@@ -31,14 +31,22 @@ export type Checkout = {
   readonly stop: () => Promise<void>;
 };
 
-/** @param root - A folder in which `npm ci` has run. Another checkout gets the last rules of 4a8ff12. */
-export async function startCheckout(root: string): Promise<Checkout> {
-  const rules = root === packageRoot ? defaultRules : 3;
+export function clientEntryOf(root: string): Promise<typeof ClientEntry> {
+  return import(createRequire(join(root, 'package.json')).resolve('anwansi/client'));
+}
+
+type Validators = Pick<Checkout, 'stop'> & {
+  readonly urls: readonly string[];
+  readonly pid: number;
+};
+
+/** @param rules - Default: the checkout's own default. */
+export async function startValidators(root: string, rules?: number): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 40; left > 0; left--) await freePort();
-  const words = `dev --processes --nodes 4 --rules ${rules} --epoch 60min --api-port ${port + 2}`;
+  const words = `dev --processes --nodes 4${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
   const dev = spawn(
     process.execPath,
     [join(root, 'node/anwansi.mjs'), ...words.split(' '), '--data-dir', join(directory, 'net')],
@@ -54,11 +62,27 @@ export async function startCheckout(root: string): Promise<Checkout> {
     const failed = ended.then(() => Promise.reject(new Error(`no network in ${root}`)));
     await Promise.race([once(dev.stdout, 'data'), failed]);
     dev.stdout.resume();
-    const path = createRequire(join(root, 'package.json')).resolve('anwansi/client');
-    const entry: typeof ClientEntry = await import(path);
-    const nodes = seats.map((seat) =>
-      entry.createClient({ url: `http://127.0.0.1:${port + 2 + 10 * seat}` }),
-    );
+    return {
+      urls: seats.map((seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
+      pid: dev.pid!,
+      stop,
+    };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** @param root - A folder in which `npm ci` has run. Another checkout gets the last rules of 4a8ff12. */
+export async function startCheckout(root: string): Promise<Checkout> {
+  const {
+    urls,
+    pid: parent,
+    stop,
+  } = await startValidators(root, root === packageRoot ? defaultRules : 3);
+  try {
+    const entry = await clientEntryOf(root);
+    const nodes = urls.map((url) => entry.createClient({ url }));
     const program = new Uint8Array(await readFile(join(root, 'programs/primes/primes.wasm')));
     const peakOf = async (pid: number): Promise<number> => {
       const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
@@ -69,9 +93,9 @@ export async function startCheckout(root: string): Promise<Checkout> {
       account: await entry.openAccount({ node: nodes[0]!, keys: accounts[1]! }),
       meter: async () => ({
         height: (await nodes[0]!.status()).final.height,
-        cpuMs: childrenCpu(dev.pid!).allMs,
+        cpuMs: childrenCpu(parent).allMs,
       }),
-      peakMb: async () => Math.max(...(await Promise.all(descendants(dev.pid!).map(peakOf)))),
+      peakMb: async () => Math.max(...(await Promise.all(descendants(parent).map(peakOf)))),
       stop,
     };
   } catch (error) {

@@ -36,6 +36,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tableSpeed: async () => (await import('./table-speed.ts')).tableSpeed,
   tableSize: async () => (await import('./table-size.ts')).tableSize,
   tableReads: async () => (await import('./table-reads.ts')).tableReads,
+  writers: async () => (await import('./writers.ts')).writers,
   collections: async () => (await import('./collections.ts')).collections,
   stores: async () => (await import('./stores.ts')).stores,
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,

@@ -19,6 +19,8 @@ import { startOrdering } from './pbft.ts';
 export type TableReplicas = {
   /** Returns when all replicas have the same new root. */
   readonly apply: (asked: PlainBatch) => Promise<void>;
+  /** Like `apply`, but each line is a request with its own signature. They still run as one batch. */
+  readonly applySigned: (lines: readonly string[]) => Promise<void>;
   /** A row as JSON. */
   readonly row: (key: string) => string | undefined;
   readonly stop: () => Promise<void>;
@@ -69,19 +71,23 @@ export async function startReplicas(
   };
   const ordering = await startOrdering(
     { seats, logs: join(scratch, 'log') },
-    async (_, [batch]) => {
+    async (_, requests) => {
+      const [first, ...rest] = requests as readonly OrderedBatch[];
+      const lines = first!.lines.concat(...rest.map((other) => other.lines));
       const leave = await one.take();
-      return execute(batch as OrderedBatch).finally(leave);
+      return execute({ ...first!, lines }).finally(leave);
     },
   );
   let serial = 0;
+  const order = (requests: readonly OrderedBatch[]): Promise<void> => {
+    [roots, ended] = [[], Promise.withResolvers<void>()];
+    void ordering.order(requests.map((request) => ({ ...request, serial: serial++ })));
+    return ended.promise;
+  };
   return {
-    apply: async ({ batch, each = null }) => {
-      [roots, ended] = [[], Promise.withResolvers<void>()];
-      // One signature for the whole batch, as a table has.
-      void ordering.order([{ lines: batch ? linesOfBytes(batch) : [], each, serial: serial++ }]);
-      await ended.promise;
-    },
+    // One signature for the whole batch, as a table has.
+    apply: ({ batch, each = null }) => order([{ lines: batch ? linesOfBytes(batch) : [], each }]),
+    applySigned: (lines) => order(lines.map((line) => ({ lines: [line], each: null }))),
     row: (key) => rows.get(key),
     stop: async () => {
       await ordering.stop();
