@@ -1,7 +1,9 @@
 /** Reads the history of a table, which `table audit` gathers. */
 import { hex } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   auditedRecords,
+  auditedSpans,
   auditTableHistory,
   type HistoryFault,
   type ProvedHistory,
@@ -10,12 +12,13 @@ import {
 } from '../../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { oneLine } from '../../base/text.ts';
+import type { ControlView } from '../tables/control-text.ts';
 import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { accountText } from './submitters.ts';
 import { compareBlob } from './table.ts';
-import { idText } from './table-facts.ts';
+import { controlFacts, idText } from './table-facts.ts';
 import { counted, dateText } from './text.ts';
 
 /** A program or a writer, with the number of audited versions that it made. */
@@ -25,13 +28,16 @@ type HistorySummary = {
   readonly table: string;
   readonly name: string;
   readonly owner: string;
+  readonly control?: ControlView;
   readonly since: number;
-  readonly sinceRoot: string;
+  /** Null if that version lies inside an era, and the file does not have its record. */
+  readonly sinceRoot: string | null;
   readonly version: number;
   readonly root: string;
   readonly height: number;
   readonly timeMs: number;
   readonly programs: readonly VersionMaker[];
+  /** Leaves out the versions of groups, and those for which the file has only an era. */
   readonly writers: readonly VersionMaker[];
 };
 
@@ -73,14 +79,18 @@ export function evidenceOfHistory(
   const address = proved === null ? ` (${hex(table)})` : '';
   const context =
     proved === null
-      ? `, owned by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
+      ? `, ${head.control ? 'created' : 'owned'} by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
       : '';
   return {
     ...common,
     parts: parts.map((part) => ({ ...part, accounts: [{ role: 'owner', key: head.owner }] })),
     title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
     bounds: [{ kind: 'state', terms }],
-    question: [{ name: 'table', text: `${name}, ${hex(table)}` }, ...programRows(history, compare)],
+    question: [
+      { name: 'table', text: `${name}, ${hex(table)}` },
+      ...controlFacts(head, trust),
+      ...programRows(history, compare),
+    ],
     outcome: proved && historyOutcome(proved, trust),
   };
 }
@@ -91,7 +101,7 @@ function programRows(
   compare: (program: Uint8Array) => CopyComparison,
 ): readonly Dependency[] {
   const counts = new Map(makersOf(history, 'program').map(({ id, versions }) => [id, versions]));
-  const used = [...auditedRecords(history), history.head].flatMap(({ program }) => program ?? []);
+  const used = [...auditedSpans(history), history.head].flatMap(({ program }) => program ?? []);
   return [...new Map(used.map((program) => [idText(program), program]))].map(([id, program]) => ({
     role: 'program',
     description: `${id}, ${counted(counts.get(id) ?? 0, 'version')}`,
@@ -102,19 +112,28 @@ function programRows(
 
 function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly VersionMaker[] {
   const counts = new Map<string, number>();
-  const ids = auditedRecords(history).flatMap((record) => record[role] ?? []);
-  for (const id of ids.map(idText)) counts.set(id, (counts.get(id) ?? 0) + 1);
+  const add = (maker: Uint8Array | null, versions: number): void => {
+    if (maker !== null) counts.set(idText(maker), (counts.get(idText(maker)) ?? 0) + versions);
+  };
+  if (role === 'program')
+    for (const span of auditedSpans(history))
+      add(span.program, span.lastVersion - span.version + 1);
+  else for (const record of auditedRecords(history)) add(isGroup(record) ? null : record.writer, 1);
   return [...counts].map(([id, versions]) => ({ id, versions }));
 }
 
 function summaryOf(history: ProvedHistory): HistorySummary {
-  const { table, head, since, height, timeMs } = history;
+  const { table, head, since, height, timeMs, records, eras } = history;
+  const start =
+    [...records, head].find(({ version }) => version === since) ??
+    eras?.eras.find(({ version }) => version === since + 1);
   return {
     table: hex(table),
     name: head.name,
     owner: hex(head.owner),
+    ...(head.control && { control: { ...head.control, owners: head.control.owners.map(hex) } }),
     since,
-    sinceRoot: idText((auditedRecords(history)[0] ?? head).root),
+    sinceRoot: start?.root ? idText(start.root) : null,
     version: head.version,
     root: idText(head.root),
     height,
@@ -126,6 +145,8 @@ function summaryOf(history: ProvedHistory): HistorySummary {
 
 function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
   const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
+  const unnamed = writers.reduce((left, { versions }) => left - versions, version - since);
+  const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
   const claim =
     since === version
       ? `The table has no version after ${since}.`
@@ -137,7 +158,8 @@ function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOut
         name: 'writer',
         text: `${accountText(id, trust)}, ${counted(versions, 'version')}`,
       })),
-      { name: 'from', text: `version ${since}, root ${sinceRoot}` },
+      ...(unnamed > 0 ? [others] : []),
+      { name: 'from', text: `version ${since}, root ${sinceRoot ?? 'not shown'}` },
       { name: 'to', text: `version ${version}, root ${root}` },
       {
         name: 'at',
