@@ -60,7 +60,7 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     seats: count,
     nonce: new Uint8Array(32),
     timeMs: Date.now(),
-    version: 4,
+    version: defaultRules,
   });
   const quick = { ...parameters, stepMinMs: 20, heartbeatMs: 500, commitWindowMs: 1_000 };
   const machines = await createMachines(count, {
@@ -341,3 +341,54 @@ test('when a seat leaves, it keeps its pages until all their new holders have th
   const record = await applyAt(node, table, { batch: transfers });
   expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
 });
+
+test.each([1, 0])(
+  'the pages of a group outlive its voters, if %i of them keeps its disk',
+  async (survivors) => {
+    const { nodes, start, stop, losePages } = await seatsOf(7);
+    /** While this is set, seats can fetch only these pages, so only the voters have the new ones. */
+    let allowed: Set<string> | null = null;
+    const withholding = (options: NodeOptions): NodeOptions => {
+      const request: NodeOptions['network']['request'] = async (peer, protocol, body, ...rest) => {
+        const digests =
+          protocol === 'blob' && requestedPageCount(body) > 0 ? hex(body.subarray(33)) : '';
+        if (
+          digests
+            .match(/.{64}/g)
+            ?.some((digest) => /[^0]/.test(digest) && allowed?.has(digest) === false)
+        )
+          throw new Error('withheld');
+        return options.network.request(peer, protocol, body, ...rest);
+      };
+      return { ...options, network: { ...options.network, request } };
+    };
+    await start(range(7), withholding);
+    const table = await createTableAt(nodes[0]!, 'bank', bank);
+    await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+    await untilHeld(nodes, table);
+    allowed = new Set((await pagesAt(nodes[0]!, table)).map(({ cid }) => hex(cid).slice(-64)));
+    const terms = { fuel: 2n ** 20n, rounds: 2, expected: null, budget: 10n ** 6n };
+    changeTableAt(nodes[0]!, {
+      kind: 'order',
+      table,
+      tag: 1n,
+      lines: transfersBatch(16, rows),
+      program: blobCid(bank),
+      ...terms,
+    });
+    for (const node of nodes) expect((await recordAt(node, table, 1)).outcome.kind).toBe('done');
+    await stop(...range(7));
+
+    await start(range(7), withholding);
+    const lost = await Promise.all(nodes.map((node) => lostPages(node, table)));
+    const voters = range(7).filter((seat) => lost[seat]!.length === 0);
+    expect(voters.length).toBeGreaterThanOrEqual(3);
+    const wiped = voters.slice(survivors);
+    await stop(...wiped);
+    await losePages(...wiped);
+    allowed = null;
+    await start(wiped);
+    if (survivors > 0) await untilHeld(nodes, table);
+    expect((await lostPages(nodes[wiped[0]!]!, table)).length === 0).toBe(survivors > 0);
+  },
+);

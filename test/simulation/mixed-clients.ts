@@ -1,4 +1,5 @@
 /** Everyone who sends transactions in a mixed world: users, the holders of tables, and a flooder. */
+
 import { replyTo } from '../../node/program/machine.ts';
 import { offerSeat } from '../../protocol/account/seat.ts';
 import {
@@ -23,6 +24,7 @@ import { featuresOf, type RulesFeatures, versionAt } from '../../protocol/versio
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { builtIn } from '../support/machines/world.ts';
 import type { Asked, BatchLine, TableHost } from '../support/tables/model.ts';
+import { linesOf } from '../support/tables/model.ts';
 import { bankId } from '../support/tables/world.ts';
 import type { SimNode } from './machine.ts';
 import type { MixedLaws } from './mixed-laws.ts';
@@ -207,6 +209,35 @@ export function* tableOwner(scene: Scene, account: number, batches: number): Act
       },
     };
     yield* send(scene, account, count === 0 ? [creation, batch] : [batch]);
+  }
+}
+
+/** Sends a few orders in each transaction, as soon as the rules have orders and a table exists. */
+export function* orderWriter(scene: Scene, account: number, transactions: number): Actor {
+  const { laws, pick, tables } = scene;
+  const find = () =>
+    tables.find((table) => tableStore(new StateCursor(laws.top.map)).head(table).get());
+  while (!featuresAtTop(scene).orders || !find()) yield;
+  const table = find()!;
+  for (let count = 0; count < transactions; count++) {
+    const actions = Array.from({ length: 1 + pick.below(3) }, (): Action => {
+      const asked = drawBatch(pick, 75);
+      const tag = scene.serial();
+      laws.expectBatch(table, tag, asked);
+      const terms = { fuel: 10_000n, rounds: asked.rounds, expected: null, budget: 10_000n };
+      return {
+        kind: 'table',
+        change: {
+          kind: 'order',
+          table,
+          tag,
+          lines: linesOf(asked.lines),
+          program: bankId,
+          ...terms,
+        },
+      };
+    });
+    yield* send(scene, account, actions);
   }
 }
 

@@ -1,10 +1,12 @@
 /** Compares each final state of a mixed world with sequential models of its tokens, tables and machines. */
+
 import { type Transaction, transactionId } from '../../protocol/account/transaction.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { isGroup, type OrderName, orderStore } from '../../protocol/ledger/tables/order-store.ts';
 import { type TransitionRecord, tableStore } from '../../protocol/ledger/tables/store.ts';
 import { builtInAt } from '../../protocol/machine/capability.ts';
 import { tokenChange } from '../support/ledger/tokens.ts';
@@ -40,6 +42,8 @@ export class MixedLaws {
   top: ChainState;
   /** How each transition ended: `done`, or the code of its failure. */
   readonly ends: string[] = [];
+  groupedOrders = 0;
+  readonly #orders: OrderName[] = [];
   readonly #ordered = new Map<string, string | null>();
   readonly #tables = new Map<Hex, TableModel>();
   readonly #machines = new Map<Hex, MachineModel>();
@@ -114,6 +118,9 @@ export class MixedLaws {
       this.#violate('nonces', `two transactions were ordered with nonce ${transaction.nonce}`);
     this.#ordered.set(nonceName(transaction), failure);
     if (failure !== null) return;
+    for (const one of transaction.actions)
+      if (one.kind === 'table' && one.change.kind === 'order')
+        this.#orders.push({ tag: one.change.tag, writer: transaction.account });
     const sends = transaction.actions.flatMap((one) => (one.kind === 'update' ? one.sends : []));
     for (const { to, value } of sends.filter(({ to }) => builtInAt(to.to) === null)) {
       const machine = this.#machines.get(hex(to.to)) ?? { address: to.to, log: [] };
@@ -131,13 +138,30 @@ export class MixedLaws {
     const store = tableStore(new StateCursor(this.top.map));
     const head = store.head(table.address).get();
     if (head === null) return;
-    for (; table.records < head.transitions; table.records++)
-      this.#checkTransition(table, store.transition(table.address, table.records).get()!);
+    for (; table.records < head.transitions; table.records++) {
+      const record = store.transition(table.address, table.records).get()!;
+      if (isGroup(record)) this.#checkGroup(table, record);
+      else this.#checkTransition(table, record);
+    }
     if (!sameBytes(head.root, table.root) || head.rows !== table.rows.size)
       this.#violate('rows', `the head at version ${head.version} is not that of the model's rows`);
   }
 
-  #checkTransition(table: TableModel, record: TransitionRecord): void {
+  #checkGroup(table: TableModel, { number, outcome }: TransitionRecord): void {
+    const store = orderStore(new StateCursor(this.top.map), table.address);
+    const ended = this.#orders
+      .map((name) => store.order(name).get())
+      .filter((entry) => entry?.kind === 'ended')
+      .filter(({ record }) => record.number === number)
+      .sort((a, b) => a.place - b.place);
+    this.groupedOrders += ended.length;
+    for (const { record } of ended) this.#checkTransition(table, record, false);
+    if (outcome.kind === 'done' && !sameBytes(outcome.root, table.root))
+      this.#violate('rows', `group ${number} has another result than in the model`);
+  }
+
+  /** There is no root between the orders of a group. */
+  #checkTransition(table: TableModel, record: TransitionRecord, hasRoot = true): void {
     const end = endOf(record);
     const asked = table.open.get(record.tag);
     this.ends.push(end);
@@ -153,7 +177,7 @@ export class MixedLaws {
       return;
     }
     const found = {
-      rows: this.#host.rows(record.outcome.root),
+      rows: hasRoot ? this.#host.rows(record.outcome.root) : (expected?.rows ?? table.rows),
       refusals: this.#host.lines(record.refusals),
       messages: record.messages,
     };

@@ -6,6 +6,7 @@
  * A seed decides everything. `mixed-clients.ts` has the actors, and `mixed-laws.ts` has the models of
  * tokens, tables and machines. The invariants of `checker.ts` and `epoch-laws.ts` apply too.
  */
+
 import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, quickParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -22,6 +23,7 @@ import {
   holder,
   machineOwner,
   newcomer,
+  orderWriter,
   type Scene,
   tableOwner,
   userAccounts,
@@ -83,7 +85,7 @@ export function mixedCaseOf(seed: number): MixedCase {
   const { below, percent } = chance(seed, 'mixed case');
   return {
     seed,
-    version: percent(25) ? 2 : 3,
+    version: percent(25) ? 2 : 3 + (seed % 2),
     weather: weatherNames[below(weatherNames.length)]!,
     role: roleNames[below(roleNames.length)]!,
     crashes: percent(35),
@@ -183,6 +185,8 @@ function usersOf(scene: Scene, { isLarge }: MixedCase): Map<string, Actor> {
     ['join', newcomer(scene, seats)],
     ['machine', machineOwner(scene, first, isLarge ? 4 : 1 + scene.pick.below(2))],
     ['table', tableOwner(scene, second, isLarge ? 3 : 1)],
+    ['writer', orderWriter(scene, third, isLarge ? 4 : 2)],
+    ['second writer', orderWriter(scene, fourth, 1)],
   ]);
   if (isLarge || scene.pick.percent(25)) users.set('job', submitter(scene));
   if (isLarge) {
@@ -260,6 +264,7 @@ export function runMixed(
     seatChanges: epochs.counts().changes,
     convictions: epochs.counts().convictions,
     messages: laws.applied(),
+    groupedOrders: laws.groupedOrders,
     ...scene.counts,
   };
   for (const end of laws.ends) counts[`batches ${end}`] = (counts[`batches ${end}`] ?? 0) + 1;

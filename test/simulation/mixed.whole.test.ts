@@ -32,6 +32,7 @@ test('mixed worlds have no violation', () => {
   const minimumsIn40Worlds = {
     seatChanges: 40,
     messages: 60,
+    groupedOrders: 120,
     'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
     jobs: 6,
@@ -53,7 +54,7 @@ test.runIf(isLong)('a world of unmodified replicas with full-size pools has no v
   const real = { machine: realMachine, capacity: pooledTransactionCountMax };
   const { violations, counts } = runMixed(one, real);
   expect(violations).toEqual([]);
-  expect(counts['batches done']).toBe(1);
+  expect(counts['batches done']).toBeGreaterThan(1);
   expect(counts.paidIntoFullPool).toBeGreaterThan(0);
   expect(counts.freeIntoFullPool).toBeGreaterThan(0);
 });
@@ -77,6 +78,7 @@ describe('planted bugs are caught', () => {
 
   test.each([
     ['step', /^rows: batch \d+ has another result/],
+    ['group', /^rows: (group|batch) \d+ has another result/],
     ['turn', /^messages: /],
   ])('all seats lie in each task of kind %s', (kind, pattern) => {
     const isOfKind = ({ task, job }: Duty): boolean =>
@@ -98,6 +100,13 @@ describe('planted bugs are caught', () => {
       text: 'ledger.credit(writer, -(fee + request.budget));',
       by: 'ledger.credit(writer, -fee);',
       pattern: /^tokens: 1000000 /,
+    },
+    {
+      bug: 'an order pays nothing for its work',
+      file: 'ledger/tables/order-outcomes.ts',
+      text: 'budget - work - deposit',
+      by: 'budget - deposit',
+      pattern: /^tokens: /,
     },
     {
       bug: 'the head moves before the pages are stored',

@@ -165,7 +165,7 @@ test('if f false signers go silent after a switch, the chain halts until a quoru
 test.each([2, 4])(
   'from rules %i, a node without version 5 stops once it is final, even if far behind',
   (version) => {
-    const later = { release: 'later', ready: 5 } as const;
+    const later = { release: 'later', ready: 6 } as const;
     const scene = switchWorld({ seats: 7 }, { version, newcomers: 1 }, (at) =>
       at < 6 ? later : {},
     );

@@ -79,7 +79,7 @@ export function stepTask(
   head: TableHead,
   { writer, timeMs, round, each, isEdit, fuel, program }: Omit<TableRun, 'stage'>,
   { parts, messages, partBytes }: Extract<Gathered, { kind: 'done' }>,
-): TableTask {
+): Extract<TableTask, { kind: 'step' }> {
   mark('Z39');
   const allowed = (isEdit ? byteFuel * BigInt(each?.length ?? 0) : fuel) * BigInt(messages);
   const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);

@@ -41,6 +41,7 @@ reachEveryLine('storage', {
   B32: 'test/node/runtime/tables/maintenance.test.ts',
   B33: 'test/node/storage/sweep.test.ts',
   B34: 'test/node/storage/sweep.test.ts',
+  B36: 'test/integration/table-seats.whole.test.ts',
   B35: 'test/node/storage/sweep.test.ts',
   B27: 'test/node/storage/page-store.whole.test.ts',
   B28: 'test/node/storage/page-store.whole.test.ts',

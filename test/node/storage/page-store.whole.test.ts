@@ -316,3 +316,31 @@ test('a released folder migrates, even after a full disk or a crash at any write
   expect(await legacyPages(directory)).toEqual([]);
   expect(diskBytes(directory)).toBe(pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
 });
+
+test.each([true, false])(
+  'only a page that a seat has voted for outlasts its run (%s)',
+  async (isVote) => {
+    const directory = newFolder();
+    const pages = pagesOf(0, 3);
+    let shelf = await shelfAt(directory);
+    const lostAfter = async (runMs: number, listed: readonly NamedPage[]) => {
+      await shelf.settle(table, {
+        runMs,
+        epoch: 0,
+        timeMs: 0,
+        versions: { own: new Set(), all: names(listed) },
+      });
+      await shelf.expire(retiredMs);
+      return countLost(shelf, pages);
+    };
+    await shelf.put(table, pages, { runMs: 5, isVote });
+    expect(await lostAfter(5, [])).toBe(0);
+    expect(await lostAfter(6, pages)).toBe(isVote ? 0 : 3);
+    await shelf.close();
+    // A restored node passes through earlier states, which do not list the pages.
+    shelf = await shelfAt(directory);
+    expect(await lostAfter(2, [])).toBe(isVote ? 0 : 3);
+    expect(await lostAfter(7, [])).toBe(3);
+    await shelf.close();
+  },
+);

@@ -27,6 +27,12 @@ import {
   stateKeyKinds,
 } from '../../../protocol/ledger/state-entry.ts';
 import {
+  type OrderStore,
+  orderPageCount,
+  orderStore,
+  waitingOrderCountMax,
+} from '../../../protocol/ledger/tables/order-store.ts';
+import {
   dueCountMax,
   placeCountMax,
   queuedCountMax,
@@ -49,6 +55,7 @@ import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.t
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import * as limit from '../../../protocol/params.ts';
 import { writerCountMax } from '../../../protocol/table/change.ts';
+import { orderBytesMax, orderGrowthMax } from '../../../protocol/table/order-formats.ts';
 import {
   eachBytesMax,
   messageFuelMax,
@@ -211,6 +218,21 @@ const tally = { program: cid, timeMs, round: 8, messages: count, refusals: cid, 
 const failure = { code: word(64), detail: word(600), key: word(200), line: 2 ** 32 };
 const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) =>
   at<T>(({ cursor }) => place(tableStore(cursor)), value);
+
+const ofOrders = <T>(place: (store: OrderStore) => Place<T>, ...values: NoInfer<T>[]) =>
+  at(({ cursor }) => place(orderStore(cursor, id)), ...values);
+const orderName = { writer: id, tag: tokens };
+const log = { cid, bytes: 2 ** 20 };
+const transition = {
+  number: count,
+  ...identity,
+  ...asked,
+  ...tally,
+  version: count,
+  root: cid,
+  outcome: { kind: 'failed', failure },
+  endedHeight: height,
+} as const;
 
 const largest: Record<StateKeyKind, readonly Largest[]> = {
   job: by(
@@ -447,10 +469,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     ...{ ...options, ...tally },
     stage: { kind: 'storing', ...size, stored: times(seats, id), seatSet: id, untilMs: timeMs },
   }),
-  transition: ofTables((store) => store.transition(id, count), {
-    ...{ number: count, ...identity, ...asked, ...tally, version: count, root: cid },
-    ...{ outcome: { kind: 'failed', failure }, endedHeight: height },
-  }),
+  transition: ofTables((store) => store.transition(id, count), transition),
   'tables-due': ofTables((store) => store.due(0), times(dueCountMax, id)),
   'table-bytes': ofTables((store) => store.bytes(), serial),
   'table-places': ofTables((store) => store.places(), {
@@ -459,6 +478,60 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     tail: count,
   }),
   'table-waiting': ofTables((store) => store.waiting(count), id),
+  order: ofOrders(
+    (store) => store.order(orderName),
+    {
+      kind: 'waiting',
+      order: {
+        ...orderName,
+        lines: bytes(orderBytesMax),
+        fuel: asked.fuel,
+        rounds: 8,
+        program: cid,
+        expected: count,
+        budget: tokens,
+      },
+    },
+    {
+      kind: 'ended',
+      record: transition,
+      place: 255,
+      count: 256,
+      log,
+      cost: { fee: tokens, work: tokens, deposit: tokens, refund: tokens },
+    },
+  ),
+  'table-orders': ofOrders((store) => store.count(), waitingOrderCountMax),
+  'order-page': ofOrders((store) => store.page(0), times(orderPageCount, orderName)),
+  'table-group': ofOrders((store) => store.group(), {
+    terms: {
+      table: id,
+      root: cid,
+      version: count,
+      timeMs,
+      rate: tokens,
+      price: tokens,
+      room: serial,
+    },
+    orders: times(256, orderName),
+    isHeld: true,
+    result: {
+      ...size,
+      log,
+      results: times(256, {
+        failure,
+        fuel: 2n ** 40n,
+        growth: orderGrowthMax,
+        round: 8,
+        messages: 32,
+        refusals: cid,
+        refused: 32,
+      }),
+    },
+    earners: times(4 * seats, id),
+  }),
+  outcomes: ofOrders((store) => store.kept(id), { first: count, next: count, removedMs: timeMs }),
+  outcome: ofOrders((store) => store.outcome(id, count), { tag: tokens, endedMs: timeMs }),
 };
 
 /** Returns the kinds of the keys that were written. */

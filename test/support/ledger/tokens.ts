@@ -1,4 +1,5 @@
 /** Counts the tokens in a state: balances, bonds, escrows, budgets and deposits. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import {
@@ -10,6 +11,7 @@ import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { machineCodec } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { readStateKey, type StateKey } from '../../../protocol/ledger/state-entry.ts';
+import { orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import {
   batchCodec,
@@ -40,6 +42,10 @@ const counts: { readonly [K in StateKey['kind']]?: Count } = {
     return budget + total(messages.map(({ tokens }) => tokens));
   },
   table: (_, table, map) => tablesOf(map).head(table).get()!.deposit,
+  order: (value) => {
+    const entry = orderEntryCodec.decode(value);
+    return entry.kind === 'waiting' ? entry.order.budget : 0n;
+  },
   'table-run': (_, table, map) => tablesOf(map).run(table).get()!.budget,
   'table-queue': (_, table, map) => {
     const queue = tablesOf(map).queue(table).get()!;
