@@ -80,8 +80,8 @@ export type TableShelf = {
   readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<void>;
   /** Stops holding those of the given pages that belong to other seats. They are kept for another day. */
   readonly release: (table: Uint8Array, names: readonly Hex[], timeMs: number) => Promise<void>;
-  /** Removes all data of a table. */
-  readonly drop: (table: Uint8Array) => Promise<void>;
+  /** Removes all data of a table, except that of runs which began after this chain time. */
+  readonly drop: (table: Uint8Array, timeMs?: number) => Promise<void>;
   /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
   readonly expire: (timeMs: number) => Promise<void>;
   /** The size of a table's held pages, and of all its stored pages. */
@@ -181,7 +181,12 @@ export async function openTableShelf(
           .filter(({ leftEpoch }) => leftEpoch !== null);
         return leases.write(leaving.map((lease) => releasedLease(lease, timeMs)));
       }),
-    drop: (table) => inTurn(() => remove([...(leasesOf(table)?.all.values() ?? [])])),
+    drop: (table, timeMs = Infinity) =>
+      inTurn(() =>
+        remove(
+          [...(leasesOf(table)?.all.values() ?? [])].filter(({ runMs }) => (runMs ?? 0) <= timeMs),
+        ),
+      ),
     expire: (timeMs) =>
       inTurn(() => remove(leases.expired(timeMs, options.retiredBytesMax))).finally(collect),
     bytes: (table) => {

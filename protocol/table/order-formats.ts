@@ -84,7 +84,7 @@ export type OrderResult = ShapeOf<typeof orderResultShape>;
 export const groupResultShape = struct({
   ...tableSizeFields,
   log: logNameShape,
-  /** One for each order that was started. The other orders keep their places in the queue. */
+  /** One for each order that was started. The other orders stay in the queue. */
   results: list(orderResultShape, groupOrderCountMax, 1),
 });
 export type GroupResult = ShapeOf<typeof groupResultShape>;

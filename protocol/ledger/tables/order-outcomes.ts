@@ -12,7 +12,7 @@ import {
   orderCharges,
   type TableOrder,
 } from '../../table/order-formats.ts';
-import { payTurn } from '../machines/payment.ts';
+import { payTurn } from '../tasks/payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';
 import { removeOrders } from './order-queue.ts';
@@ -152,9 +152,9 @@ export function endGroup(
     .map((name) => waitingOrder(store, name));
   const count = orders.length;
   const log = result?.log ?? null;
-  const increase =
-    outcome.kind === 'done' ? tableDepositOf(outcome, ledger.price) - head.deposit : 0n;
-  const freed = increase < 0n ? -increase : 0n;
+  const needed = tableDepositOf(outcome.kind === 'done' ? outcome : head, ledger.price);
+  const increase = needed - tableDepositOf(head, ledger.price);
+  const freed = head.deposit - minBigInt(head.deposit, needed);
   const charges = result?.results.map((own, at) => workCharge(group, orders[at]!, own)) ?? [];
   payTurn(ledger, group.earners, total(charges));
   const shares = depositShares(group, orders, increase);

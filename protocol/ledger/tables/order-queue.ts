@@ -45,12 +45,18 @@ export function inRotation(names: readonly OrderName[]): readonly OrderName[] {
   return rounds.flat();
 }
 
+/** The other orders of the same writers move to the back, so that a backlog cannot keep newcomers out. */
 export function removeOrders(store: OrderStore, ended: readonly OrderName[]): void {
   if (ended.length === 0) return;
   const textOf = ({ writer, tag }: OrderName): string => byteText(writer) + tag;
   const gone = new Set(ended.map(textOf));
   const before = queuedOrders(store);
-  const left = before.filter((name) => !gone.has(textOf(name)));
+  const served = new Set(ended.map(({ writer }) => byteText(writer)));
+  const { front = [], back = [] } = Object.groupBy(
+    before.filter((name) => !gone.has(textOf(name))),
+    ({ writer }) => (served.has(byteText(writer)) ? 'back' : 'front'),
+  );
+  const left = [...front, ...back];
   for (let first = 0; first < before.length; first += orderPageCount)
     store
       .page(first / orderPageCount)

@@ -334,6 +334,7 @@ test.each([true, false])(
       return countLost(shelf, pages);
     };
     await shelf.put(table, pages, { runMs: 5, isVote });
+    await shelf.drop(table, 4);
     expect(await lostAfter(5, [])).toBe(0);
     expect(await lostAfter(6, pages)).toBe(isVote ? 0 : 3);
     await shelf.close();

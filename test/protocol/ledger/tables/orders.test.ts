@@ -9,7 +9,12 @@ import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { emptySize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
-import { appendOrder } from '../../../../protocol/ledger/tables/order-queue.ts';
+import {
+  appendOrder,
+  inRotation,
+  queuedOrders,
+  removeOrders,
+} from '../../../../protocol/ledger/tables/order-queue.ts';
 import { groupWriter, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
 import { changeTable } from '../../../../protocol/ledger/tables/tables.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
@@ -251,4 +256,13 @@ test("only old outcomes beyond a writer's last 64 are removed", () => {
   apply(...many(6, () => order(1)));
   expect([kept(), world.outcome(...other)?.place]).toEqual([57, 0]);
   expect(world.orders(table).kept(world.address(1)).get()!.removedMs).toBe(timeMs);
+});
+
+test('writers whose orders fill every group do not keep a newcomer out', () => {
+  const store = orderStore(new StateCursor(world.tip.map), table);
+  for (let at = 0; at < 41; at++)
+    appendOrder(store, { writer: hash('dev', at < 40 ? at % 4 : 9), tag: BigInt(at) });
+  const next = () => inRotation(queuedOrders(store)).slice(0, 4);
+  removeOrders(store, next());
+  expect(next().map(({ tag }) => tag)).toEqual([40n, 4n, 5n, 6n]);
 });

@@ -1,4 +1,4 @@
-/** Pays the seats that ran the turns of machines. */
+/** Pays the seats that ran the turns of machines, or a group of orders. */
 
 import { mark } from '../../assert.ts';
 import { builtInAddress } from '../../machine/capability.ts';
@@ -7,12 +7,11 @@ import { seatsOf } from '../epochs/epoch-change.ts';
 import { rulesOfLane } from '../job-record.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import { paidSlots } from '../jobs/jobs.ts';
-import type { TaskLedger } from '../tasks/store.ts';
-import type { MachineLedger } from './store.ts';
+import type { TaskLedger } from './store.ts';
 
 /** The keys of the seats that a settled turn pays. */
 export function earnersOf(
-  { cursor, rules }: MachineLedger,
+  { cursor, rules }: TaskLedger,
   { id, record, hidden }: EndedJob,
 ): readonly Uint8Array[] {
   const lane = hidden[0]!;
