@@ -203,6 +203,17 @@ export const epochSchema = z
         keys: z.array(z.object({ key: digestText, seats: z.number().int() })),
       })
       .optional(),
+    /** From rules 5: how many seats a motion needs, and how many support each open one. */
+    motions: z
+      .object({
+        needed: z.number().int(),
+        requireAdmission: z.number().int(),
+        /** `keys` are all keys of one seat, starting with its key as a member. */
+        expel: z.array(z.object({ keys: z.array(digestText).min(1), seats: z.number().int() })),
+        /** The keys of expelled seats, until two epochs after their last use. */
+        expelled: z.array(digestText),
+      })
+      .optional(),
     /** The key with which this node signs; null for an observer. */
     own: digestText.nullable(),
     /** Missing where there are no epochs, and in older nodes. */

@@ -1,16 +1,20 @@
 /** The epoch as the API shows it: its seats, and when seats join and leave. */
 
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
+import { quorum } from '../../protocol/consensus/seats.ts';
 import {
   type Epoch,
   heldEpochCount,
   type Member,
   type SeatChange,
 } from '../../protocol/ledger/epoch-record.ts';
-import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
+import { admittedKeys, requiresAdmission } from '../../protocol/ledger/epochs/admission.ts';
 import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
+import { expelledKeys } from '../../protocol/ledger/epochs/motion-store.ts';
+import { motionCounts, seatIdentities } from '../../protocol/ledger/epochs/motions.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { faultyMax } from '../../protocol/params.ts';
+import { featuresOf, versionAt } from '../../protocol/versions.ts';
 import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { readinessOf } from './readiness-view.ts';
@@ -42,18 +46,50 @@ export function epochOf(node: AnwansiNode): EpochView {
   }
   const { number, endMs } = epoch;
   const holders = holdersOf(cursor, epoch.seats);
-  const { later, left } = foresee(holders, cursor.members(), cursor.changes());
+  const { later, left } = foresee(
+    holders,
+    cursor.members(),
+    cursor.changes(),
+    expelledKeys(cursor),
+  );
   const turn = (ahead: number) => turnOf(number + ahead, epoch, epochMs);
   const seats = seatViews([holders, ...later], left, turn);
   const ends = new Date(endMs).toISOString();
-  const admitted = rules.genesis.admits ? { admissions: admissionsOf(cursor) } : {};
+  const admitted = requiresAdmission(cursor, rules.genesis)
+    ? { admissions: admissionsOf(cursor) }
+    : {};
+  const features = featuresOf(versionAt(header, rules.genesis));
+  const motions = features.motions ? { motions: motionsOf(cursor, header.timeMs) } : {};
   const stake = stakeOf(holders);
-  return { number, ends, stake, seats, rules: readinessOf(node), ...admitted, ...common };
+  return {
+    number,
+    ends,
+    stake,
+    seats,
+    rules: readinessOf(node),
+    ...admitted,
+    ...motions,
+    ...common,
+  };
 }
 
 function admissionsOf(cursor: StateCursor): NonNullable<EpochView['admissions']> {
   const { keys, needed } = admittedKeys(cursor);
   return { needed, keys: [...keys].map(([key, seats]) => ({ key, seats })) };
+}
+
+function motionsOf(cursor: StateCursor, timeMs: number): NonNullable<EpochView['motions']> {
+  const counts = motionCounts(cursor, timeMs);
+  const identities = seatIdentities(cursor);
+  const keysOf = Map.groupBy(identities.keys(), (key) => hex(identities.get(key)!));
+  return {
+    needed: quorum(cursor.members().length),
+    requireAdmission: counts.get(null) ?? 0,
+    expel: [...counts].flatMap(([key, seats]) =>
+      key === null ? [] : [{ keys: keysOf.get(key)!, seats }],
+    ),
+    expelled: [...expelledKeys(cursor)],
+  };
 }
 
 /** The estimated start of a later epoch. */
@@ -77,6 +113,7 @@ function foresee(
   now: readonly SeatHolding[],
   members: readonly Member[],
   changes: readonly SeatChange[],
+  expelled: ReadonlySet<Hex>,
 ): { readonly later: readonly (readonly Member[])[]; readonly left: readonly SeatChange[] } {
   const later = [members];
   let heard = now;
@@ -88,7 +125,7 @@ function foresee(
       .map((one) =>
         keys.has(hex(one.seat.publicKey)) ? { ...one, missedViews: 0, rekeyed: false } : one,
       );
-    const changed = changeMembers(before, waiting, () => false, 0);
+    const changed = changeMembers(before, waiting, () => false, 0, expelled);
     const isStill = before.every(({ missedViews }) => missedViews === 0);
     if (changed.left.length === waiting.length && isStill) break;
     heard = before;

@@ -129,6 +129,7 @@ const firstWords: readonly FirstWord[] = [
       (await import('./node/audit-page.ts')).nodeAuditPage,
       (await import('./node/compare.ts')).nodeCompare,
       ...(await import('./node/seat.ts')).seatCommands,
+      ...(await import('./node/motions.ts')).motionCommands,
       (await import('./node/rules.ts')).nodeRules,
       (await import('./node/start.ts')).nodeRestore,
       (await import('./node/snapshot.ts')).nodeExport,

@@ -38,8 +38,9 @@ const refusals = {
       'it does not know this node as a member or a guest; ask for `node admit`, or to be listed in network.guests',
   },
   refused: {
-    ours: 'its key is listed in network.refuse',
-    theirs: 'it has listed the key of this node in network.refuse',
+    ours: 'its key is listed in network.refuse, or its seat was expelled',
+    theirs:
+      'it has listed the key of this node in network.refuse, or the validators have expelled this node',
   },
   network: { ours: 'it belongs to another network', theirs: 'it belongs to another network' },
   proof: { ours: 'the proof of its key is wrong', theirs: 'it rejects the proof of our key' },

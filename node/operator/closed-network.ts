@@ -45,10 +45,6 @@ export async function membershipOf(
   }
   if (config.api.open_to_read)
     throw unusable('api.open_to_read', 'a closed network always needs a token');
-  if (genesis.epochMs && !genesis.admits)
-    log.warn(
-      'this network was created without --admit, so one member or guest can add a validator',
-    );
   const trust = await readNodeTrust(paths.trust, genesis);
   const isOurs = trust.kind === 'checkpoint' && sameBytes(trust.network, network);
   const trusted = isOurs ? trust.renewed?.changes.at(-1) : undefined;

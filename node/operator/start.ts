@@ -193,6 +193,10 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     ...historyOptions(options, genesis),
   });
   opened.add('the node', () => node.stop());
+  if (gate && genesis.genesis.epochMs && epochOf(node).admissions === undefined)
+    log.warn(
+      'this network was created without --admit, so one member or guest can add a validator; see `anwansi node require-admission --help`',
+    );
   const served = gate && watchServedPeers(relayed, node.rules, gate);
   opened.add('the list of guests', () => served?.stop());
   const known = (): readonly KnownPeer[] =>

@@ -8,7 +8,9 @@ import type { Seat } from '../../protocol/account/seat.ts';
 import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
+import { heldEpochCount } from '../../protocol/ledger/epoch-record.ts';
 import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
+import { expelledKeys, motionStore } from '../../protocol/ledger/epochs/motion-store.ts';
 import { type Genesis, seatSetHash } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { seatCountMin } from '../../protocol/params.ts';
@@ -61,6 +63,7 @@ export function createMembership(options: MemberOptions): Membership {
   inherit(options.successions);
   let chain: ChainState;
   let stored: MemberOwners | null = null;
+  let expelled: ReadonlySet<Hex> | null = null;
   let learned: MemberOwners | null = null;
   const isBehind = (): boolean => trusted !== undefined && chain.header.epoch <= trusted.after;
   return {
@@ -68,6 +71,7 @@ export function createMembership(options: MemberOptions): Membership {
     follow: (final) => {
       chain = final;
       stored = null;
+      expelled = null;
       if (refused.size > 0 && inherit(keyChanges(new StateCursor(chain.map))))
         options.saveSuccessions(successions);
     },
@@ -84,6 +88,8 @@ export function createMembership(options: MemberOptions): Membership {
     roleOf: (peer, key) => {
       mark('W108');
       stored ??= memberOwners(new StateCursor(chain.map), genesis);
+      expelled ??= expelledKeys(new StateCursor(chain.map));
+      if (key !== null && expelled.has(key)) return 'refused';
       if (key !== null && (refused.has(key) || refuse.includes(stored.get(key) ?? '')))
         return 'refused';
       // The learned seats replace the stored ones, some of which have left.
@@ -112,8 +118,12 @@ function withoutOwners(seats: readonly Seat[]): MemberOwners {
 }
 
 function memberOwners(cursor: StateCursor, genesis: Genesis): MemberOwners {
-  if (cursor.epoch() === null) return withoutOwners(genesis.seats);
-  const owners = withoutOwners(cursor.sets().flatMap(({ seats }) => cursor.seats(seats)!));
+  const epoch = cursor.epoch();
+  if (epoch === null) return withoutOwners(genesis.seats);
+  // A slow job keeps older sets, whose keys can no longer be traced to an expelled seat.
+  const oldest = motionStore(cursor).expelled.get() === null ? 0 : epoch.number - heldEpochCount;
+  const sets = cursor.sets().filter((set) => set.epoch >= oldest);
+  const owners = withoutOwners(sets.flatMap(({ seats }) => cursor.seats(seats)!));
   const admitted = admittedKeys(cursor);
   for (const [key, count] of admitted.keys) if (count >= admitted.needed) owners.set(key, null);
   for (const { key, owner } of cursor.bonds())

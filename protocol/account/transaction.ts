@@ -69,6 +69,9 @@ const actionShape = union({
   admit: struct({ key }),
   /** For networks with tables. */
   table: struct({ change: tableChangeShape }),
+  /** For networks with motions: all of the account's seats vote to require admission, or to expel a seat. */
+  restrict: struct<Record<never, never>>({}),
+  expel: struct({ key }),
 });
 
 /** One operation of a transaction. */
@@ -135,6 +138,11 @@ export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
  * Whether the rules support everything that a transaction uses. If not, it is not a valid transaction.
  */
 export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
+  if (
+    !features.motions &&
+    transaction.actions.some(({ kind }) => kind === 'restrict' || kind === 'expel')
+  )
+    return false;
   const isKnown = (action: Action): boolean =>
     action.kind === 'table'
       ? action.change.kind === 'order'

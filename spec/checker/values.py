@@ -310,7 +310,7 @@ action = union(
     rekey=struct(key=key, seat=a_seat, consent=signature), entrust=struct(key=key, to=key),
     accuse=struct(about=word('votes', 'proposals', 'commits', 'early'), first=evidence,
                   second=evidence),
-    update=unread, admit=struct(key=key), table=unread)
+    update=unread, admit=struct(key=key), table=unread, restrict=struct(), expel=struct(key=key))
 signed_transaction = struct(
     transaction=extended(dict(network=digest, account=key, nonce=tokens, latestMs=time,
                               price=tokens, actions=many(action, 16, 1)), dict(priceMax=tokens)),

@@ -188,3 +188,37 @@ test('a new network starts with keys that were copied without their mark', async
   await Promise.all(founders.map((name) => other.start(name)));
   await other.advances(...founders);
 });
+
+test('a vote disconnects a member, also after a restart, and a newcomer takes its seat', async () => {
+  const { firms, cli, client, init, start, advances, found, remove } = newConsortium();
+  onTestFinished(remove);
+  await found('--epoch 15s');
+  await Promise.all(founders.map((name) => start(name, closed)));
+  await advances(...founders);
+  await until('an epoch has passed', async () => (await client('a').epoch()).number > 1);
+  const voters = ['a', 'b', 'c'];
+  const isCutOff = async () => (await client('d').peers()).data.every((peer) => !peer.connected);
+  for (const name of voters) await cli(name, 'node require-admission');
+  await advances(...founders);
+  for (const name of voters) {
+    expect(await isCutOff()).toBe(false);
+    await cli(name, `node expel ${firms.d!.key}`);
+  }
+  await until('d is disconnected', isCutOff);
+  await Promise.all([start('a'), start('d')]);
+  await until('all refuse d', async () =>
+    /(expelled this node.*){3}/s.test((await cli('d', 'node peers', 'any')).out),
+  );
+  await advances(...voters);
+
+  await init('e');
+  for (const name of voters) await cli(name, 'node admit e/validator.json');
+  await start('e', { ...closed, peers: voters });
+  await advances('a', 'e');
+  await cli('e', 'node join --key-file other.key');
+  await until('d has no seat', async () =>
+    (await client('a').epoch()).seats.every(({ key }) => key !== firms.d!.key),
+  );
+  await advances(...voters, 'e');
+  expect(await isCutOff()).toBe(true);
+});

@@ -63,6 +63,7 @@ export function epochLines(view: EpochView): readonly string[] {
     owner === null ? '' : owner === key ? 'its own key' : shortened(owner),
     bond,
     [
+      ...(view.motions?.expelled.includes(key) ? ['expelled'] : []),
       ...(joins === null ? [] : [`votes ${turnText(joins)}`]),
       ...(leaves === null ? [] : [`ends ${turnText(leaves)}`]),
     ].join('; '),
@@ -73,6 +74,7 @@ export function epochLines(view: EpochView): readonly string[] {
     `this node ${text}`,
     `stake     forging a result takes ${stake.seats} colluding validators; ${risk}`,
     ...admissionLines(view),
+    ...motionLines(view),
     '',
     table([['seat', 'key', 'owner', 'bond', 'changes'], ...rows]),
   ];
@@ -97,6 +99,19 @@ function admissionLines(view: EpochView): readonly string[] {
   ];
 }
 
+function motionLines({ motions }: EpochView): readonly string[] {
+  if (motions === undefined) return [];
+  const { needed, requireAdmission, expel } = motions;
+  return [
+    { seats: requireAdmission, command: 'require-admission' },
+    ...expel.map(({ keys, seats }) => ({ seats, command: `expel ${keys[0]}` })),
+  ]
+    .filter(({ seats }) => seats > 0)
+    .sort((a, b) => b.seats - a.seats)
+    .slice(0, listedCountMax)
+    .map(({ seats, command }) => `votes     ${seats} of ${needed} for \`anwansi node ${command}\``);
+}
+
 /** Describes the current role of the node's key, and any upcoming change. */
 export function ownState(view: EpochView): {
   readonly state: 'observer' | 'unseated' | 'joining' | 'voting' | 'leaving';
@@ -105,6 +120,11 @@ export function ownState(view: EpochView): {
   const { seats, own } = view;
   if (own === null) return { state: 'observer', text: 'observes, and signs nothing' };
   const mine = seats.find(({ key }) => key === own);
+  if (view.motions?.expelled.includes(own))
+    return {
+      state: mine === undefined ? 'unseated' : 'leaving',
+      text: 'was expelled by a vote of the validators',
+    };
   const admission = admissionOf(view, own);
   if (mine === undefined && admission?.missing)
     return {

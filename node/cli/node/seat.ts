@@ -35,7 +35,7 @@ import { usageError } from '../frame/error.ts';
 import { writeTarget } from '../frame/write-files.ts';
 import { accuseSigners } from './accuse.ts';
 
-const seatOptions = {
+export const seatOptions = {
   ...nodeOptions,
   dataDir: dataDirOption,
   keyFile: {
@@ -93,7 +93,7 @@ function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys 
 }
 
 /** @throws CliError SEATS_FIXED; OperatorError for missing keys; others */
-async function withSeats(
+export async function withSeats(
   values: SeatValues,
   context: Context,
   act: (session: SeatState) => Promise<void>,
@@ -165,7 +165,7 @@ export async function caughtUp(client: Client, { output, signal }: Context): Pro
 }
 
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
-async function order(
+export async function orderSeatAction(
   { client, context, owner, values }: SeatState,
   action: Action,
   otherwise?: string,
@@ -281,7 +281,7 @@ async function askForSeat(session: SeatState, staked: string | undefined): Promi
     );
   const action = { kind: 'join', seat, consent, bond } as const;
   const otherwise = 'Or let another account own the seat: --key-file FILE.';
-  const { document, cost, epoch: after } = await order(session, action, otherwise);
+  const { document, cost, epoch: after } = await orderSeatAction(session, action, otherwise);
   const { joins = null } = seatWith(after, key) ?? {};
   const text = `seat ${shortened(key)} starts voting ${joins === null ? 'now' : turnText(joins)}; ${cost}, plus a bond of ${bond}`;
   context.output.result({ ...document, key, bond: String(bond), joins }, text);
@@ -331,7 +331,11 @@ export const nodeAdmit = defineCommand({
           `account ${hex(owner.publicKey)} owns no seat`,
           'Only seat owners can admit validators. Give an owner’s key with --key-file FILE.',
         );
-      const { document, cost, epoch: after } = await order(session, { kind: 'admit', key: bytes });
+      const {
+        document,
+        cost,
+        epoch: after,
+      } = await orderSeatAction(session, { kind: 'admit', key: bytes });
       const { seats, needed, missing, text } = admissionOf(after, key)!;
       const next = missing === 0 ? ': it can run `anwansi node join`' : '';
       // If the newcomer joined immediately, its admissions have already been consumed.
@@ -390,7 +394,7 @@ export const nodeLeave = defineCommand({
   run: (context, values) =>
     withSeats(values, context, async (session) => {
       const { key } = await meantSeat(values.seat, session);
-      const { document, cost, epoch } = await order(
+      const { document, cost, epoch } = await orderSeatAction(
         session,
         { kind: 'leave', key: unhex(key)! },
         'Or just stop its node. The next validator to join replaces a silent seat, which counts as faulty until then.',
@@ -439,7 +443,7 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
   const old =
     named === undefined ? onlySeat(hex(owner.publicKey), epoch) : await chosenSeat(named, epoch);
   const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;
-  const { document, cost, epoch: after } = await order(session, action);
+  const { document, cost, epoch: after } = await orderSeatAction(session, action);
   const { joins = null } = seatWith(after, key) ?? {};
   const when = joins === null ? 'now' : turnText(joins);
   const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
@@ -468,7 +472,11 @@ export const nodeEntrust = defineCommand({
       if (values.to === undefined) throw usageError('missing --to', 'Add --to KEY, a public key.');
       const to = await accountKey(values.to, session.genesis);
       const { key } = await meantSeat(values.seat, session);
-      const { document, cost } = await order(session, { kind: 'entrust', key: unhex(key)!, to });
+      const { document, cost } = await orderSeatAction(session, {
+        kind: 'entrust',
+        key: unhex(key)!,
+        to,
+      });
       const text = `seat ${shortened(key)} belongs to ${hex(to)}; ${cost}`;
       context.output.result({ ...document, key, to: hex(to) }, text);
     }),
@@ -485,7 +493,7 @@ async function meantSeat(named: string | undefined, session: SeatState): Promise
 }
 
 /** A seat by its number in this epoch, or by the first digits of its key. @throws CliError */
-async function chosenSeat(named: string, { seats }: EpochView): Promise<EpochSeat> {
+export async function chosenSeat(named: string, { seats }: EpochView): Promise<EpochSeat> {
   const text = bareDigits(named);
   const isNumber = /^\d{1,4}$/.test(text);
   const found = seats.filter(({ seat, key }) =>

@@ -34,6 +34,7 @@ import {
 } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { admitSeat } from '../epochs/admission.ts';
+import { expelSeat, restrictSeats } from '../epochs/motions.ts';
 import {
   accuseSeat,
   entrustSeat,
@@ -70,6 +71,8 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   entrust: entrustSeat,
   accuse: accuseSeat,
   admit: admitSeat,
+  restrict: restrictSeats,
+  expel: expelSeat,
   table: (cursor, account, { change }, rules, block) =>
     changeTable(machineLedger(cursor, block, rules), account, change),
   update: (cursor, account, update, rules, block) =>

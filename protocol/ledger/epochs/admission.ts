@@ -7,7 +7,9 @@ import { fixedBytes, list, struct } from '../../codec/schema.ts';
 import { quorum } from '../../consensus/seats.ts';
 import { publicKeyBytes, seatCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
+import type { Genesis } from '../genesis.ts';
 import type { StateCursor } from '../state.ts';
+import { motionStore, votingOwners } from './motion-store.ts';
 
 /** Maximum pending admissions per owner. Admitting one more newcomer replaces the oldest. */
 export const admittedCountMax = 8;
@@ -24,6 +26,10 @@ export function admissions(cursor: StateCursor) {
   return cursor.place(admissionsCodec, utf8('admissions'));
 }
 
+export function requiresAdmission(cursor: StateCursor, { admits }: Genesis): boolean {
+  return admits === true || motionStore(cursor).restricted.get() === true;
+}
+
 /** @see spec/protocol/epochs.md F10 */
 export function admitSeat(
   cursor: StateCursor,
@@ -31,8 +37,8 @@ export function admitSeat(
   { key }: ActionOf<'admit'>,
   { genesis }: LedgerRules,
 ): string | null {
-  if (!genesis.admits) return code('F10', 'SEATS_OPEN');
-  const owners = new Set(cursor.members().map((member) => hex(member.owner)));
+  if (!requiresAdmission(cursor, genesis)) return code('F10', 'SEATS_OPEN');
+  const owners = votingOwners(cursor);
   if (!owners.has(hex(owner))) return code('F10', 'SEAT_UNKNOWN');
   const all = (admissions(cursor).get() ?? []).filter((one) => owners.has(hex(one.owner)));
   const own = all.find((one) => sameBytes(one.owner, owner));
@@ -51,14 +57,12 @@ export function admittedKeys(cursor: StateCursor): {
   readonly needed: number;
 } {
   const members = cursor.members();
-  const owned = new Map<Hex, number>();
+  const owned = votingOwners(cursor);
   const keys = new Map<Hex, number>();
-  const count = (counts: Map<Hex, number>, key: Uint8Array, more: number): void =>
-    void counts.set(hex(key), (counts.get(hex(key)) ?? 0) + more);
-  for (const { owner } of members) count(owned, owner, 1);
   for (const list of admissions(cursor).get() ?? []) {
     const seats = owned.get(hex(list.owner));
-    if (seats !== undefined) for (const key of list.keys) count(keys, key, seats);
+    if (seats !== undefined)
+      for (const key of list.keys) keys.set(hex(key), (keys.get(hex(key)) ?? 0) + seats);
   }
   return { keys, needed: quorum(members.length) };
 }
@@ -70,10 +74,13 @@ export function admittedKeys(cursor: StateCursor): {
 export function takeAdmission(cursor: StateCursor, key: Uint8Array): string | null {
   const { keys, needed } = admittedKeys(cursor);
   if ((keys.get(hex(key)) ?? 0) < needed) return code('F11', 'SEAT_NOT_ADMITTED');
-  const left = admissions(cursor)
-    .get()!
-    .map(({ owner, keys }) => ({ owner, keys: keys.filter((one) => !sameBytes(one, key)) }))
+  dropAdmissions(cursor, (one) => sameBytes(one, key));
+  return null;
+}
+
+export function dropAdmissions(cursor: StateCursor, isDropped: (key: Uint8Array) => boolean): void {
+  const left = (admissions(cursor).get() ?? [])
+    .map(({ owner, keys }) => ({ owner, keys: keys.filter((one) => !isDropped(one)) }))
     .filter(({ keys }) => keys.length > 0);
   admissions(cursor).set(left.length === 0 ? null : left);
-  return null;
 }

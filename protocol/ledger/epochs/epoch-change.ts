@@ -8,6 +8,7 @@
  *   until the next epoch begins, when the members of the epoch after that are chosen (`members.ts`).
  *   This way, keys are fixed before any randomness that they could be chosen to exploit, and a new
  *   validator has one epoch to catch up.
+ * - A *motion* is a vote of the members, to require admission or to expel a seat (`motions.ts`).
  *
  * This file tracks which seats a block has, and what changes when an epoch begins. The stored formats
  * are in `../epoch-record.ts`, and the rules in spec/protocol/epochs.md.
@@ -24,6 +25,8 @@ import { type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
 import type { JobPlan } from '../job-record.ts';
 import { StateCursor } from '../state.ts';
 import { changeMembers, type MemberChanges, missedViewsMax, unheard } from './members.ts';
+import { expelledKeys } from './motion-store.ts';
+import { pruneMotions } from './motions.ts';
 import { switchedIn } from './switch.ts';
 
 /** Whether a network ever changes its seats. */
@@ -129,6 +132,7 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
     cursor.changes(),
     isSilent,
     number + 1,
+    expelledKeys(cursor),
   );
   const seats = members.map(({ seat }) => seat);
   // A seat set that recurs gets a new hash; otherwise a proof could skip the epochs in between.
@@ -149,6 +153,7 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   });
   holdBonds(cursor, number, gone, renamed);
   keepSets(cursor, number, next);
+  if (rules.features.motions) pruneMotions(cursor, block.timeMs);
 }
 
 /** Updates the `seat/` entries of the state to the seats of the new epoch. */

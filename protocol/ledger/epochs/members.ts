@@ -33,14 +33,20 @@ export function changeCountMax(seats: number): number {
  * members are removed, ahead of members that asked to leave.
  * @param isSilent - Whether a member has had no block for a long time, despite having had the chance.
  * @param epoch - The epoch for which the members are chosen.
- * @see spec/protocol/epochs.md G11 to G15, G19
+ * @param expelled - The keys of members that count as silent, even if they still produce blocks.
+ * @see spec/protocol/epochs.md G11 to G15, G19, G55
  */
 export function changeMembers(
-  before: readonly Member[],
+  previous: readonly Member[],
   changes: readonly SeatChange[],
   isSilent: (member: Member) => boolean,
   epoch: number,
+  expelled: ReadonlySet<Hex> = new Set(),
 ): MemberChanges {
+  const isExpelled = ({ seat }: Member): boolean => expelled.has(hex(seat.publicKey));
+  const before = previous.map((one) =>
+    isExpelled(one) ? { ...one, missedViews: missedViewsMax } : one,
+  );
   const most = changeCountMax(before.length);
   const keys = newKeys(changes);
   const members = before.map((member) => rekeyed(member, keys));
@@ -60,7 +66,9 @@ export function changeMembers(
   const joins = changes
     .flatMap((change) => (change.kind === 'join' ? [change] : []))
     .sort((a, b) => (a.member.bond < b.member.bond ? 1 : a.member.bond > b.member.bond ? -1 : 0));
-  const silent = members.flatMap((member, at) => (isSilent(member) ? [at] : []));
+  const silent = members.flatMap((member, at) =>
+    isSilent(member) || isExpelled(member) ? [at] : [],
+  );
   for (const [rank, join] of joins.entries()) {
     const place = silent[0];
     const grows = members.length < seatCountMax && keepsQuorum(members.length + 1);

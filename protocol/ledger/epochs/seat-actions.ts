@@ -2,15 +2,16 @@
 
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import { sameBytes } from '../../bytes.ts';
+import { hex, sameBytes } from '../../bytes.ts';
 import type { LedgerRules } from '../chain.ts';
 import { pricingOf } from '../contract-calls.ts';
 import { heldEpochCount, joinCountMax, type Member, type SeatChange } from '../epoch-record.ts';
 import type { Seat } from '../genesis.ts';
 import type { StateCursor } from '../state.ts';
-import { takeAdmission } from './admission.ts';
+import { requiresAdmission, takeAdmission } from './admission.ts';
 import { offenderOf } from './evidence.ts';
 import { unheard } from './members.ts';
+import { expelledKeys } from './motion-store.ts';
 
 /**
  * Requests a seat and stakes a bond. If too many newcomers are waiting, the one with the lowest bond
@@ -27,7 +28,8 @@ export function joinSeats(
   if (!pricingOf(rules).mayJoin(bond, rules.genesis.leastBond ?? 0n))
     return code('G21', 'SEAT_BOND_TOO_LOW');
   const fault =
-    keyFault(cursor, seat) ?? (rules.genesis.admits ? takeAdmission(cursor, seat.publicKey) : null);
+    keyFault(cursor, seat) ??
+    (requiresAdmission(cursor, rules.genesis) ? takeAdmission(cursor, seat.publicKey) : null);
   if (fault !== null) return fault;
   const tokens = cursor.tokens(owner);
   if (tokens < bond) return code('G24', 'TRANSACTION_TOKENS');
@@ -73,11 +75,12 @@ function owned(cursor: StateCursor, owner: Uint8Array, key: Uint8Array): Member 
   if (cursor.epoch() === null) return code('G20', 'SEATS_FIXED');
   const member = cursor.members().find(({ seat }) => sameBytes(seat.publicKey, key));
   if (member === undefined) return code('G26', 'SEAT_UNKNOWN');
+  if (expelledKeys(cursor).has(hex(key))) return code('G55', 'SEAT_EXPELLED');
   return sameBytes(member.owner, owner) ? member : code('G27', 'SEAT_OF_ANOTHER');
 }
 
 /** The pending changes, without the owner's requests for this seat. */
-function withoutRequests(cursor: StateCursor, key: Uint8Array): readonly SeatChange[] {
+export function withoutRequests(cursor: StateCursor, key: Uint8Array): readonly SeatChange[] {
   return cursor
     .changes()
     .filter((one) => one.kind === 'join' || one.kind === 'convict' || !sameBytes(one.key, key));

@@ -7,6 +7,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { admissions } from '../../../protocol/ledger/epochs/admission.ts';
+import { motionStore } from '../../../protocol/ledger/epochs/motion-store.ts';
 import { seatSetHash } from '../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { devGenesis, devSeat } from '../../../protocol/receipt/trust/dev-keys.ts';
@@ -77,6 +78,23 @@ test.each([
   expect(members()).not.toContain('4');
   follow(edit);
   expect(members()).toBe(expected);
+});
+
+test('after an expulsion, a seat set that only a job keeps admits nobody', () => {
+  const { follow, members } = scene();
+  const kept: Edit = (cursor) => {
+    const old = cursor.sets();
+    replaced(0, 1, 2, 4)(cursor);
+    cursor.setSets([...old, ...cursor.sets()]);
+    cursor.setEpoch({ ...cursor.epoch()!, number: 8 });
+  };
+  follow(kept);
+  expect(members()).toBe('01234');
+  follow((cursor) => {
+    kept(cursor);
+    motionStore(cursor).expelled.set([]);
+  });
+  expect(members()).toBe('0124');
 });
 
 test('fixed seats are members, and a refusal overrides an invitation', () => {

@@ -10,6 +10,7 @@ import { laneSlotCountMax } from '../../../protocol/lane/common.ts';
 import { excessMax, excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epoch-record.ts';
 import { admissions, admittedCountMax } from '../../../protocol/ledger/epochs/admission.ts';
+import { motionCountMax, motionStore } from '../../../protocol/ledger/epochs/motion-store.ts';
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
 import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
@@ -347,6 +348,12 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     ({ cursor }) => admissions(cursor),
     times(seats, { owner: id, keys: times(admittedCountMax, id) }),
   ),
+  motions: at(
+    ({ cursor }) => motionStore(cursor).motions,
+    times(seats, { owner: id, votes: times(motionCountMax, { key: id, untilMs: timeMs }) }),
+  ),
+  expelled: at(({ cursor }) => motionStore(cursor).expelled, times(9 * seats, id)),
+  restricted: at(({ cursor }) => motionStore(cursor).restricted, true),
   charge: at(({ cursor }) => cursor.charge(id, tokens), { tokens, failure: word(64) }),
   excess: at(({ cursor }) => excessOf(cursor), excessMax - 1),
   behind: at(({ cursor }) => behind(cursor, 'lanes'), timeMs),

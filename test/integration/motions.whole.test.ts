@@ -1,0 +1,66 @@
+// Goal: owners require admission and expel a validator from the command line, and see the votes.
+// Method: the real commands on one embedded network of four seats, over its API.
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { startApi } from '../../node/api/server.ts';
+import { commandsFor } from '../../node/cli/commands.ts';
+import { startEmbedded } from '../../node/runtime/dev-network.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testApi } from '../support/nodes/api.ts';
+
+test('three of four owners require admission, and expel the fourth', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'anwansi-motions-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 5 });
+  const accounts = dev.seats.map(({ publicKey }) => ({ key: publicKey, tokens: 10_000n }));
+  const network = await startEmbedded({
+    seats: 4,
+    faulty: 0,
+    fault: null,
+    nonce: dev.nonce,
+    readable: [],
+    kept: {
+      genesis: { ...dev, accounts, epochMs: 3_600_000, leastBond: 100n },
+      directory: mkdtempSync(join(directory, 'network-')),
+    },
+  });
+  onTestFinished(() => network.stop());
+  const { executor, scratch } = network;
+  const node = network.nodes[0]!;
+  const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
+  const api = await startApi({
+    app,
+    host: '127.0.0.1',
+    port: 0,
+    allowRemote: false,
+    log: parts.log,
+  });
+  onTestFinished(() => api.stop());
+  for (const seat of dev.seats.keys())
+    writeFileSync(join(directory, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
+  const prints = async (line: string, text: RegExp) => {
+    const words = `node ${line} --api ${api.address}`.split(' ');
+    const { out, err } = await runWords(await commandsFor(words), words, { directory });
+    expect(out + err).toMatch(text);
+  };
+  const key = hex(dev.seats[3]!.publicKey);
+
+  await prints('expel 3 --key-file 0.key', /must run: anwansi node require-admission/);
+  await prints('require-admission --key-file 0.key', /1 of the 3 votes/);
+  await prints('require-admission --key-file 1.key --json', /"passed": ?false/);
+  await prints('status', /2 of 3 for `anwansi node require-admission`/);
+  await prints('require-admission --key-file 2.key', /new validators need admission/);
+  await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN/);
+  await prints('expel 3 --key-file 0.key', /1 of the 3 votes/);
+  await prints(`expel ${key.slice(0, 8)} --key-file 1.key`, /2 of the 3 votes/);
+  await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
+  await prints(`expel ${key} --key-file 2.key`, /is expelled, and ends once another seat joins/);
+  await prints('status', /expelled; ends once another seat joins/);
+  await prints('expel 0 --key-file 3.key', /owns no seat that can vote/);
+  await prints('leave --seat 3 --key-file 3.key', /SEAT_EXPELLED/);
+});
