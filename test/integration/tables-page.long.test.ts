@@ -52,7 +52,7 @@ async function follow(section: string, count: number, ...more: readonly string[]
       words[0] === 'table' ? [...words, '--api', api, ...more] : words,
     ).ended;
     const printed = new TextDecoder().decode(out) + err;
-    const expectedCode = told.startsWith('REFUTED') ? 4 : 0;
+    const expectedCode = told.startsWith('REFUTED') ? 4 : told.endsWith('PENDING') ? 5 : 0;
     expect([text, exitCode, printed]).toEqual([text, expectedCode, expect.stringContaining(told)]);
   }
 }

@@ -21,7 +21,8 @@ export const ownerOptions = {
     describe: 'Let nobody edit, configure or delete the table again. This cannot be undone.',
   },
   bulk: {
-    kind: 'choice',
+    kind: 'text',
+    placeholder: 'WHO',
     choices: ['owners', 'writers'],
     describe: 'Who may send bulk batches, which make all other writers wait.',
   },

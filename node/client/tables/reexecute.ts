@@ -114,13 +114,13 @@ export async function fetchBlob(
 }
 
 type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
-type LocalRun<End> = { end: End; blobs: TableBlobs; before: TableVersion };
+type LocalTableRun<End> = { end: End; blobs: TableBlobs; before: TableVersion };
 
 /** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
 export function runLocally(
   input: LocalInput,
   rerun: TransitionRerun,
-): Promise<LocalRun<TransitionEnd>> {
+): Promise<LocalTableRun<TransitionEnd>> {
   return runOnVersion(runTransition(input), input, rerun);
 }
 
@@ -128,7 +128,7 @@ async function runOnVersion<End>(
   work: TableWork<End>,
   input: LocalInput,
   rerun: TransitionRerun,
-): Promise<LocalRun<End>> {
+): Promise<LocalTableRun<End>> {
   const { node, executor, files, signal, copies = [] } = rerun;
   const { table, batch, program } = input;
   const blobs = new TableBlobs();

@@ -14,7 +14,7 @@ import { addressShape } from '../../machine/value.ts';
 import { timeMsMax } from '../../params.ts';
 import { ownerCountMax, type TableChangeOf, tableChangeShape } from '../../table/change.ts';
 import { logAdmin } from '../events.ts';
-import type { Place, StateCursor } from '../state.ts';
+import type { StateCursor } from '../state.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { type TableControl, type TableHead, type TransitionRequest, tableStore } from './store.ts';
 
@@ -40,7 +40,7 @@ type Approvals = ShapeOf<typeof approvalsShape>;
 const approvalsCodec = /* @__PURE__ */ codec('table approvals', 4_096, approvalsShape);
 const decisionCodec = /* @__PURE__ */ codec('table decision', 8_192, tableChangeShape);
 
-export function approvalsPlace(cursor: StateCursor, table: Uint8Array): Place<Approvals> {
+export function approvalsPlace(cursor: StateCursor, table: Uint8Array) {
   return cursor.place(approvalsCodec, concatBytes(utf8('table-approvals/'), table));
 }
 

@@ -1,7 +1,4 @@
-/**
- * The format that proves a row of a table or its absence, and that serves as the receipt of a transition
- * or an order.
- */
+/** The format that proves a row of a table or its absence, a transition, or an order. */
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
 import { sizedText } from '../../machine/value.ts';

@@ -21,11 +21,11 @@ import {
 } from '../../../protocol/receipt/table/history-proof.ts';
 import { checkpointOf, devPolicy, type Policy } from '../../../protocol/receipt/trust/trust.ts';
 import { proofOf } from '../../support/receipt/state-proof-scene.ts';
-import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 import { bankId, TableWorld } from '../../support/tables/world.ts';
 
-const otherLines = specLines('table').filter((line) => Number(line.slice(1)) < 54);
-reachEveryLine('table', Object.fromEntries(otherLines.map((line) => [line, 'table.test.ts'])));
+reachEveryLine('table', linesElsewhere('table', [[54, 59]]));
 
 const world = new TableWorld();
 const table = world.create();

@@ -24,16 +24,13 @@ import { emptyTableList, type PageLimits, pageLimits } from '../../../protocol/t
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import { fakeKeys } from '../../support/ledger/world.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 import { drawAsked, drawRows, interpret, rootOf, TableHost } from '../../support/tables/model.ts';
 import { tableScene } from '../../support/tables/scene.ts';
 import { bankId, endOf, smallPages, TableWorld } from '../../support/tables/world.ts';
 
-const historyLines = ['Z54', 'Z55', 'Z56', 'Z57', 'Z58', 'Z59'];
-reachEveryLine(
-  'table',
-  Object.fromEntries(historyLines.map((line) => [line, 'table-history.test.ts'])),
-);
+reachEveryLine('table', linesElsewhere('table', [[1, 53]]));
 
 const zero = new Uint8Array(32);
 const pay = (from: string, to: string, cents: number) => [from, { to, cents }] as const;

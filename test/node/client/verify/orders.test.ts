@@ -10,8 +10,18 @@ import {
   rerunRecord,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { linesElsewhere } from '../../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { sharedScene } from '../../../support/tables/shared-scene.ts';
 import { bankId, smallPages, TableWorld } from '../../../support/tables/world.ts';
+
+reachEveryLine(
+  'table',
+  linesElsewhere('table', [
+    [80, 81],
+    [83, 83],
+  ]),
+);
 
 const { world, table, orders, honest, rejected } = sharedScene();
 const report = (bytes: Uint8Array) => verify(bytes, { trust: devTrust });

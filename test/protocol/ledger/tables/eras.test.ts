@@ -13,7 +13,11 @@ import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { emptyMap } from '../../../../protocol/merkle/map.ts';
 import { historyFaults } from '../../../../protocol/receipt/table/history.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
+import { linesElsewhere } from '../../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { bankId, TableWorld } from '../../../support/tables/world.ts';
+
+reachEveryLine('table', linesElsewhere('table', [[82, 82]]));
 
 const world = new TableWorld(4, 1, { version: 4 });
 const table = world.create();

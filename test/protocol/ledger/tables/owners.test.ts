@@ -5,7 +5,11 @@ import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { approvalLifeMs, approvalsOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';
+import { linesElsewhere } from '../../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { bankId, endOf, type RequestChanges, TableWorld } from '../../../support/tables/world.ts';
+
+reachEveryLine('table', linesElsewhere('table', [[84, 88]]));
 
 const deposit = [['a', { kind: 'deposit', cents: 1 }]];
 
@@ -124,7 +128,7 @@ test('a seal waits for a running edit or an earlier program, and then forbids ev
   ends();
   const batch = world.request(table, deposit);
   send(1, batch);
-  expect(send(0, { ...terms(null), program: world.head(table).root })).toBe('TABLE_STILL_RUNNING');
+  expect(send(0, { ...terms(null), program: batch.batch!.cid })).toBe('TABLE_STILL_RUNNING');
   expect(send(0, terms(null))).toBe(null);
   const cancel = { kind: 'cancel', table, writer: world.address(1), tag: batch.tag } as const;
   for (const change of [cancel, edit(), settings, terms(1), remove])

@@ -1,0 +1,110 @@
+// Goal: the commands share and seal a table, and its orders can be audited and run again.
+// Method: use the commands and the library over HTTP against four nodes in this process.
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import { loadProgram } from '../../node/authoring/load-program.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
+import { tableCommands } from '../../node/cli/table/table.ts';
+import { type Client, createClient } from '../../node/client/http/http.ts';
+import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
+import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
+import { threadExecutor } from '../../node/executor/thread.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
+import { devTrust } from '../../protocol/receipt/trust/trust.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testApi } from '../support/nodes/api.ts';
+
+const directory = temporaryFolder('owners');
+const rows = [{ key: 'a', value: { cents: 100 } }];
+let network: Embedded;
+let api: Listening;
+let node: Client;
+let tables: TableAccount;
+let program: Uint8Array;
+
+beforeAll(async () => {
+  network = await startEmbedded({
+    seats: 4,
+    rules: 5,
+    faulty: 0,
+    fault: null,
+    nonce: randomBytes(32),
+    readable: [],
+  });
+  const { executor, scratch, nodes } = network;
+  const { app, parts } = testApi(
+    { node: nodes[0]!, executor, scratch },
+    { stateProof: nodes[0]!.stateProof },
+  );
+  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+  node = createClient({ url: api.address });
+  tables = await openTables({ node });
+  program = (await loadProgram('bank', () => '/nowhere')).bytes;
+});
+afterAll(async () => {
+  await api?.stop();
+  await network?.stop();
+  removeTemporaryFolder(directory);
+});
+
+test('owners approve an edit and a seal by running the same command', async () => {
+  await tables.create('joint', { program, rows });
+  for (const [account, line, expectedCode, text] of [
+    [0, 'configure --owners dev0 dev1', 2, 'need a threshold'],
+    [0, 'configure --owners dev0 dev1 --threshold 3', 2, 'from 1 to 2'],
+    [0, 'configure --owners dev0 dev1 dev2 --threshold 2 --bulk owners', 0, '2 of 3 owners'],
+    [0, 'delete', 5, 'approval 1 of 2'],
+    [1, 'apply --edit --each {"cents":5}', 5, 'approved a different change'],
+    [3, 'status', 0, 'pending  edit'],
+    [2, 'apply --edit --each {"cents":5}', 0, 'version 2'],
+    [0, 'apply --edit --each {"cents":5}', 2, 'TABLE_ALREADY_DECIDED'],
+    [1, 'configure --seal --writers dev3 dev4', 5, 'TABLE_APPROVAL_PENDING'],
+    [2, 'configure --seal --writers dev4 dev3', 0, 'sealed at version 2'],
+    [3, 'apply --each 0 --fuel 1 --budget 1', 2, 'TABLE_BULK_RESERVED'],
+    [0, 'delete', 2, 'TABLE_SEALED'],
+    [3, 'audit --since 2', 0, 'sealed at version 2'],
+  ] as const) {
+    const [verb, ...options] = `${line} --account dev${account} --api ${api.address}`.split(' ');
+    const { exitCode, out, err } = await runWords(
+      tableCommands,
+      ['table', verb!, 'dev0/joint', ...options],
+      { directory, environment: { HOME: directory } },
+    );
+    expect([line, exitCode, out + err]).toEqual([
+      line,
+      expectedCode,
+      expect.stringContaining(text),
+    ]);
+  }
+});
+
+test('a table is sealed after its load, and its groups are audited and run again', async () => {
+  const { root, control } = await tables.create('fixed', { program, rows, seal: true });
+  expect(control).toMatchObject({ threshold: null, since: 1 });
+  const pay = (to: string) =>
+    tables.apply('fixed', { messages: [{ key: 'a', message: { to, cents: 1 } }] });
+  const single = await pay('b');
+  const applied = await Promise.all([...'cdefghij'].map(pay));
+  const shared = applied.find((one) =>
+    applied.some((other) => other !== one && other.number === one.number),
+  )!;
+  const executor = threadExecutor();
+  const rerun = { node, executor, files: executor.files, signal: new AbortController().signal };
+  for (const { receipt } of [single, shared, await tables.receipt('fixed', shared.number)]) {
+    const { proved } = auditTableProof(receipt, devTrust, { nowMs: Date.now() });
+    if (proved?.kind !== 'transition') throw new Error('the receipt is not verified');
+    expect(
+      await reexecuteTransition(proved.table, proved.record, rerun, proved.order),
+    ).toMatchObject({ code: null, because: expect.stringContaining('same outcome') });
+  }
+  const { version } = await tables.status('fixed');
+  const { report, evidence } = await tables.audit('fixed', { since: 1 });
+  expect(report.proved).toMatchObject({ sinceRoot: root, programs: [{ versions: version - 1 }] });
+  expect((await tables.audit('fixed', { saved: evidence })).report.verdict).toBe('verified');
+  expect(await tables.audit('fixed', { since: 0 })).toMatchObject({
+    report: { code: 'AUDIT_TABLE_EDITED' },
+    edits: [{ version: 1, changed: { rows: [{ key: 'a' }] } }],
+  });
+});
