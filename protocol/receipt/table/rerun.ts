@@ -53,7 +53,7 @@ export function* rerunRecord(
   const asBatch = compare(record, yield* runTransition({ ...record, table }, limits), 'transition');
   if (asBatch.value || record.isEdit || record.each !== null || input.length > orderBytesMax)
     return asBatch;
-  // A record does not say whether its batch was an order, whose rows reach the program in another sequence.
+  // A record does not say whether its batch was an order, which can call the program differently.
   const asOrder = yield* rerunOrder(run, input, limits);
   return asOrder.value ? asOrder : asBatch;
 }

@@ -96,17 +96,22 @@ test('refutes a receipt that its log contradicts', () => {
 
 test('a program that depends on the sequence of its rows refutes neither a batch nor an order', () => {
   const own = new TableWorld(4, 1, { version: 5 });
+  // Each row sends itself a message, and becomes its index in the call.
   own.host.program = (input) => {
-    const rows = new TextDecoder().decode(input).match(/^=/gm)!;
-    return { kind: 'ok', value: utf8(rows.map((_, at) => `=${at}\n`).join('')), fuel: 1n };
+    const text = new TextDecoder().decode(input);
+    const answers = [...text.matchAll(/^=\[("\w")/gm)].map(([, key], at) =>
+      text.includes('"round":1') ? `>[${key},0]\n=0\n` : `=${at}\n`,
+    );
+    return { kind: 'ok', value: utf8(answers.join('')), fuel: 1n };
   };
-  const table = own.create();
+  const [bulk, small] = [own.create(), own.create({ name: 'small' })];
   const lines = [...'abcdefghij'].map((key) => [key, 0]);
-  own.apply(table, lines, { isEdit: true });
-  own.apply(table, lines);
-  own.step([0, own.order(table, lines)]);
-  own.settle(table);
-  const records = own.records(table).slice(1);
-  expect(own.head(table).root).not.toEqual(records[1]!.root);
-  expect(records.map((record) => rerun({ table, record }, own))).toEqual([null, null]);
+  own.step([0, own.request(bulk, lines)], [0, own.order(small, lines)]);
+  for (const table of [bulk, small]) {
+    own.settle(table);
+    expect(own.head(table).rows).toBe(lines.length);
+    expect(rerun({ table, record: own.records(table)[0]! }, own)).toBe(null);
+  }
+  // Only a bulk batch splits pages between its rounds.
+  expect(own.head(bulk).root).not.toEqual(own.head(small).root);
 });
