@@ -105,13 +105,27 @@ const gathered = (d: Draw): Gathered =>
     : { kind: 'failed', failure: failure(d) };
 
 const head = (d: Draw) => ({
-  ...{ ...identity(d), ...settings(d), createdHeight: count(d), version: count(d), ...size(d) },
-  ...{ deposit: d.big(tokens), transitions: count(d), isDeleted: d.flag() },
+  ...identity(d),
+  ...settings(d),
+  createdHeight: count(d),
+  version: count(d),
+  ...size(d),
+  deposit: d.big(tokens),
+  transitions: count(d),
+  isDeleted: d.flag(),
 });
 const record = (d: Draw) => ({
-  ...{ number: count(d), ...identity(d), writer: d.digest(), ...batch(d) },
-  ...{ program: d.maybe(() => cid(d)), timeMs: count(d), round: d.int(8), messages: count(d) },
-  ...{ ...refusals(d), version: count(d), root: cid(d) },
+  number: count(d),
+  ...identity(d),
+  writer: d.digest(),
+  ...batch(d),
+  program: d.maybe(() => cid(d)),
+  timeMs: count(d),
+  round: d.int(8),
+  messages: count(d),
+  ...refusals(d),
+  version: count(d),
+  root: cid(d),
   outcome: d.flag()
     ? { kind: 'done' as const, ...size(d) }
     : { kind: 'failed' as const, failure: failure(d) },

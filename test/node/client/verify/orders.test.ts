@@ -104,7 +104,8 @@ test('a program that depends on the sequence of its rows refutes neither a batch
     );
     return { kind: 'ok', value: utf8(answers.join('')), fuel: 1n };
   };
-  const [bulk, small] = [own.create(), own.create({ name: 'small' })];
+  const bulk = own.create();
+  const small = own.create({ name: 'small' });
   const lines = [...'abcdefghij'].map((key) => [key, 0]);
   own.step([0, own.request(bulk, lines)], [0, own.order(small, lines)]);
   for (const table of [bulk, small]) {
