@@ -255,7 +255,8 @@ export function problemOf(error: unknown): Problem {
   const entry = codeEntry(code);
   const meaning = entry?.meaning ?? 'An unexpected error occurred.';
   const showsMessage =
-    error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
+    error instanceof ProtocolError &&
+    (status < 500 || error instanceof RulingError || code === 'API_TABLE_UNAVAILABLE');
   return {
     type: `urn:anwansi:code:${code}`,
     title: meaning,

@@ -97,9 +97,12 @@ async function script(name: string): Promise<unknown> {
 
 beforeAll(async () => {
   const nonce = new Uint8Array(randomBytes(32));
+  const dev = devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: 4 });
+  // A test holds up a job, whose seats must not be replaced meanwhile.
   const genesis = {
-    ...devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: 4 }),
+    ...dev,
     epochMs: 3_000,
+    parameters: { ...dev.parameters, commitWindowMs: 600_000 },
   };
   const kept = { genesis, directory };
   network = await startEmbedded({
@@ -152,13 +155,14 @@ test('one writer gets the same answers after the switch, through orders', async 
 });
 
 test('orders wait behind a bulk batch, can be canceled, and then share a version and a hot row', async () => {
-  // A batch that no node has keeps the table busy.
-  const faulty = vi.spyOn(network.nodes[0]!.blobs, 'storedBytes').mockReturnValue(0);
-  onTestFinished(() => faulty.mockRestore());
-  const withholding = await replacing({ putBlob: async (bytes) => blobCid(bytes as Uint8Array) });
-  const stuck = codeOf(withholding.apply(bank, { messages: [pay('stuck')], isEdit: true }));
-  await until('the batch runs', async () => (await tables.status(bank)).run !== null);
-  faulty.mockRestore();
+  const gate = Promise.withResolvers<void>();
+  onTestFinished(() => gate.resolve());
+  const { render } = network.executor;
+  const held = vi
+    .spyOn(network.executor, 'render')
+    .mockImplementation((...call) => gate.promise.then(() => render(...call)));
+  const stuck = codeOf(tables.apply(bank, { each: { kind: 'interest' } }));
+  await until('the batch runs', async () => held.mock.calls.length > 0);
   const waiting = (count: number) =>
     until(`${count} orders wait`, async () => (await tables.status(bank)).waitingOrders === count);
   const writers = await Promise.all(
@@ -181,6 +185,8 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   expect((await command('cancel', bank, '1')).err).toContain('TABLE_NOT_WAITING');
   for (const one of [tag, (await tables.status(bank)).run!.tag])
     expect(await command('cancel', bank, one)).toMatchObject({ exitCode: 0 });
+  held.mockRestore();
+  gate.resolve();
   expect(await Promise.all([stuck, canceled, failing])).toEqual([
     'TABLE_CANCELLED',
     'TABLE_CANCELLED',
