@@ -80,8 +80,8 @@ export type TableShelf = {
   readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<void>;
   /** Stops holding those of the given pages that belong to other seats. They are kept for another day. */
   readonly release: (table: Uint8Array, names: readonly Hex[], timeMs: number) => Promise<void>;
-  /** Removes all data of a table. */
-  readonly drop: (table: Uint8Array) => Promise<void>;
+  /** Removes all data of a table, except that of runs which began after this chain time. */
+  readonly drop: (table: Uint8Array, timeMs?: number) => Promise<void>;
   /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
   readonly expire: (timeMs: number) => Promise<void>;
   /** When the newest data was retired that a table has lost to the size limit since the start; else 0. */
@@ -184,10 +184,12 @@ export async function openTableShelf(
           .filter(({ leftEpoch }) => leftEpoch !== null);
         return leases.write(leaving.map((lease) => releasedLease(lease, timeMs)));
       }),
-    drop: (table) =>
+    drop: (table, timeMs = Infinity) =>
       inTurn(() => {
         evicted.delete(leaseName(table));
-        return remove([...(leasesOf(table)?.all.values() ?? [])]);
+        return remove(
+          [...(leasesOf(table)?.all.values() ?? [])].filter(({ runMs }) => (runMs ?? 0) <= timeMs),
+        );
       }),
     expire: (timeMs) =>
       inTurn(() => {
