@@ -173,8 +173,7 @@ export async function provedVersion(
   const [left] = filter.version.startsWith('-')
     ? []
     : (await session.ask.transitions(table, { limit: 1 }, filter)).data;
-  const isOverwritten =
-    version >= 0 && version < head.version && head.transitions > transitionCountMax;
+  const isOverwritten = version < head.version && head.transitions > transitionCountMax;
   const reason = isOverwritten
     ? `: only its last ${transitionCountMax} transitions are kept, even if they cover less than a day`
     : '';
