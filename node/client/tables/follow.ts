@@ -19,7 +19,7 @@ import { isNotFound } from '../http/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { TableError } from './error.ts';
 import {
-  type ProvedOutcome,
+  type AuditedOrder,
   type ProvedRecord,
   provedOutcome,
   provedRecord,
@@ -95,7 +95,7 @@ export function followOrder(
   session: TableSession,
   ticket: BatchTicket,
   onProgress?: (progress: TransitionProgress) => void,
-): Promise<ProvedOutcome | null> {
+): Promise<AuditedOrder | null> {
   return followTable(session, ticket, onProgress, async (view, isListed) => {
     const isLate = !isListed && view.timeMs > ticket.latestMs;
     const fate = isLate ? await provedOrderFate(session, ticket) : 'open';
@@ -107,7 +107,7 @@ export function followOrder(
 export async function awaitOrder(
   session: TableSession,
   { table: address, tag }: BatchTicket,
-): Promise<ProvedOutcome | null> {
+): Promise<AuditedOrder | null> {
   const { ask, account, signal } = session;
   const table = unhex(address)!;
   const askedAt = performance.now();
@@ -206,7 +206,7 @@ async function provedAfter(
 async function provedOrderFate(
   session: TableSession,
   { table: address, tag, latestMs, earliestMs }: BatchTicket,
-): Promise<ProvedOutcome | null | 'open'> {
+): Promise<AuditedOrder | null | 'open'> {
   const table = unhex(address)!;
   const name = { writer: session.account, tag: BigInt(tag) };
   const keys = [orderKeys.order(table, name), orderKeys.kept(table, name.writer)];

@@ -6,7 +6,7 @@ import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
 import type { Status } from '../http/http.ts';
 import { latestOf } from '../http/latest.ts';
-import { nullIfUnavailable, type ProvedOutcome, provedRow } from './read.ts';
+import { type AuditedOrder, nullIfUnavailable, provedRow } from './read.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 
 /** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
@@ -54,7 +54,7 @@ export function keepBasis(
   { orderBases }: TableSession,
   table: Uint8Array,
   basis: OrderBasis,
-  { blockTimeMs }: ProvedOutcome,
+  { blockTimeMs }: AuditedOrder,
 ): void {
   const status = { ...basis.status, final: { ...basis.status.final, timeMs: blockTimeMs } };
   orderBases.set(hex(table), { ...basis, status, usedMs: Date.now() });

@@ -66,7 +66,7 @@ export type ProvedRecord = {
   readonly receipt: Uint8Array;
   readonly order?: ProvedOrder;
 };
-export type ProvedOutcome = Required<ProvedRecord> & { readonly blockTimeMs: number };
+export type AuditedOrder = Required<ProvedRecord> & { readonly blockTimeMs: number };
 
 /** Checks the receipt of one of this account's orders. */
 export function provedOutcome(
@@ -74,7 +74,7 @@ export function provedOutcome(
   table: Uint8Array,
   tag: string,
   receipt: Uint8Array,
-): ProvedOutcome {
+): AuditedOrder {
   const proved = audited(session, table, receipt);
   if (proved.kind !== 'transition' || proved.order === undefined)
     throw wrongAnswer('a proof that is not the receipt of an order');
