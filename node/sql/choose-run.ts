@@ -3,13 +3,12 @@
 import { joinBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { SqlError } from '../base/sql-error.ts';
+import { defaultForm } from './default-plan.ts';
 import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
 import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';
 import { lowerQuery } from './planner/lower.ts';
 import { planQuery, type SqlPlan } from './planner/plan.ts';
-import { partialSums } from './planner/split.ts';
-import { oneItemBytesMax } from './planner/stages/one-item.ts';
 import { stagePlanner } from './planner/stages/plan.ts';
 import type { SqlTable } from './table.ts';
 import type { VersionedQuery } from './versions.ts';
@@ -36,30 +35,16 @@ export type QueryTables<Table extends LoadedTable> = VersionedQuery & {
   readonly tables: readonly Table[];
 };
 
-/** Above this size, sums run in two stages, whose items are transferred and computed in parallel. */
-const summedItemBytesMax = 4 * 1024 * 1024;
-
 /** One job whose receipt reveals only the result; null if the query needs stages for that. @throws SqlError */
 export async function privateJob<Table extends LoadedTable>(
   request: QueryTables<Table>,
 ): Promise<SingleRun<Table> | null> {
   const { query, tables, options } = request;
-  if (tables.length > 1) return null;
-  const { whyWhole, disclosure } = planQuery(query, {
-    options,
-    versions: request,
-    input: tables[0]!,
-    linked: [],
-  });
-  if (
-    whyWhole !== null &&
-    tables[0]!.bytes > oneItemBytesMax(lowerQuery(query, tables, options, request))
-  )
-    return null;
-  if (disclosure === null) return singleJob(request);
-  return tables[0]!.bytes <= (disclosure === partialSums ? summedItemBytesMax : itemBytesMax)
-    ? singleJob({ ...request, options: { ...options, oneItem: true } })
-    : null;
+  const form = defaultForm(lowerQuery(query, tables, options, request), tables);
+  if (form === 'stages') return null;
+  return singleJob(
+    form === 'job' ? request : { ...request, options: { ...options, oneItem: true } },
+  );
 }
 
 /**

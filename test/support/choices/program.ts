@@ -4,7 +4,9 @@ import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { mapItem, openProgram } from '../../../node/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
-import { type CombineName, eightByteProgram } from '../../fixtures/programs/lawless.ts';
+import { packProgram } from '../../../protocol/wasm/manifest.ts';
+import { program as assemble } from '../../fixtures/programs/assemble.ts';
+import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import type { Choice } from './choice.ts';
 import { choicesOf, type Submission } from './submission.ts';
 
@@ -25,8 +27,15 @@ function withValue(program: Uint8Array, parameters: string, item: Uint8Array | b
   return { program, parameters, value: mapped.value };
 }
 
-function combining(name: CombineName): Submission {
-  const program = eightByteProgram(name);
+/** Its combine needs more fuel than the check of the laws allows. */
+const endless = packProgram(assemble({ anw_combine: [0x03, 0x40, 0x0c, 0, 0x0b, 0x00] }), {
+  abi: 1,
+  name: 'fixture',
+  version: '1',
+  cut: { kind: 'fixed', bytes: 8 },
+});
+
+function combining(program: Uint8Array): Submission {
   const input = { numbers: '111111112222222277777777' };
   return { ...withValue(program, '', utf8('11111111')), input, reader: { program } };
 }
@@ -47,16 +56,16 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       fields: [],
       expect: 'caution',
       says: /breaks a law/,
-      honest: combining('sum'),
-      chosen: combining('average'),
+      honest: combining(eightByteProgram('sum')),
+      chosen: combining(eightByteProgram('average')),
     },
     {
       name: 'a program whose laws the check cannot test',
       fields: [],
       expect: 'caution',
       says: /not checked here whether the result depends/,
-      honest: combining('sum'),
-      chosen: { ...combining('sum that traps'), input: { numbers: 'xxxxxxxxyyyyyyyyzzzzzzzz' } },
+      honest: combining(eightByteProgram('sum')),
+      chosen: combining(endless),
     },
     {
       name: 'the parameters',

@@ -14,8 +14,8 @@ const profit: Scene = {
   query: 'select sum(income.amount - costs.amount) from income join costs using (id)',
   tables: { income, costs },
 };
-const total: Scene = { form: 'sorted', query: 'select sum(amount) from costs', tables: { costs } };
-const first: Scene = { ...total, form: 'file', query: 'select (select amount from costs)' };
+const total: Scene = { form: 'job', query: 'select sum(amount) from costs', tables: { costs } };
+const first: Scene = { ...total, query: 'select (select amount from costs)' };
 
 const receipts = new Map<string, Uint8Array>();
 const reported = new Map<string, CommonReport>();
@@ -51,7 +51,7 @@ const readOptions: { readonly [Name in keyof ReadOptions]-?: [string, ReadOption
 
 /** Single jobs and stages find the reader's files with different code. */
 function tableChoices(form: Submission['form']): Choice[] {
-  const honest = { ...profit, form, files: { 'income.csv': income, 'Costs.tsv': costs } };
+  const honest = { ...profit, files: { 'income.csv': income, 'Costs.tsv': costs } };
   const pending = { income, costs: 'id,amount\n1,"9,000"\n2,pending\n3,5\n' };
   return [
     {
@@ -59,21 +59,21 @@ function tableChoices(form: Submission['form']): Choice[] {
       fields: ['--table'],
       expect: 'refused',
       says: /read Costs.tsv as the table income, not as the table costs/,
-      reports: changing(honest, { files: { 'income.csv': costs, 'Costs.tsv': income } }),
+      reports: changing(honest, { form, files: { 'income.csv': costs, 'Costs.tsv': income } }),
     },
     {
       name: `table names that no file has (${form})`,
       fields: ['--table'],
       expect: 'caution',
       says: /b.csv as the table income, a.csv as the table costs/,
-      reports: changing(honest, { files: { 'a.csv': costs, 'b.csv': income } }),
+      reports: changing(honest, { form, files: { 'a.csv': costs, 'b.csv': income } }),
     },
     {
       name: `skipping the checks on a joined table (${form})`,
       fields: [],
       expect: 'refused',
       says: /unmodified client refuses.*"amount"/,
-      reports: changing(honest, { tables: pending, files: pending }),
+      reports: changing(honest, { form, tables: pending, files: pending }),
     },
   ];
 }
@@ -93,7 +93,7 @@ export const choices: Choice[] = [
     fields: [],
     expect: 'refused',
     says: /unmodified client refuses.*"amount"/,
-    reports: changing({ ...total, form: 'job' }, { tables: { costs: `${costs}3,pending\n` } }),
+    reports: changing(total, { tables: { costs: `${costs}3,pending\n` } }),
   },
   {
     name: 'one file for two tables',
@@ -132,7 +132,7 @@ export const choices: Choice[] = [
     name: 'the names of columns',
     fields: [],
     expect: 'refused',
-    says: /column names and types/,
+    says: /column names or types/,
     reports: changing(total, {
       tables: { costs: costs.replace('id,amount', 'amount,id') },
       files: { costs },
@@ -144,10 +144,9 @@ export const choices: Choice[] = [
       fields: [readOptions[name][0]],
       expect: 'caution',
       says: new RegExp(`how the files were read.*"${name}"`),
-      reports: changing(
-        { ...total, form: name === 'nulls' ? 'job' : 'sorted' },
-        { options: { [name]: readOptions[name][1] } },
-      ),
+      reports: changing(name === 'nulls' ? total : profit, {
+        options: { [name]: readOptions[name][1] },
+      }),
     }),
   ),
   {
@@ -172,14 +171,17 @@ export const choices: Choice[] = [
     fields: [],
     expect: 'caution',
     says: /different order/,
-    reports: changing(first, { form: 'sorted' }),
+    reports: changing(
+      { ...profit, form: 'file', query: 'select id from income union all select id from costs' },
+      { form: 'sorted' },
+    ),
   },
   {
     name: 'file order instead of sorted rows',
     fields: [],
     expect: 'caution',
     says: /different order/,
-    reports: changing({ ...total, query: 'select amount from costs limit 1' }, { form: 'file' }),
+    reports: changing(profit, { form: 'file' }),
   },
   {
     name: 'a single job instead of stages',
@@ -192,14 +194,23 @@ export const choices: Choice[] = [
     ),
   },
   {
+    name: 'stages instead of a single job',
+    fields: [],
+    expect: 'caution',
+    says: /ran in stages, with a plan that may not be the default/,
+    reports: changing(
+      { ...total, query: 'select group_concat(id) from costs where id in (2, 1)' },
+      { form: 'file' },
+    ),
+  },
+  {
     name: 'a plan of another query',
     fields: [],
     expect: 'refused',
     says: /does not match the plan/,
-    reports: changing(
-      { ...total, form: 'job' },
-      { edit: (text) => text.replace(total.query, 'select sum(id) from costs') },
-    ),
+    reports: changing(total, {
+      edit: (text) => text.replace(total.query, 'select sum(id) from costs'),
+    }),
   },
   {
     name: 'an earlier version of the engine, planner and reader',

@@ -103,8 +103,7 @@ test.each(['job', 'sorted'] as const)(
     const receipt = await queryReceipt({ form, query, tables });
     const codeWith = async (texts: string[]) => {
       const input = Object.keys(tables).map((name, at) => ({ name, data: utf8(texts[at]!) }));
-      return (await verify(receipt, { trust: 'dev', input, require: ['inputs', 'no-warnings'] }))
-        .code;
+      return (await verify(receipt, { trust: 'dev', input, require: ['inputs'] })).code;
     };
     expect(await codeWith(Object.values(tables))).toBeNull();
     expect(await codeWith(Object.values(tables).reverse())).not.toBeNull();
@@ -149,7 +148,11 @@ test.each([
       results: new Map(),
     };
     const { input, linked, checks } = await compareQuery(sql!, copies, workOf(receipt));
-    expect([input.status, linked[0]!.status, checks!.cautions]).toEqual(['same', 'same', []]);
+    expect([input.status, linked[0]!.status, checks!.cautions]).toEqual([
+      'same',
+      'same',
+      [expect.stringContaining('ran as a single job')],
+    ]);
     expect(checks!.findings.map(({ code }) => code)).toEqual(codes);
   },
 );
@@ -172,13 +175,13 @@ test.each([
 });
 
 test.each([
-  ['select sum(v) from a join b on n = m', 0],
+  ['select sum(v) from a join b on n = m', 1],
   ['select sum(v) from a where n in (select m from b)', 2],
   [
     'select sum(v) from a where exists (select 1 from (select distinct m collate nocase as m from b) where n = m)',
     1,
   ],
-  ['select json_array(v), json_array(json_array(v)) from a join b on n = m group by 1', 1],
+  ['select json_array(v), json_array(json_array(v)) from a join b on n = m group by 1', 2],
 ])('as a single job, %s gets %i cautions', async (query, count) => {
   const tables = { a: 'n,v\nBob,100\nbob,500\n', b: 'm\nbob\nBob\n' };
   const { warnings } = await reportWith(await queryReceipt({ form: 'job', query, tables }), tables);
@@ -218,8 +221,8 @@ test.each([
 
 test.each([
   ['job', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 1],
-  ['file', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 0],
-  ['job', "select id from a where id = (select value from json_each('[2,1]'))", 1],
+  ['file', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 1],
+  ['job', "select id from a where id = (select value from json_each('[2,1]'))", 0],
   ['sorted', "select id from a where id = (select value from json_each('[2,1]'))", 1],
 ] as const)('over one table (%s), %s gets %i cautions', async (form, query, count) => {
   const tables = { a: 'id,k\n1,ab\n2,Ab\n' };

@@ -11,13 +11,13 @@ import { cannotTell, type Finding, findingOf } from '../../../../../protocol/rec
 import { SqlError } from '../../../../base/sql-error.ts';
 import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
+import { isDefaultPlan } from '../../../../sql/default-plan.ts';
 import { plannerFeatures } from '../../../../sql/features.ts';
 import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
 import { isPattern, isScattered, resembles, tablesLike } from '../../../../sql/match-files.ts';
 import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
 import { findNode, isCall } from '../../../../sql/planner/syntax.ts';
-import { hasDefaultOrder } from '../../../../sql/row-order.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import type { VersionedQuery } from '../../../../sql/versions.ts';
 import { fewNames, namedPaths } from '../../../verify/text.ts';
@@ -64,7 +64,7 @@ export function checkMatches(
       ...tables.flatMap(addedFileCautions),
       ...cells.cautions,
       ...(rowOrder === null ? singleJobCautions(lowered) : []),
-      ...orderCautions(lowered, tables, rowOrder, request),
+      ...planCautions(lowered, tables, rowOrder, request),
     ],
   };
 }
@@ -160,7 +160,7 @@ function checkCells(
 }
 
 /** @see spec/protocol/stages.md I20 */
-function orderCautions(
+function planCautions(
   query: LoweredQuery,
   tables: readonly CheckedTable[],
   rowOrder: RowOrder | null,
@@ -174,10 +174,10 @@ function orderCautions(
   const smallWithLargest = (largest: CheckedTable): typeof sizes =>
     tables.map((one) => ({ name: one.name, bytes: Number(one === largest) }));
   const others = options.allColumns && !hasDataSet ? tables.map(smallWithLargest) : [];
-  const isDefault = [sizes, ...others].every((some) => hasDefaultOrder(query, some, rowOrder));
+  const isDefault = [sizes, ...others].every((some) => isDefaultPlan(query, some, rowOrder));
   if (isDefault || tables.every(({ match }) => !match)) return [];
   return [
-    'The submitter’s plan may read the rows in a different order than the default plan for your files. This can change the result wherever the query leaves the order open, such as for ties, or for LIMIT without ORDER BY.',
+    `The query ran ${rowOrder === null ? 'as a single job' : 'in stages'}, with a plan that may not be the default for your files. It can read the rows in a different order, which decides ties and LIMIT without ORDER BY, or compare values of mixed types differently.`,
   ];
 }
 
