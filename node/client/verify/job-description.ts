@@ -8,7 +8,6 @@ import { oneLine } from '../../base/text.ts';
 import type { SqlResult } from '../../sql/result.ts';
 import { commandRows } from '../../wasi/rows.ts';
 import type { CopyComparison, Dependency, Fact } from './evidence.ts';
-import { inputCautions, parameterCautions } from './input-cautions.ts';
 import {
   compareJobInput,
   type InputComparison,
@@ -16,9 +15,9 @@ import {
   type JobCopies,
 } from './job-copies.ts';
 import type { CopyRole } from './kinds.ts';
-import { lawCautions } from './law-cautions.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { compareProgramCopy, type JobProgram, programDependency } from './program.ts';
+import { programCautions } from './program-cautions.ts';
 import type { VerifyRequest } from './request.ts';
 import { dateText } from './text.ts';
 
@@ -81,11 +80,7 @@ export async function describeProgram(
     ...compared,
     program,
     rows,
-    cautions: async (proved) => [
-      ...parameterCautions(proved),
-      ...inputCautions(proved, compared),
-      ...(await lawCautions({ work: proved, copies, compared }, request)),
-    ],
+    cautions: (proved) => programCautions({ work: proved, copies, compared }, request),
   };
 }
 

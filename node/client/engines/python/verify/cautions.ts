@@ -9,10 +9,10 @@ import { isImportPath, sourceVariable } from '../../../../python/release.ts';
 import { commandName } from '../../../../python/script-layout.ts';
 import { standardModules } from '../../../../python/standard-modules.ts';
 import { commandCall, type SideFile } from '../../../../wasi/origin.ts';
-import { inputCautions, submitterWarning } from '../../../verify/input-cautions.ts';
+import { submitterWarning } from '../../../verify/input-cautions.ts';
 import type { InputComparison, JobCopies } from '../../../verify/job-copies.ts';
-import { lawCautions } from '../../../verify/law-cautions.ts';
 import { movedFileCautions } from '../../../verify/linked-files.ts';
+import { programCautions } from '../../../verify/program-cautions.ts';
 import type { VerifyRequest } from '../../../verify/request.ts';
 import { fewNames } from '../../../verify/text.ts';
 import { commandCautions } from '../../exec/verify/command.ts';
@@ -38,8 +38,7 @@ export async function pythonCautions(
     return [
       ...(await moduleCautions(recipe.files)),
       ...movedFileCautions(recipe.files, copies.linked),
-      ...inputCautions(work, compared),
-      ...(await lawCautions(job, request)),
+      ...(await programCautions(job, request)),
     ];
   const command = {
     ...job,

@@ -1,10 +1,11 @@
-/** Repeats the submitter's check of the laws. Without them, the grouping of items decides the result. */
+/** Repeats the submitter's checks of a program. Without the laws, the grouping of items decides the result. */
 
 import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { identify } from '../../../protocol/receipt/job/question.ts';
 import { programOutput } from '../../program/output.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { pageFiles } from '../tables/input.ts';
+import { inputCautions, parameterCautions } from './input-cautions.ts';
 import type { InputComparison, JobCopies } from './job-copies.ts';
 import type { VerifyRequest } from './request.ts';
 
@@ -17,8 +18,21 @@ type ProvedProgram = {
   readonly compared: InputComparison;
 };
 
+/** The cautions for a job with `map` and `combine`, in any language. */
+export async function programCautions(
+  job: ProvedProgram,
+  request: VerifyRequest,
+): Promise<readonly string[]> {
+  const { work, compared } = job;
+  return [
+    ...parameterCautions(work),
+    ...inputCautions(work, compared),
+    ...(await lawCautions(job, request)),
+  ];
+}
+
 /** Runs only for a reader who has compared the program and its input, and so relies on both. */
-export async function lawCautions(
+async function lawCautions(
   { work, copies, compared }: ProvedProgram,
   { copies: own, host }: VerifyRequest,
 ): Promise<readonly string[]> {
