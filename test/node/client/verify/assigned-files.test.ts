@@ -229,3 +229,23 @@ test.each([
   const { warnings } = await reportWith(await queryReceipt({ form, query, tables }), tables);
   expect(warnings).toHaveLength(count);
 });
+
+test.each(['job', 'sorted'] as const)(
+  'one of two files with one name is not omitted silently (%s)',
+  async (form) => {
+    const receipt = await queryReceipt({
+      form,
+      query: "select sum(n) from '*/a.csv'",
+      tables: { '*/a.csv': 'n\n4\n' },
+    });
+    const warningsWith = async (...texts: string[]) =>
+      (
+        await verify(receipt, {
+          trust: 'dev',
+          input: texts.map((text) => new File([text], 'a.csv')),
+        })
+      ).warnings.join();
+    expect(await warningsWith('n\n9\n', 'n\n4\n')).toContain('several files named a.csv');
+    expect(await warningsWith('n\n4\n')).not.toContain('several files');
+  },
+);

@@ -167,7 +167,7 @@ export async function compareQuery(
     exported: named[at]!.exported,
     match: matches[at],
   }));
-  const checks = checkMatches(request, checked, null);
+  const checks = checkMatches(request, checked, null, given);
   if (copy === undefined || 'refusal' in copy) return { ...tables, checks, copy };
   // The first note describes the input table.
   const matched = notes.filter((_, at) => linked[at]!.status === 'same');

@@ -117,7 +117,7 @@ export async function compareStagedTables(
         ...fewNotes(match.read.notes),
       ]);
   return {
-    ...checkMatches(request, checked, staged.rowOrder),
+    ...checkMatches(request, checked, staged.rowOrder, files),
     comparisons,
     matches,
     unused: unused(),

@@ -52,6 +52,7 @@ export function checkMatches(
   request: VersionedQuery,
   tables: readonly CheckedTable[],
   rowOrder: RowOrder | null,
+  given: readonly InputFile[],
 ): TableChecks {
   const lowered = lowerQuery(request.query, tables, request.options, request);
   const names = checkNames(tables.map(byExport));
@@ -61,6 +62,7 @@ export function checkMatches(
     findings: [...names.findings, ...cells.findings],
     cautions: [
       ...names.cautions,
+      ...repeatedPathCautions(given),
       ...tables.flatMap(addedFileCautions),
       ...cells.cautions,
       ...(rowOrder === null ? singleJobCautions(lowered) : []),
@@ -111,6 +113,17 @@ function checkNames(tables: readonly CheckedTable[]): TableChecks {
   const pairs = guessed.map(({ table, path }) => `${path} as the table ${table.name}`);
   const caution = `The submitter chose which file is which table, and the query read ${oneLine(fewNotes(pairs).join(', '))}. To confirm this, name each file or folder after its table.`;
   return { findings: [], cautions: [caution] };
+}
+
+/** The other checks tell files apart by their paths, and a file in a web page has only a name. */
+function repeatedPathCautions(files: readonly InputFile[]): readonly string[] {
+  const repeated = [...Map.groupBy(files, ({ path }) => path)].flatMap(([path, same]) =>
+    same.length > 1 ? [path] : [],
+  );
+  if (repeated.length === 0) return [];
+  return [
+    `You gave several files named ${fewNames(repeated)}, and the query may have read only one of them. Give each file once, with its folder.`,
+  ];
 }
 
 /** The reader expects a table to consist of exactly the files that its name selects, if it selects any. */
