@@ -20,6 +20,7 @@ const letters: Readonly<Record<string, string>> = {
   ledger: 'LF',
   legacy: 'AFJLNQRSUV',
   machine: 'UF',
+  orders: 'Z',
   receipt: 'VF',
   sampling: 'SF',
   upgrades: 'F',

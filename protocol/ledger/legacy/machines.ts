@@ -30,7 +30,7 @@ import {
   takeBatch,
 } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
-import { earnersOf, payTurn } from '../tasks/payment.ts';
+import { earnersOf, payTurn } from '../task-payment.ts';
 import { dequeue, placesLeft } from '../tasks/queue.ts';
 import type { ComputeTask, TurnTask } from '../tasks/store.ts';
 import { taskJob, turnLossExponent } from '../tasks/task.ts';

@@ -12,7 +12,7 @@
  * No block runs a program. If all seats of a lane lie, they can give their machines a wrong state and
  * give away what they hold, but nothing more: every update is checked by `../../machine/update.ts`.
  *
- * `store.ts` defines the state, and `payment.ts` pays the seats. `built-in.ts` has the machines that
+ * `store.ts` defines the state, and `../task-payment.ts` pays the seats. `built-in.ts` has the machines that
  * need no turns, with `compute.ts` and `answers.ts` for the calls that they answer later. The rules are
  * in spec/protocol/machine.md.
  */

@@ -12,7 +12,7 @@ import {
   orderCharges,
   type TableOrder,
 } from '../../table/order-formats.ts';
-import { payTurn } from '../tasks/payment.ts';
+import { payTurn } from '../task-payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';
 import { removeOrders } from './order-queue.ts';

@@ -1,13 +1,13 @@
 /** Pays the seats that ran the turns of machines, or a group of orders. */
 
-import { mark } from '../../assert.ts';
-import { builtInAddress } from '../../machine/capability.ts';
-import { pricingOf } from '../contract-calls.ts';
-import { seatsOf } from '../epochs/epoch-change.ts';
-import { rulesOfLane } from '../job-record.ts';
-import type { EndedJob } from '../jobs/end.ts';
-import { paidSlots } from '../jobs/jobs.ts';
-import type { TaskLedger } from './store.ts';
+import { mark } from '../assert.ts';
+import { builtInAddress } from '../machine/capability.ts';
+import { pricingOf } from './contract-calls.ts';
+import { seatsOf } from './epochs/epoch-change.ts';
+import { rulesOfLane } from './job-record.ts';
+import type { EndedJob } from './jobs/end.ts';
+import { paidSlots } from './jobs/jobs.ts';
+import type { TaskLedger } from './tasks/store.ts';
 
 /** The keys of the seats that a settled turn pays. */
 export function earnersOf(
