@@ -41,7 +41,7 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 4 (default: 4). */
+  /** Version of the network's rules, 1 to 5 (default: 5). */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
   checkNodeVersion('anwansi/embedded');
