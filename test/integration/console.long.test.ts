@@ -22,6 +22,7 @@ import { flipped } from '../fixtures/browser/mutants.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { ask, testApi } from '../support/nodes/api.ts';
 import { primesJob } from '../support/nodes/in-process.ts';
+import { until } from '../support/until.ts';
 
 const timeLimit = { timeout: 100_000 };
 const token = 't'.repeat(40);
@@ -45,6 +46,13 @@ beforeAll(async () => {
   watched = testApi(lent, { token, openToRead: true }).app;
   const place = { host: '127.0.0.1', port: 0, allowRemote: false, log: () => undefined };
   for (const app of [open, guarded, watched]) listening.push(await startApi({ app, ...place }));
+  // A checkout builds the page on its first request, which can time out on a busy machine.
+  for (const app of [open, guarded, watched])
+    await until(
+      'the page is built',
+      async () => (await ask(app, '/', { headers: html })).ok,
+      300_000,
+    );
   if (chromiumPath !== null) browser = await startChromium(chromiumPath);
 });
 afterAll(async () => {

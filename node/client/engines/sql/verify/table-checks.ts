@@ -8,6 +8,7 @@
 
 import { mark } from '../../../../../protocol/assert.ts';
 import { cannotTell, type Finding, findingOf } from '../../../../../protocol/receipt/verdict.ts';
+import { groupBy } from '../../../../base/group-by.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
@@ -117,7 +118,7 @@ function checkNames(tables: readonly CheckedTable[]): TableChecks {
 
 /** The other checks tell files apart by their paths, and a file in a web page has only a name. */
 function repeatedPathCautions(files: readonly InputFile[]): readonly string[] {
-  const repeated = [...Map.groupBy(files, ({ path }) => path)].flatMap(([path, same]) =>
+  const repeated = [...groupBy(files, ({ path }) => path)].flatMap(([path, same]) =>
     same.length > 1 ? [path] : [],
   );
   if (repeated.length === 0) return [];
