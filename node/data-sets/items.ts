@@ -1,10 +1,10 @@
 /** Lists a data set's items for a job's input form, from the manifest or by cutting new files. */
 
 import { hex, utf8 } from '../../protocol/bytes.ts';
+import { groupBy } from '../../protocol/group-by.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { itemBytesMax, itemCountMax } from '../../protocol/params.ts';
-import { groupBy } from '../base/group-by.ts';
 import { utf8Text } from '../base/text.ts';
 import { headBytesMax } from '../object-store/places.ts';
 import type { FileCutter, InputFile, InputOf, JobInput, ReadInput } from '../program/input.ts';

@@ -1,4 +1,5 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
+import { groupBy } from '../group-by.ts';
 import { replacePages } from './gather-and-split.ts';
 import type { TableWork } from './host.ts';
 import {
@@ -36,7 +37,7 @@ export class RowOverlay {
   /** Returns the rows in page order and then key order, including those that do not exist. */
   *read(keys: readonly string[]): TableWork<readonly OverlaidRow[]> {
     const unknown = keys.filter((key) => !this.#rows.has(key));
-    const byPage = Map.groupBy(unknown, (key) => this.#find(pathOf(key)));
+    const byPage = groupBy(unknown, (key) => this.#find(pathOf(key)));
     const unread = [...byPage.keys()].filter((page) => !this.#texts.has(page));
     const blobs = yield* readPageBytes(unread.map((page) => this.pages[page]!));
     for (const [at, page] of unread.entries()) this.#texts.set(page, pageText(blobs[at]!));
@@ -65,10 +66,7 @@ export class RowOverlay {
   *write(limits: PageLimits): TableWork<readonly TablePage[]> {
     if (this.#changed.size === 0) return this.pages;
     const drafts: DraftPage[] = [];
-    for (const [page, rows] of Map.groupBy(
-      [...this.#changed].sort(inPageOrder),
-      ({ page }) => page,
-    ))
+    for (const [page, rows] of groupBy([...this.#changed].sort(inPageOrder), ({ page }) => page))
       drafts.push(
         ...(yield* withRows(this.pages[page]!.prefix, this.#texts.get(page)!, rows, limits)),
       );

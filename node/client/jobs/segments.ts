@@ -1,7 +1,7 @@
 /** Divides the items of a data set into segments, and finds the earlier segments that can be reused. */
 
+import { groupBy } from '../../../protocol/group-by.ts';
 import { segmentCountMax } from '../../../protocol/receipt/job/bundle.ts';
-import { groupBy } from '../../base/group-by.ts';
 
 /** Target number of segments. One change invalidates about one segment's share of the items. */
 const targetSegmentCount = 16;

@@ -9,12 +9,12 @@
  * never runs. They then count as recursive, and are charged only while they are active.
  */
 
+import { groupBy } from '../../../protocol/group-by.ts';
 import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
 import { type ParsedModule, parseModule } from '../../../protocol/wasm/parse.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
-import { groupBy } from '../../base/group-by.ts';
 import {
   call,
   constant,

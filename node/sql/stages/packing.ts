@@ -1,7 +1,7 @@
 /** Packs the pieces of earlier stages into the items of a stage. */
 
+import { groupBy } from '../../../protocol/group-by.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
-import { groupBy } from '../../base/group-by.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { type ExchangedTable, type Stage, sourcesOf } from '../planner/stages/stage.ts';
 import { itemHead, type PieceRange } from './exchange.ts';

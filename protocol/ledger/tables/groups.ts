@@ -45,9 +45,8 @@ export function orderGroup(
   const next = inRotation(queuedOrders(store))
     .slice(0, groupOrderCountMax)
     .map((name) => waitingOrder(store, name));
-  const { refused = [], chosen = [] } = Object.groupBy(next, (order) =>
-    orderFault(head, order) === null ? 'chosen' : 'refused',
-  );
+  const refused = next.filter((order) => orderFault(head, order) !== null);
+  const chosen = next.filter((order) => !refused.includes(order));
   for (const order of refused) failOrder(ledger, table, order, orderFault(head, order)!);
   removeOrders(store, refused);
   cursor.load!.weight += chooseWeight * next.length + endWeight * refused.length;

@@ -52,11 +52,9 @@ export function removeOrders(store: OrderStore, ended: readonly OrderName[]): vo
   const gone = new Set(ended.map(textOf));
   const before = queuedOrders(store);
   const served = new Set(ended.map(({ writer }) => byteText(writer)));
-  const { front = [], back = [] } = Object.groupBy(
-    before.filter((name) => !gone.has(textOf(name))),
-    ({ writer }) => (served.has(byteText(writer)) ? 'back' : 'front'),
-  );
-  const left = [...front, ...back];
+  const isServed = ({ writer }: OrderName): boolean => served.has(byteText(writer));
+  const others = before.filter((name) => !gone.has(textOf(name)));
+  const left = [...others.filter((name) => !isServed(name)), ...others.filter(isServed)];
   for (let first = 0; first < before.length; first += orderPageCount)
     store
       .page(first / orderPageCount)

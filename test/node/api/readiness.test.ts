@@ -46,12 +46,12 @@ test('does not warn about rules that this software supports', async () => {
 });
 
 test('warns about unsupported rules, even if supported ones are announced too', async () => {
-  expect(await seen([5, 4, 4])).toMatchObject({
-    texts: [expect.stringContaining('rules 4 (1, 2)'), expect.stringContaining('rules 5 (0)')],
+  expect(await seen([9, 4, 4])).toMatchObject({
+    texts: [expect.stringContaining('rules 4 (1, 2)'), expect.stringContaining('rules 9 (0)')],
     warnings: ['NETWORK_RULES_AHEAD'],
     finding: {
       state: 'warning',
-      cause: expect.stringContaining('1 of 7 seats is ready for rules 5'),
+      cause: expect.stringContaining('1 of 7 seats is ready for rules 9'),
     },
   });
 });

@@ -25,7 +25,7 @@ test.each<[string, Omit<Scene, 'network'>, string]>([
   ['seats that never publish', { seats: 7, roles: { 4: 'keeper', 5: 'keeper' } }, 'agreed'],
   [
     'a spare seat for a silent one',
-    { seats: 7, job: { spare: 1 }, roles: { 0: 'silent', 1: 'silent', 2: 'silent' } },
+    { seats: 7, job: { spare: 1 }, roles: { 0: 'silent', 3: 'silent', 4: 'silent' } },
     'silent',
   ],
   ['skipped views', { seats: 31, job: { lossExponent: 1 }, skip: 2 }, 'agreed'],

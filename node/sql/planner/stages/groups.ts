@@ -1,5 +1,5 @@
 /** Plans GROUP BY, aggregates and window functions. */
-import { groupBy } from '../../../base/group-by.ts';
+import { groupBy } from '../../../../protocol/group-by.ts';
 import { isAggregate, mergeableAggregates } from '../allowed-functions.ts';
 import { argumentsOf, isCall, type SqlCall } from '../syntax.ts';
 import {

@@ -64,14 +64,14 @@ test('a page is kept for its run, its holder, the handover or a day, and no long
   expect(await shelf.hold(table, names(a, c))).toBe(false);
   // Page a is replaced, and page b moves to another seat.
   const versions = { own: names(), all: names(b) };
-  for (const epoch of [2, 3]) await shelf.settle(table, { ...needs, epoch, versions });
+  for (const epoch of [2, 3]) await shelf.settle(table, { ...needs, runMs: 6, epoch, versions });
   await shelf.close();
   ({ shelf, kept } = await shelfAt('reasons'));
   await shelf.expire(9 + retiredMs);
   expect(await kept()).toBe('ab');
   await shelf.expire(10 + retiredMs);
   expect(await kept()).toBe('b');
-  await shelf.settle(table, { ...needs, epoch: 400, versions });
+  await shelf.settle(table, { ...needs, runMs: 6, epoch: 400, versions });
   expect(shelf.held(table)).toMatchObject([{ name: hex(b.cid), leftEpoch: 2 }]);
   await shelf.release(table, [hex(b.cid)], needs.timeMs);
   expect([await kept(), shelf.bytes(table).held]).toEqual(['b', 0]);

@@ -7,8 +7,8 @@
  */
 
 import { mark } from '../../../../../protocol/assert.ts';
+import { groupBy } from '../../../../../protocol/group-by.ts';
 import { cannotTell, type Finding, findingOf } from '../../../../../protocol/receipt/verdict.ts';
-import { groupBy } from '../../../../base/group-by.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { oneLine } from '../../../../base/text.ts';
 import { fewNotes, type InputFile } from '../../../../program/input.ts';
