@@ -326,6 +326,9 @@ test('only fresh proofs show that an order is absent', async () => {
   const absent = { ...late, tag: '1', earliestMs: 1 };
   expect(await hidden.outcome(absent)).toBe(null);
   expect(await codeOf(hidden.outcome({ ...absent, earliestMs: 0 }))).toBe('TABLE_FATE_UNKNOWN');
+  expect(await codeOf(hidden.outcome({ ...absent, earliestMs: undefined }))).toBe(
+    'TABLE_FATE_UNKNOWN',
+  );
   for (const [at, stale] of keys.entries()) {
     let requests = 0;
     const stateProof: Client['stateProof'] = async (key) =>

@@ -1,5 +1,6 @@
 // Goal: the commands share and seal a table, and its orders can be audited and run again.
 // Method: use the commands and the library over HTTP against four nodes in this process.
+
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
@@ -12,6 +13,7 @@ import { openTables, type TableAccount } from '../../node/client/tables/tables.t
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
@@ -106,5 +108,37 @@ test('a table is sealed after its load, and its groups are audited and run again
   expect(await tables.audit('fixed', { since: 0 })).toMatchObject({
     report: { code: 'AUDIT_TABLE_EDITED' },
     edits: [{ version: 1, changed: { rows: [{ key: 'a' }] } }],
+  });
+});
+
+test('neither a false status nor a repeated command changes what an owner approves', async () => {
+  const owners = [0, 1].map((at) => devAccount(at).publicKey);
+  const { address, ...before } = await tables.create('pair', {
+    program,
+    rows,
+    owners,
+    threshold: 2,
+  });
+  const falseStatus = async (url: string, init?: RequestInit) => {
+    const answer = await fetch(url, init);
+    if (!url.endsWith(`tables/${address}`)) return answer;
+    return Response.json({ ...((await answer.json()) as object), program: null, approvals: [] });
+  };
+  const misled = await openTables({
+    node: createClient({ url: api.address, fetch: falseStatus }),
+    keys: devAccount(1),
+  });
+  const pending = { code: 'TABLE_APPROVAL_PENDING' };
+  await expect(misled.configure(address, { writers: 'anybody' })).rejects.toMatchObject(pending);
+  await tables.configure(address, { writers: 'anybody' });
+  expect(await tables.status(address)).toMatchObject({ program: before.program, writers: null });
+
+  const edit = { isEdit: true, each: { cents: 5 } };
+  const tickets = new Map();
+  await expect(misled.apply(address, { ...edit, tickets })).rejects.toMatchObject(pending);
+  await tables.apply(address, edit);
+  for (const ticket of tickets.values()) ticket.latestMs = 0;
+  await expect(misled.apply(address, { ...edit, tickets })).rejects.toMatchObject({
+    code: 'TABLE_ALREADY_DECIDED',
   });
 });

@@ -332,7 +332,10 @@ const apply = defineCommand({
         })
         .finally(display.end)
         .catch(async (error: unknown) => {
-          if (error instanceof TableError && error.code === 'TABLE_APPROVAL_PENDING') {
+          if (
+            error instanceof TableError &&
+            /^TABLE_(APPROVAL_PENDING|ALREADY_DECIDED)$/.test(error.code)
+          ) {
             await tickets.forget();
             isReported = true;
           }

@@ -1,6 +1,8 @@
 /** Follows a bulk batch or an order until it ends, or until it is proved that no block included it. */
+
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
+import { keptOutcomes } from '../../../protocol/ledger/tables/order-outcomes.ts';
 import { orderKeys, orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   type TransitionRequest,
@@ -177,7 +179,7 @@ async function followTable<T>(
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
-async function provedAfter(
+export async function provedAfter(
   { node, trust, signal, network }: TableSession,
   latestMs: number,
   keys: readonly Uint8Array[],
@@ -205,7 +207,7 @@ async function provedAfter(
 /** An absent entry may have been removed, unless all removed outcomes are older than the order. */
 async function provedOrderFate(
   session: TableSession,
-  { table: address, tag, latestMs, earliestMs }: BatchTicket,
+  { table: address, tag, since, latestMs, earliestMs }: BatchTicket,
 ): Promise<AuditedOrder | null | 'open'> {
   const table = unhex(address)!;
   const name = { writer: session.account, tag: BigInt(tag) };
@@ -218,7 +220,9 @@ async function provedOrderFate(
   if (entry !== null)
     return provedOutcome(session, table, tag, issueOrderReceipt(state.proofs[0]!));
   const kept = store.kept(name.writer).get();
-  if (kept === null || earliestMs === undefined || kept.removedMs < earliestMs) return null;
+  // The ticket of an order has `since` 0, even if its store has dropped `earliestMs`.
+  const fromMs = earliestMs ?? (since === 0 ? latestMs - keptOutcomes.ms : Infinity);
+  if (kept === null || kept.removedMs < fromMs) return null;
   throw new TableError('TABLE_FATE_UNKNOWN', 'the outcomes from that time are no longer kept');
 }
 

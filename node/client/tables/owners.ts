@@ -1,12 +1,22 @@
 /** Chooses the owners of a table, and tells an owner when a change needs further approvals. */
-import { hex, unhex } from '../../../protocol/bytes.ts';
-import { type Decision, decisionId } from '../../../protocol/ledger/tables/owners.ts';
+
+import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
+import {
+  approvalsKey,
+  approvalsPlace,
+  type Decision,
+  decisionId,
+} from '../../../protocol/ledger/tables/owners.ts';
 import type { TableControl } from '../../../protocol/ledger/tables/store.ts';
+import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { ownerCountMax } from '../../../protocol/table/change.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import { poll } from '../../base/async.ts';
 import { checkRecipient } from '../accounts/identifiers.ts';
 import { rulesOf } from '../http/catch-up.ts';
 import { TableError } from './error.ts';
+import { provedAfter } from './follow.ts';
+import { wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
 
 /** Who controls a table. These settings need protocol version 5. */
@@ -72,18 +82,34 @@ export async function chosenControl(
   return { owners, threshold: seal ? null : threshold, reservesBulk };
 }
 
+async function provedApprovals(session: TableSession, decision: Decision) {
+  const { table } = decision;
+  const read = async () => {
+    const state = await provedAfter(session, 0, [tableKeys.head(table), approvalsKey(table)]);
+    return state === 'open' ? undefined : state.cursor;
+  };
+  const cursor = await poll(read, { intervalMs: 200, timeoutMs: 30_000, signal: session.signal });
+  if (!cursor) throw wrongAnswer('no current proof of the approvals');
+  const { pending = [], used = [] } = approvalsPlace(cursor, table).get() ?? {};
+  const isSame = ({ id }: (typeof pending)[number]): boolean => sameBytes(id, decisionId(decision));
+  const { control } = tableStore(cursor).head(table).get() ?? {};
+  return { control, pending, same: pending.filter(isSame), used: used.filter(isSame) };
+}
+
+/** The first try of an interrupted edit may have counted already. @throws TableError TABLE_ALREADY_DECIDED */
+export async function checkUndecided(session: TableSession, decision: Decision): Promise<void> {
+  const { used } = await provedApprovals(session, decision);
+  if (used.some(({ owner }) => sameBytes(owner, session.account)))
+    throw new TableError('TABLE_ALREADY_DECIDED', 'this edit was made with your earlier approval');
+}
+
 /** Call this once the decision's transaction is final. @throws TableError TABLE_APPROVAL_PENDING */
-export async function checkApproved(
-  { ask, account }: TableSession,
-  decision: Decision,
-): Promise<void> {
-  const { control, approvals = [] } = await ask.table(decision.table);
-  const id = hex(decisionId(decision));
-  const same = approvals.filter((one) => one.id === id);
-  const count = same.findIndex(({ owner }) => owner === hex(account)) + 1;
+export async function checkApproved(session: TableSession, decision: Decision): Promise<void> {
+  const { control, pending, same } = await provedApprovals(session, decision);
+  const count = same.findIndex(({ owner }) => sameBytes(owner, session.account)) + 1;
   if (count === 0 || count >= (control?.threshold ?? 0)) return;
   const others =
-    same.length < approvals.length ? '; another owner has approved a different change' : '';
+    same.length < pending.length ? '; another owner has approved a different change' : '';
   throw new TableError(
     'TABLE_APPROVAL_PENDING',
     `approval ${count} of ${control!.threshold} is recorded, so the change has not been made yet${others}`,

@@ -4,11 +4,16 @@ import { sameBytes } from '../../../protocol/bytes.ts';
 import {
   type TableHead,
   type TransitionRecord,
+  tableKeys,
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import {
   auditTableProof,
+  headOfEntry,
+  headTerms,
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
@@ -185,4 +190,26 @@ export async function provedVersion(
   const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');
   return { ...(await openVersion(session, table, record)), proof: receipt, ...latest };
+}
+
+/** Like {@link provedHead}, but needs no page. */
+export async function latestHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
+  return (await latestOf(session.node).proved(headWithoutPage(session, table), session)).head;
+}
+
+/** If this cheaper proof does not pass, a row proof reports the reason. */
+async function headWithoutPage(
+  session: TableSession,
+  table: Uint8Array,
+): Promise<{ readonly head: TableHead; readonly blockTimeMs: number }> {
+  const { node, trust, signal, network } = session;
+  const bytes = await node.stateProof(tableKeys.head(table), { signal }).catch(nullIfUnavailable);
+  const audit = bytes && auditStateProof(bytes, trust, { nowMs: Date.now() });
+  const found = audit?.proved && headOfEntry(audit.proved);
+  if (found && sameBytes(found.table, table) && sameBytes(audit.proved.network, network)) {
+    const { head } = found;
+    const { code } = checkTerms(headTerms(head, audit.proof!.final.version!), trust.policy);
+    if (code === null && !head.isDeleted) return { head, blockTimeMs: audit.proved.timeMs };
+  }
+  return provedRow(session, table, '-');
 }

@@ -40,8 +40,12 @@ type Approvals = ShapeOf<typeof approvalsShape>;
 const approvalsCodec = /* @__PURE__ */ codec('table approvals', 4_096, approvalsShape);
 const decisionCodec = /* @__PURE__ */ codec('table decision', 8_192, tableChangeShape);
 
+export function approvalsKey(table: Uint8Array): Uint8Array {
+  return concatBytes(utf8('table-approvals/'), table);
+}
+
 export function approvalsPlace(cursor: StateCursor, table: Uint8Array) {
-  return cursor.place(approvalsCodec, concatBytes(utf8('table-approvals/'), table));
+  return cursor.place(approvalsCodec, approvalsKey(table));
 }
 
 /** The approvals that have not expired. */

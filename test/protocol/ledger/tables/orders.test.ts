@@ -156,7 +156,8 @@ test('groups and bulk batches alternate', () => {
 });
 
 test('only an order outside the running group can be canceled, and not by a stranger', () => {
-  const [running, waiting] = [order(1), order(1)];
+  const running = order(1);
+  const waiting = order(1);
   const cancel = (by: number, tag: bigint, writer = world.address(1)) =>
     [by, { kind: 'cancel', table, writer, tag }] as const;
   world.step(running);
@@ -180,7 +181,8 @@ test.each([
   [{ kind: 'configure', program: bankId, writers: [] }, ['done', 'TABLE_NOT_WRITER'], 1],
   [{ kind: 'configure', program: otherId, writers: null }, ['done', 'TABLE_OTHER_PROGRAM'], 1],
 ] as const)('the owner changes the table with a group in flight (%#)', (change, expected, rows) => {
-  const [running, waiting] = [order(1), order(1)];
+  const running = order(1);
+  const waiting = order(1);
   world.step(running);
   world.step(waiting, [0, { ...change, table }]);
   expect([ends(running, waiting), world.head(table).rows]).toEqual([expected, rows]);
