@@ -44,6 +44,8 @@ export type Scene = {
   readonly counts: {
     rebids: number;
     jobs: number;
+    seals: number;
+    expulsions: number;
     paidIntoFullPool: number;
     freeIntoFullPool: number;
   };
@@ -61,7 +63,7 @@ const floodPrice = 2n;
 const bidMax = 64n;
 const rebidMs = 2_000;
 
-function featuresAtTop({ world, laws }: Scene): RulesFeatures {
+export function featuresAtTop({ world, laws }: Scene): RulesFeatures {
   return featuresOf(versionAt(laws.top.header, world.network.rules.genesis));
 }
 
@@ -84,8 +86,16 @@ function submit(scene: Scene, node: SimNode, signed: SignedTransaction): void {
     scene.counts[signed.transaction.price === 0n ? 'freeIntoFullPool' : 'paidIntoFullPool'] += 1;
 }
 
-/** Sends a transaction until it is final, each time to a random node and with a higher price. */
-function* send(scene: Scene, account: number, actions: readonly Action[]): Actor {
+/**
+ * Sends a transaction until it is final, each time to a random node and with a higher price.
+ * @param outcomes - The codes with which it may fail, and null if it may succeed.
+ */
+export function* send(
+  scene: Scene,
+  account: number,
+  actions: readonly Action[],
+  outcomes: readonly (string | null)[] = [null],
+): Actor {
   const { world, laws, pick } = scene;
   const name = { account: world.network.keys(account).publicKey, nonce: scene.serial() };
   let bid = pick.percent(15) ? floodPrice : 2n * floodPrice;
@@ -104,8 +114,9 @@ function* send(scene: Scene, account: number, actions: readonly Action[]): Actor
     submit(scene, up[pick.below(up.length)]!, sign(scene, account, fields));
     sentMs = world.now;
   }
-  const failure = laws.outcomeOf(name);
-  if (failure !== null) world.checker.violate('users', `a transaction failed with ${failure}`);
+  const failure = laws.outcomeOf(name) ?? null;
+  if (!outcomes.includes(failure))
+    world.checker.violate('users', `a transaction ended with ${failure ?? 'success'}`);
 }
 
 /** The owner of a node stakes a bond, and waits until the node has a seat. */
@@ -114,11 +125,12 @@ export function* newcomer(scene: Scene, node: number): Actor {
   const { publicKey } = keys(node);
   const offer = offerSeat(keys(node), publicKey, rules.network);
   yield* send(scene, node, [{ kind: 'join', ...offer, bond: rules.genesis.leastBond! }]);
-  const isSeated = (): boolean => {
-    const cursor = new StateCursor(scene.laws.top.map);
-    return seatIndex(cursor.seats(cursor.epoch()!.seats)!, keys(node)) !== null;
-  };
-  while (!isSeated()) yield;
+  while (!isSeated(scene, node)) yield;
+}
+
+export function isSeated({ world, laws }: Scene, node: number): boolean {
+  const cursor = new StateCursor(laws.top.map);
+  return seatIndex(cursor.seats(cursor.epoch()!.seats)!, world.network.keys(node)) !== null;
 }
 
 function onlyEntryKey(map: StateMap, owner: Uint8Array): string {

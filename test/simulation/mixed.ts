@@ -3,8 +3,9 @@
  * Meanwhile a seat joins, the rules change, an outsider keeps the transaction pools full, and the
  * network, the nodes and one seat misbehave.
  *
- * A seed decides everything. `mixed-clients.ts` has the actors, and `mixed-laws.ts` has the models of
- * tokens, tables and machines. The invariants of `checker.ts` and `epoch-laws.ts` apply too.
+ * A seed decides everything. `mixed-clients.ts` and `mixed-decisions.ts` have the actors, and
+ * `mixed-laws.ts` has the models of tokens, tables and machines.
+ * The invariants of `checker.ts` and `epoch-laws.ts` apply too.
  */
 
 import { jobId } from '../../protocol/job/job.ts';
@@ -28,6 +29,7 @@ import {
   tableOwner,
   userAccounts,
 } from './mixed-clients.ts';
+import { coOwners, voters } from './mixed-decisions.ts';
 import { MixedLaws } from './mixed-laws.ts';
 import { type Cut, loadTwin } from './mutant.ts';
 import { simulatedJob, simulatedNetwork } from './network.ts';
@@ -48,6 +50,8 @@ export type MixedCase = {
   readonly partition: boolean;
   /** Two tables with several batches and two machines, instead of one of each. */
   readonly isLarge: boolean;
+  /** Whether owners seal a table, and validators expel the last initial seat. */
+  readonly hasDecisions: boolean;
 };
 
 /** A replica implementation, and the number of transactions that fill its pool. */
@@ -91,6 +95,7 @@ export function mixedCaseOf(seed: number): MixedCase {
     crashes: percent(35),
     partition: percent(25),
     isLarge: percent(3),
+    hasDecisions: seed % 7 === 0,
   };
 }
 
@@ -179,16 +184,22 @@ function* submitter({ world, laws, pick, serial, counts }: Scene): Actor {
   }
 }
 
-function usersOf(scene: Scene, { isLarge }: MixedCase): Map<string, Actor> {
+function* seatChanges(scene: Scene, hasDecisions: boolean): Actor {
+  yield* newcomer(scene, seats);
+  if (hasDecisions) yield* voters(scene, seats - 1);
+}
+
+function usersOf(scene: Scene, { isLarge, hasDecisions }: MixedCase): Map<string, Actor> {
   const [first, second, third, fourth] = userAccounts;
   const users = new Map([
-    ['join', newcomer(scene, seats)],
+    ['seats', seatChanges(scene, hasDecisions)],
     ['machine', machineOwner(scene, first, isLarge ? 4 : 1 + scene.pick.below(2))],
     ['table', tableOwner(scene, second, isLarge ? 3 : 1)],
     ['writer', orderWriter(scene, third, isLarge ? 4 : 2)],
     ['second writer', orderWriter(scene, fourth, 1)],
   ]);
   if (isLarge || scene.pick.percent(25)) users.set('job', submitter(scene));
+  if (hasDecisions) users.set('owners', coOwners(scene, [second, third, fourth]));
   if (isLarge) {
     users.set('second machine', machineOwner(scene, third, 3));
     users.set('second table', tableOwner(scene, fourth, 2));
@@ -233,7 +244,14 @@ export function runMixed(
     capacity: build.capacity,
     serial: () => ++serial,
     tables: [],
-    counts: { rebids: 0, jobs: 0, paidIntoFullPool: 0, freeIntoFullPool: 0 },
+    counts: {
+      rebids: 0,
+      jobs: 0,
+      seals: 0,
+      expulsions: 0,
+      paidIntoFullPool: 0,
+      freeIntoFullPool: 0,
+    },
   };
   const users = usersOf(scene, one);
   const background = [flooder(scene), ...world.nodes.map((node) => holder(scene, node))];

@@ -36,6 +36,8 @@ test('mixed worlds have no violation', () => {
     'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
     jobs: 6,
+    seals: 6,
+    expulsions: 2,
     crashes: 12,
     partitions: 4,
     lies: 20,
@@ -68,6 +70,7 @@ describe('planted bugs are caught', () => {
     crashes: false,
     partition: false,
     isLarge: false,
+    hasDecisions: true,
   };
 
   test('without a planted bug, the same world has no violation and is reproducible', () => {
@@ -121,6 +124,20 @@ describe('planted bugs are caught', () => {
       text: 'cursor.useNonce(account, nonce, latestMs);',
       by: '',
       pattern: /^nonces: /,
+    },
+    {
+      bug: 'one owner can seal a shared table',
+      file: 'ledger/tables/owners.ts',
+      text: 'pending.length >= threshold',
+      by: 'pending.length >= 1',
+      pattern: /^owners: /,
+    },
+    {
+      bug: 'two votes pass a motion',
+      file: 'ledger/epochs/motions.ts',
+      text: '>= quorum(cursor.members().length)',
+      by: '>= 2',
+      pattern: /^motions: /,
     },
     {
       bug: 'a new table is refused',
