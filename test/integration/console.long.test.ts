@@ -48,11 +48,7 @@ beforeAll(async () => {
   for (const app of [open, guarded, watched]) listening.push(await startApi({ app, ...place }));
   // A checkout builds the page on its first request, which can time out on a busy machine.
   for (const app of [open, guarded, watched])
-    await until(
-      'the page is built',
-      async () => (await ask(app, '/', { headers: html })).ok,
-      300_000,
-    );
+    await until('the page is built', async () => (await ask(app, '/', { headers: html })).ok);
   if (chromiumPath !== null) browser = await startChromium(chromiumPath);
 });
 afterAll(async () => {

@@ -19,9 +19,9 @@ const { place, directory, bytesOf, command, startDev } = releasedPlace();
 test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
-  await until('the rules change', async () => (await client.status()).rules === 4);
+  await until('the rules change', async () => (await client.status()).rules === 5);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
-    version: 4,
+    version: 5,
     ready: [],
   });
   expect((await first.stop()).exitCode).toBe(0);
@@ -43,7 +43,7 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
     false,
   ]);
   expect(await rules('--ready 4')).toEqual({ own: 4 });
-  for (const version of [2, 3, 5])
+  for (const version of [2, 3, 6])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
   expect(await rules('--ready four')).toBe('USAGE');
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
@@ -57,16 +57,16 @@ test('unknown rules are refused in commands, in the library and in a genesis fil
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
   };
   const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
-  writeFileSync(join(directory, 'five.cbor'), genesisCodec.encode({ ...genesis, version: 5 }));
+  writeFileSync(join(directory, 'six.cbor'), genesisCodec.encode({ ...genesis, version: 6 }));
   const refusals = {
-    'dev --rules 5': 'USAGE',
-    'run primes --rules 5': 'USAGE',
-    'genesis new --rules 5': 'USAGE',
-    'node start --observer --data-dir five --genesis five.cbor': 'GENESIS_VERSION',
+    'dev --rules 6': 'USAGE',
+    'run primes --rules 6': 'USAGE',
+    'genesis new --rules 6': 'USAGE',
+    'node start --observer --data-dir six --genesis six.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
-  await expect(async () => startNetwork({ rules: 5 })).rejects.toThrow(
-    'rules: expected 1 to 4, not 5',
+  await expect(async () => startNetwork({ rules: 6 })).rejects.toThrow(
+    'rules: expected 1 to 5, not 6',
   );
 });

@@ -118,7 +118,7 @@ function scene(seed: number, machine = realMachine) {
 test('nodes skip pruned history, and lost disks are restored, without a violation', async () => {
   let openJobs = 0;
   let changes = 0;
-  for (let seed = 0; seed < rounds(3); seed++) {
+  for (let seed = 0; seed < rounds(4, 2); seed++) {
     const { world, laws, pick, work, prune, skip, catchesUp } = scene(seed);
     work(12_000);
     const absent = world.nodes[pick.below(5)]!;

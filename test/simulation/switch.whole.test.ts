@@ -163,7 +163,7 @@ test('if f false signers go silent after a switch, the chain halts until a quoru
 });
 
 test.each([2, 4])(
-  'from rules %i, a node without version 5 stops once it is final, even if far behind',
+  'from rules %i, a node without version 6 stops once it is final, even if far behind',
   (version) => {
     const later = { release: 'later', ready: 6 } as const;
     const scene = switchWorld({ seats: 7 }, { version, newcomers: 1 }, (at) =>
@@ -171,19 +171,19 @@ test.each([2, 4])(
     );
     scene.world.bury(scene.world.nodes[7]!);
     expect(reaches(scene, 3)).toBe(true);
-    expect([...scene.stopped]).toEqual([[6, 5]]);
+    expect([...scene.stopped]).toEqual([[6, 6]]);
     // After a restart, the node gets the same notice again.
     for (const at of [6, 7]) scene.restart(at, {});
     scene.world.run(60_000, () => scene.stopped.size === 2);
     expect(scene.stopped).toEqual(
       new Map([
-        [6, 5],
-        [7, 5],
+        [6, 6],
+        [7, 6],
       ]),
     );
     scene.restart(6, later);
     expect(reaches(scene, scene.top(0).epoch + 1)).toBe(true);
-    expect([versionsOf(scene).slice(0, 7), scene.violations()]).toEqual([Array(7).fill(5), []]);
+    expect([versionsOf(scene).slice(0, 7), scene.violations()]).toEqual([Array(7).fill(6), []]);
   },
 );
 

@@ -96,7 +96,7 @@ export const genesisNew = defineCommand({
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
-      describe: `Maximum total size of all tables; 0 allows no rows (rules 4; default: ${defaultTableBytes / 2 ** 30} GiB).`,
+      describe: `Maximum total size of all tables; 0 allows no rows (from rules 4 on; default: ${defaultTableBytes / 2 ** 30} GiB).`,
       min: 0,
       max: 2 ** 50,
     },
@@ -219,7 +219,7 @@ function checkAdmits(flag: string, rules: number, hasEpochs: boolean): void {
   if (!featuresOf(rules).guardedSeats)
     throw usageError(
       `${flag} is not possible with rules ${rules}`,
-      'It needs rules 4. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
+      'It needs rules 4 or later. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
     );
   if (!hasEpochs)
     throw usageError(

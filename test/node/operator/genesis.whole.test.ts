@@ -119,11 +119,11 @@ test('an existing genesis is not overwritten without --force', async () => {
   }
 });
 
-test('a new network has version 4, unless it is free and open to all or asks for version 1', async () => {
+test('a new network has version 5, unless it is free and open to all or asks for version 1', async () => {
   const words = ['--validator', ...four];
   // The only submitter cannot afford two seats, which would be enough to halt the network.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
-    version: 4,
+    version: 5,
     epochMs: 86_400_000,
     leastBond: 501n,
   });
@@ -134,7 +134,7 @@ test('a new network has version 4, unless it is free and open to all or asks for
   const free = [...words, '--contracts', 'none'];
   expect(await made(free)).toMatchObject({ version: 1 });
   expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
-    version: 4,
+    version: 5,
     epochMs: 0,
   });
 });
@@ -331,7 +331,7 @@ test('a genesis with any byte changed is rejected or has a different network id'
   }
   writeFileSync(file, new Uint8Array(2 ** 21));
   await expect(readGenesis(file)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 5 }));
+  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 6 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
     message: expect.stringMatching(/protocol version 5; .* version 4$/),

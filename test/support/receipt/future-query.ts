@@ -1,4 +1,5 @@
 /** Honest receipts of a query, as a release with other SQL versions would issue them. */
+
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { currentVersions, type SqlVersions } from '../../../node/sql/features.ts';
 import { writeParameters } from '../../../node/sql/planner/parameters.ts';
@@ -8,9 +9,12 @@ import { readClaim, writeClaim } from '../../../node/sql/planner/stages/claim.ts
 import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
+import { devWorld } from '../ledger/world.ts';
 
 import { jobReceipts, mapStage, plannedQuery, runPlanned, stagedReceipt } from './staged-scene.ts';
 
+/** The last rules that the verifier of 0.3.0 knows. */
+const rules = 4;
 export const tableFile = 'k,v\n1,20\n2,22\n';
 const query = 'select sum(v) from t';
 const plan = await plannedQuery(query, { t: tableFile });
@@ -20,7 +24,10 @@ const claimed = readClaim(plan.claim, currentVersions)!;
 export async function stagedWith(stated: SqlVersions, built = stated): Promise<Uint8Array> {
   const claim = writeClaim(claimed, stated);
   const program = stageProgram(await sqlEngine(built));
-  return stagedReceipt(claim, runPlanned({ ...plan, claim }), { program: { program } });
+  return stagedReceipt(claim, runPlanned({ ...plan, claim }), {
+    world: devWorld(4, rules),
+    program: { program },
+  });
 }
 
 /** @param stated - The versions in the parameters. @param built - Those of the engine that ran. */
@@ -35,5 +42,8 @@ export async function singleJobWith(stated: SqlVersions, built = stated): Promis
     items: 1,
     values: [mapStage(parameters, item!)],
   };
-  return jobReceipts([job], { program: { program: await sqlEngine(built) } })[0]!;
+  return jobReceipts([job], {
+    world: devWorld(4, rules),
+    program: { program: await sqlEngine(built) },
+  })[0]!;
 }

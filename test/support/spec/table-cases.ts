@@ -249,6 +249,15 @@ export const tableTypes: readonly WireType[] = [
     'signed transaction with a table in rules 5',
   ),
   wireType(
+    signedTransactionCodec,
+    (d) => {
+      const { transaction, signature } = transactionWith(change)(d);
+      const motion = d.pick([{ kind: 'restrict' }, { kind: 'expel', key: d.digest() }] as const);
+      return { transaction: { ...transaction, actions: [motion] }, signature };
+    },
+    'signed transaction with a motion',
+  ),
+  wireType(
     tableProofCodec,
     (d) => ({
       magic: tableProofMagic,

@@ -120,7 +120,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     nextEpoch(world);
     expect(refusal(switchItem(world)), 'in the second block').toBe('BLOCK_SWITCH');
     closeEpoch(world);
-    for (const other of [1, 2, 3, 5])
+    for (const other of [1, 2, 3, 6])
       expect(refusal(switchItem(world, { version: other })), `${other}`).toBe('BLOCK_SWITCH');
     const valid = switchItem(world);
     expect(verdictOn(world, [valid], { items: [valid, valid] })).toBe('BLOCK_ITEM_MALFORMED');
