@@ -53,7 +53,7 @@ const protocolPackages: Readonly<Record<string, RegExp>> = {
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
-  [/^#job-host$/, 'node/client/(jobs|verify)/library.ts'],
+  [/^#job-host$/, 'node/client/((jobs|verify)/library|tables/tables).ts'],
   [/^#python-tools$/, 'node/client/verify/library.ts'],
   [/^classic-level$/, 'node/storage/'],
   [/^(idb|ignore|ws|node-diff3)$/, 'node/collections/'],

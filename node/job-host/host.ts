@@ -17,13 +17,20 @@
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { nativeSha256 } from '../base/crypto.ts';
+import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
+import { nativeSha256, nativeSuite } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
 import type { LawFinder } from '../client/verify/request.ts';
 import { type FileSink, isPrefix } from '../outputs/files.ts';
 import { checkFolder, folderSink } from '../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
+
+/** Also makes hashing native. */
+export function fastestSuite(): CryptoSuite {
+  installSha256(nativeSha256);
+  return nativeSuite;
+}
 
 export function openHost(options: HostOptions): JobHost {
   installSha256(nativeSha256);

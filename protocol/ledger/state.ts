@@ -124,10 +124,13 @@ export const stateKeys = {
   sets: () => utf8('sets'),
 };
 
+// Reading the `buffer` of each new short array would move that array out of the heap, which is slow.
+const wordBytes = new Uint8Array(8);
+const wordView = new DataView(wordBytes.buffer);
+
 export function uint64Big(value: bigint): Uint8Array {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, value);
-  return bytes;
+  wordView.setBigUint64(0, value);
+  return wordBytes.slice();
 }
 
 // Decoding is pure, and the map returns the same bytes object for as long as a value is unchanged.

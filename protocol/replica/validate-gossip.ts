@@ -70,10 +70,11 @@ export function readGossip(topic: Topic, bytes: Uint8Array): GossipMessage | nul
 function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
   switch (topic) {
     case 'jobs': {
-      const job = tryDecode(signedJobCodec, bytes);
-      if (job !== null) return { topic, item: { kind: 'job', signed: job } };
+      // A failed attempt is expensive, so the more frequent kind comes first.
       const signed = tryDecode(signedTransactionCodec, bytes);
-      return signed === null ? null : { topic, item: { kind: 'transaction', signed } };
+      if (signed !== null) return { topic, item: { kind: 'transaction', signed } };
+      const job = tryDecode(signedJobCodec, bytes);
+      return job === null ? null : { topic, item: { kind: 'job', signed: job } };
     }
     case 'proposals': {
       const proposal = tryDecode(proposalCodec, bytes);

@@ -1,8 +1,15 @@
 /** The host of jobs in a web page, which has no files: `#job-host` resolves to it outside Node. */
+
+import { portableSuite } from '../../../protocol/crypto/signature.ts';
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import { invalidOptions } from '../../program/job-error.ts';
 import type { HostOptions, JobHost, StoredBytes } from './host.ts';
 
 export const findBrokenLaw = undefined;
+
+export function fastestSuite(): CryptoSuite {
+  return portableSuite;
+}
 
 export function openHost({ emit }: HostOptions): JobHost {
   const unavailable = async (): Promise<never> => {

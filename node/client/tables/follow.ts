@@ -180,7 +180,7 @@ async function followTable<T>(
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
 export async function provedAfter(
-  { node, trust, signal, network }: TableSession,
+  { node, trust, suite, signal, network }: TableSession,
   latestMs: number,
   keys: readonly Uint8Array[],
 ): Promise<{ readonly cursor: StateCursor; readonly proofs: readonly Uint8Array[] } | 'open'> {
@@ -189,7 +189,7 @@ export async function provedAfter(
   let reached = { epoch: 0, height: 0 };
   for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
-    const { proved, proof, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
+    const { proved, proof, code } = auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
     if (proved === null) throw new TableError(code!, 'a proof for the table is invalid');
     if (!sameBytes(proved.key, key)) throw wrongAnswer('a proof of another entry');
     if (!sameBytes(proved.network, network)) throw wrongAnswer('a proof of another network');

@@ -39,11 +39,14 @@ export function nullIfUnavailable(error: unknown): null {
 }
 
 function audited(
-  { trust, network }: TableSession,
+  { trust, suite, network }: TableSession,
   table: Uint8Array,
   bytes: Uint8Array,
 ): ProvedOfTable & { readonly blockTimeMs: number } {
-  const { proved, code, findings, state } = auditTableProof(bytes, trust, { nowMs: Date.now() });
+  const { proved, code, findings, state } = auditTableProof(bytes, trust, {
+    suite,
+    nowMs: Date.now(),
+  });
   if (proved === null)
     throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
   if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
@@ -202,9 +205,9 @@ async function headWithoutPage(
   session: TableSession,
   table: Uint8Array,
 ): Promise<{ readonly head: TableHead; readonly blockTimeMs: number }> {
-  const { node, trust, signal, network } = session;
+  const { node, trust, suite, signal, network } = session;
   const bytes = await node.stateProof(tableKeys.head(table), { signal }).catch(nullIfUnavailable);
-  const audit = bytes && auditStateProof(bytes, trust, { nowMs: Date.now() });
+  const audit = bytes && auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
   const found = audit?.proved && headOfEntry(audit.proved);
   if (found && sameBytes(found.table, table) && sameBytes(audit.proved.network, network)) {
     const { head } = found;

@@ -1,4 +1,5 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
@@ -28,6 +29,7 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly network: Uint8Array;
   readonly account: Uint8Array;
   readonly trust: Trust;
+  readonly suite: CryptoSuite;
   readonly signal: AbortSignal;
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;
