@@ -2,7 +2,7 @@
 import {
   admitTransaction,
   type SignedTransaction,
-  transactionId,
+  transactionHexId,
 } from '../../protocol/account/transaction.ts';
 import { type Hex, hex } from '../../protocol/bytes.ts';
 import { accept, ignore, reject, type Verdict } from '../../protocol/errors.ts';
@@ -56,14 +56,14 @@ export function createTransactionBook(): TransactionTracker {
     find,
     chain: () => last,
     add: (signed) => {
-      const id = hex(transactionId(signed.transaction));
+      const id = transactionHexId(signed.transaction);
       submitted.set(id, find(id) ?? { signed, height: null });
     },
     follow: (blocks, chain, charges) => {
       last = chain;
       for (const { header, items } of blocks)
         for (const signed of transactionsIn(items)) {
-          const id = hex(transactionId(signed.transaction));
+          const id = transactionHexId(signed.transaction);
           const entry = submitted.get(id) ?? { signed, height: null };
           entry.height = header.height;
           entry.charge = charges?.get(id);
@@ -96,7 +96,7 @@ export function transactionAnswers(
   };
   return {
     submitTransaction: (signed) => {
-      const id = hex(transactionId(signed.transaction));
+      const id = transactionHexId(signed.transaction);
       const known = find(id);
       // A pending transaction may still be ordered, even if it would be refused right now.
       const isWaiting = driver.state().pool.transactions.own.has(id);

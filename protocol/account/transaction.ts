@@ -12,8 +12,9 @@
  * chain (`../ledger/accounts/transactions.ts`). To add a kind of action, add a variant to
  * `actionShape` here and an entry to `applied` there. The rules are in spec/protocol/account.md.
  */
+
 import { mark } from '../assert.ts';
-import { sameBytes } from '../bytes.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
@@ -162,6 +163,15 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
 export function transactionId(transaction: Transaction): Digest {
   mark('Q1');
   return hash('transaction', transactionCodec.encode(transaction));
+}
+
+const hexIds = /* @__PURE__ */ new WeakMap<Transaction, Hex>();
+
+/** The id in hexadecimal. It is cached, because a node looks up each transaction many times. */
+export function transactionHexId(transaction: Transaction): Hex {
+  let id = hexIds.get(transaction);
+  if (id === undefined) hexIds.set(transaction, (id = hex(transactionId(transaction))));
+  return id;
 }
 
 /**

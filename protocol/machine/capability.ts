@@ -12,12 +12,10 @@ export function builtInAddress(name: BuiltInName): Uint8Array {
   return hash('machine', name);
 }
 
-const builtIns = /* @__PURE__ */ new Map(
-  /* @__PURE__ */ builtInNames.map((name) => [hex(builtInAddress(name)), name]),
-);
+const builtInAddresses = /* @__PURE__ */ builtInNames.map(builtInAddress);
 
 export function builtInAt(address: Uint8Array): BuiltInName | null {
-  return builtIns.get(hex(address)) ?? null;
+  return builtInNames.find((_, at) => sameBytes(builtInAddresses[at]!, address)) ?? null;
 }
 
 /** An unrestricted capability, as created by its target. */

@@ -1,6 +1,6 @@
 /** Finalizes blocks: advances the base of the block tree and prunes everything that is now obsolete. */
 
-import { transactionId } from '../account/transaction.ts';
+import { transactionHexId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { type Hex, hex, unhex } from '../bytes.ts';
 import type { Certificate } from '../consensus/message.ts';
@@ -130,7 +130,7 @@ function chargesOf({ items, chain }: TreeEntry): readonly (readonly [Hex, Charge
   const cursor = new StateCursor(chain!.map);
   return transactionsIn(items!).flatMap(({ transaction }) => {
     const charge = cursor.charge(transaction.account, transaction.nonce).get();
-    return charge === null ? [] : [[hex(transactionId(transaction)), charge] as const];
+    return charge === null ? [] : [[transactionHexId(transaction), charge] as const];
   });
 }
 

@@ -1,6 +1,6 @@
 /** Proposes a block in the views that our seat leads. */
 
-import { transactionId } from '../account/transaction.ts';
+import { transactionHexId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import { type BlockRef, certificateId } from '../consensus/message.ts';
@@ -247,7 +247,7 @@ const alwaysInvalid = new Set([
 function noteRefused({ pool, final }: ReplicaState, left: Draft['left']): void {
   for (const { item, code } of left) {
     if (item.kind !== 'transaction' || code.startsWith('BLOCK_')) continue;
-    const id = hex(transactionId(item.signed.transaction));
+    const id = transactionHexId(item.signed.transaction);
     noteTrial(pool.transactions, id, { code, work: 0, height: final.header.height });
   }
 }

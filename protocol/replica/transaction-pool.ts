@@ -14,7 +14,7 @@
 import {
   isLegacyTransaction,
   type SignedTransaction,
-  transactionId,
+  transactionHexId,
 } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
@@ -158,7 +158,7 @@ export function tryTransaction(
 }
 
 export function isWaiting({ waiting }: TransactionPool, signed: SignedTransaction): boolean {
-  return waiting.has(hex(transactionId(signed.transaction)));
+  return waiting.has(transactionHexId(signed.transaction));
 }
 
 const unranked = -1n;
@@ -257,7 +257,7 @@ export function insertTransaction(
   trial: Trial = { code: null, work: 0, height: 0 },
   claim: Reservation | null = trial.bid?.reservation ?? null,
 ): 'kept' | PoolRefusal {
-  const id = hex(transactionId(signed.transaction));
+  const id = transactionHexId(signed.transaction);
   if (!pool.waiting.has(id)) {
     const placement = placementOf(pool, signed, trial, claim);
     if (typeof placement === 'string') return placement;

@@ -11,8 +11,7 @@
  * - `addresses.ts` publishes and looks up signed address records.
  */
 
-import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
-import { hex } from '../../../protocol/bytes.ts';
+import { type SignedTransaction, transactionHexId } from '../../../protocol/account/transaction.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
@@ -159,7 +158,7 @@ type Followed = TransactionOutcome & {
   readonly isHeldUp: boolean;
 };
 
-const idOf = ({ transaction }: SignedTransaction): string => hex(transactionId(transaction));
+const idOf = ({ transaction }: SignedTransaction): string => transactionHexId(transaction);
 
 async function follow(
   bidder: Bidder,

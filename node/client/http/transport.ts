@@ -106,7 +106,8 @@ export function createTransport(options: TransportOptions): Transport {
   const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const answerMs = options.answerMs ?? answerMsDefault;
   const retries = options.retries ?? retriesDefault;
-  const shared: Shared = { base, send, answerMs, token: options.token, answers: 0 };
+  const closed = new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' });
+  const shared: Shared = { closed, base, send, answerMs, token: options.token, answers: 0 };
   const pauseMs = options.pauseMs ?? pauseMsDefault;
   const delayMs = (failures: number): number =>
     jitter(backoffMs(failures, pauseMs, pauseMs * pauseFactorMax));
@@ -134,6 +135,8 @@ type Shared = {
   readonly send: Fetch;
   readonly answerMs: number;
   readonly token: string | undefined;
+  /** Ends every request. It is shared, because creating an error takes a stack trace. */
+  readonly closed: ClientError;
   /** Number of responses that have started so far. */
   answers: number;
 };
@@ -172,7 +175,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     awakeTimer(ms, () => control.abort(timeout(ms, what)));
   const close = (): void => {
     signal?.removeEventListener('abort', follow);
-    control.abort(new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' }));
+    control.abort(shared.closed);
   };
   const ms = request.answerMs ?? shared.answerMs;
   let timer: AwakeTimer | undefined;

@@ -6,9 +6,8 @@
  * only once it has the input, so the peer that sent it is the peer to ask and to rate-limit.
  * @see spec/protocol/storage.md B26
  */
-import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
+import { type SignedTransaction, transactionHexId } from '../../../protocol/account/transaction.ts';
 import { mark } from '../../../protocol/assert.ts';
-import { hex } from '../../../protocol/bytes.ts';
 import { isCid } from '../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax, programBytesMax } from '../../../protocol/params.ts';
 import { type Semaphore, semaphore } from '../../base/async.ts';
@@ -95,7 +94,7 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
     lacks,
     bring: async (signed, source) => {
       mark('B26');
-      const id = hex(transactionId(signed.transaction));
+      const id = transactionHexId(signed.transaction);
       const peer = source?.peer ?? null;
       const own = sources.get(peer) ?? {
         places: semaphore(sourceFetchCountMax),
