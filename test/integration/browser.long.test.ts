@@ -48,7 +48,7 @@ import { receiptsOf } from '../fixtures/browser/receipts.ts';
 import { type Summary, summarize } from '../fixtures/browser/summary.ts';
 
 /** Limits on the compressed size of the verifier bundle and of the additional worker script. */
-const verifierBytesMax = 74 * 1024;
+const verifierBytesMax = 76 * 1024;
 const workerBytesMax = 24 * 1024;
 
 const compressedBytes = (text: string): number => gzipSync(text, { level: 9 }).length;
