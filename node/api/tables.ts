@@ -3,12 +3,12 @@
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { approvalsOf } from '../../protocol/ledger/tables/owners.ts';
 import {
   orderEntryCodec,
   orderKeys,
   orderStore,
 } from '../../protocol/ledger/tables/order-store.ts';
+import { approvalsOf } from '../../protocol/ledger/tables/owners.ts';
 import {
   type TableHead,
   type TransitionRecord,

@@ -334,7 +334,7 @@ test('a genesis with any byte changed is rejected or has a different network id'
   writeFileSync(file, genesisCodec.encode({ ...genesis, version: 6 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
-    message: expect.stringMatching(/protocol version 5; .* version 4$/),
+    message: expect.stringMatching(/protocol version 6; .* version 5$/),
   });
   const twice = { ...genesis, seats: [...genesis.seats.slice(0, 3), genesis.seats[0]!] };
   writeFileSync(file, genesisCodec.encode(twice));

@@ -28,13 +28,13 @@ import {
   stateKeyKinds,
 } from '../../../protocol/ledger/state-entry.ts';
 import { eraCountMax, erasKey, tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
-import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
 import {
   type OrderStore,
   orderPageCount,
   orderStore,
   waitingOrderCountMax,
 } from '../../../protocol/ledger/tables/order-store.ts';
+import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
 import {
   dueCountMax,
   placeCountMax,
