@@ -8,7 +8,7 @@ import { endsOf, wreakHavoc } from '../support/nodes/random-kills.ts';
 const rounds = Number(process.env.ROUNDS ?? 100);
 const seed = Number(process.env.SEED ?? 1);
 
-test.each([1, 2, 5])(
+test.each([1, 2, 4, 5])(
   'survives repeatedly killing and restarting two of seven nodes under rules %i',
   async (rules) => {
     const fleet = await startFleet(7, { rules });

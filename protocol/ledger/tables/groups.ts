@@ -17,7 +17,7 @@ import { roomFor } from './deposit.ts';
 import { dropTask } from './job-slots.ts';
 import { failRun, leaveRun } from './lifecycle.ts';
 import { failOrder } from './order-outcomes.ts';
-import { inRotation, queuedOrders, removeOrders } from './order-queue.ts';
+import { inRotation, readyOrders, removeOrders } from './order-queue.ts';
 import { orderStore, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { type TableRun, tableStore } from './store.ts';
@@ -42,7 +42,7 @@ export function orderGroup(
   const { cursor, rules, price, timeMs } = ledger;
   const head = tableStore(cursor).head(table).get()!;
   const store = orderStore(cursor, table);
-  const next = inRotation(queuedOrders(store))
+  const next = inRotation(readyOrders(store))
     .slice(0, groupOrderCountMax)
     .map((name) => waitingOrder(store, name));
   const refused = next.filter((order) => orderFault(head, order) !== null);
@@ -74,6 +74,7 @@ export function orderGroup(
     },
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
     isHeld: false,
+    isCanceled: false,
     result: null,
     earners: [],
   });
@@ -128,6 +129,7 @@ export function afterGroup(
   );
   if (tableStore(ledger.cursor).head(table).get()!.isDeleted)
     failRun(ledger, table, 'TABLE_DELETED');
+  else if (group.isCanceled) failRun(ledger, table, 'TABLE_CANCELLED');
   else if (result.results.every(({ failure }) => failure !== null))
     failRun(ledger, table, noSuccessCode);
   else if (group.isHeld && isSameSeats) completeRun(ledger, table, result);

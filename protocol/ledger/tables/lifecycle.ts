@@ -10,6 +10,7 @@ import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { sizeOf, tableDepositOf } from './deposit.ts';
 import { askForPlace } from './job-slots.ts';
 import { endGroup } from './order-outcomes.ts';
+import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
 import { groupWriter, isGroup, orderStore } from './order-store.ts';
 import { isOwner, useApprovals } from './owners.ts';
 import { advanceHead, newRun, type UnstagedRun, writeRecord } from './records.ts';
@@ -47,15 +48,17 @@ export function requestFault(
 }
 
 /**
- * Begins a group or the first queued batch, unless the table has a run. The two kinds alternate.
+ * Begins a group or the first queued batch, unless the table has a run. The two kinds alternate,
+ * except that neither overtakes the other kind from the same writer.
  * @see spec/protocol/table.md Z37; orders.md Z63
  */
 export function beginNext(ledger: TaskLedger, table: Uint8Array, followsGroup = false): void {
   const store = tableStore(ledger.cursor);
   if (store.run(table).get() !== null) return;
   const queue = store.queue(table).get();
-  const hasOrders = orderStore(ledger.cursor, table).count().get() !== null;
-  if (queue !== null && (followsGroup || !hasOrders))
+  const ready = readyOrders(orderStore(ledger.cursor, table));
+  const hasOrders = ready.length > 0;
+  if (queue !== null && (followsGroup || !hasOrders) && countOwn(ready, queue[0]!.writer) === 0)
     beginBatch(ledger, table, queue[0]!, queue.slice(1));
   else if (hasOrders) beginGroup(ledger, table);
 }
@@ -87,6 +90,7 @@ function beginBatch(
   const store = tableStore(ledger.cursor);
   mark('Z37');
   store.queue(table).set(rest.length > 0 ? rest : null);
+  releaseOrders(orderStore(ledger.cursor, table), request.writer, 0);
   const head = store.head(table).get()!;
   const input = {
     root: head.root,

@@ -5,29 +5,56 @@ import {
   type OrderName,
   type OrderStore,
   orderPageCount,
+  type QueuedOrder,
   waitingOrderCountMax,
 } from './order-store.ts';
 
 /** Places for writers that have no waiting order. */
 const reservedCount = 512;
 
-export function queuedOrders(store: OrderStore): readonly OrderName[] {
-  const names: OrderName[] = [];
+export function queuedOrders(store: OrderStore): readonly QueuedOrder[] {
+  const names: QueuedOrder[] = [];
   const count = store.count().get() ?? 0;
   for (let page = 0; names.length < count; page++) names.push(...store.page(page).get()!);
   return names;
 }
 
+/** The orders that do not wait for a bulk batch of their writer. */
+export function readyOrders(store: OrderStore): readonly OrderName[] {
+  return queuedOrders(store).filter(({ ahead }) => ahead === 0);
+}
+
+export function countOwn(
+  entries: readonly Pick<OrderName, 'writer'>[],
+  writer: Uint8Array,
+): number {
+  return entries.filter((entry) => sameBytes(entry.writer, writer)).length;
+}
+
+/** Notes that a bulk batch has left its queue. `rank` is its index among those of its writer. */
+export function releaseOrders(store: OrderStore, writer: Uint8Array, rank: number): void {
+  const isBehind = (order: QueuedOrder): boolean =>
+    order.ahead > rank && sameBytes(order.writer, writer);
+  const count = store.count().get() ?? 0;
+  for (let page = 0; page * orderPageCount < count; page++) {
+    const orders = store.page(page).get()!;
+    if (orders.some(isBehind))
+      store
+        .page(page)
+        .set(orders.map((one) => (isBehind(one) ? { ...one, ahead: one.ahead - 1 } : one)));
+  }
+}
+
 /** Returns false if there is no place. No writer gets more places than remain for the others. */
-export function appendOrder(store: OrderStore, { writer, tag }: OrderName): boolean {
+export function appendOrder(store: OrderStore, { writer, tag }: OrderName, ahead: number): boolean {
   const count = store.count().get() ?? 0;
   const shared = waitingOrderCountMax - reservedCount - count;
   if (count >= shared) {
-    const own = queuedOrders(store).filter((name) => sameBytes(name.writer, writer)).length;
+    const own = countOwn(queuedOrders(store), writer);
     if (count === waitingOrderCountMax || own >= Math.max(shared, 1)) return false;
   }
   const page = store.page(Math.floor(count / orderPageCount));
-  page.set([...(page.get() ?? []), { writer, tag }]);
+  page.set([...(page.get() ?? []), { writer, tag, ahead }]);
   store.count().set(count + 1);
   return true;
 }

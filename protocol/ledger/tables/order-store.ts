@@ -20,7 +20,7 @@ import {
 import { countShape } from '../../table/round-formats.ts';
 import type { StateCursor } from '../state.ts';
 import { uint64Big } from '../state.ts';
-import { transitionShape } from './store.ts';
+import { queuedCountMax, transitionShape } from './store.ts';
 
 /** The number of waiting orders that one entry of the state lists. */
 export const orderPageCount = 32;
@@ -63,11 +63,21 @@ export const orderEntryCodec: Codec<OrderEntry> = /* @__PURE__ */ codec(
 const nameShape = struct({ writer: addressShape, tag: batchTagShape });
 export type OrderName = ShapeOf<typeof nameShape>;
 
+const queuedShape = struct({
+  writer: addressShape,
+  tag: batchTagShape,
+  /** The number of its writer's queued bulk batches that must begin first. */
+  ahead: uint(queuedCountMax + 1),
+});
+export type QueuedOrder = ShapeOf<typeof queuedShape>;
+
 const groupShape = struct({
   terms: groupTermsShape,
   orders: list(nameShape, groupOrderCountMax, 1),
   /** Whether enough seats voted for the result, so that an honest one has its pages. */
   isHeld: bool,
+  /** Its only order was canceled, so it fails when its job has ended. */
+  isCanceled: bool,
   result: nullable(groupResultShape),
   earners: list(addressShape, 4 * seatCountMax),
 });
@@ -77,7 +87,7 @@ const groupCodec = /* @__PURE__ */ codec('group', 2 * 1024 * 1024, groupShape);
 const pageCodec = /* @__PURE__ */ codec(
   'waiting orders',
   2_048,
-  list(nameShape, orderPageCount, 1),
+  list(queuedShape, orderPageCount, 1),
 );
 const countCodec = /* @__PURE__ */ codec('order count', 16, uint(waitingOrderCountMax, 1));
 const keptCodec = /* @__PURE__ */ codec(

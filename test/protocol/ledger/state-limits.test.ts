@@ -532,7 +532,10 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     },
   ),
   'table-orders': ofOrders((store) => store.count(), waitingOrderCountMax),
-  'order-page': ofOrders((store) => store.page(0), times(orderPageCount, orderName)),
+  'order-page': ofOrders(
+    (store) => store.page(0),
+    times(orderPageCount, { ...orderName, ahead: queuedCountMax + 1 }),
+  ),
   'table-group': ofOrders((store) => store.group(), {
     terms: {
       table: id,
@@ -545,6 +548,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     },
     orders: times(256, orderName),
     isHeld: true,
+    isCanceled: true,
     result: {
       ...size,
       log,

@@ -141,7 +141,7 @@ test('no writer can fill the queue', () => {
   const store = orderStore(ledger.cursor, table);
   expect(
     Array.from({ length: 1_300 }, (_, at) =>
-      appendOrder(store, { writer: hash('dev', at), tag: 0n }),
+      appendOrder(store, { writer: hash('dev', at), tag: 0n }, 0),
     ).indexOf(false),
   ).toBe(2_048 - 769);
 });
@@ -155,12 +155,56 @@ test('groups and bulk batches alternate', () => {
   );
 });
 
-test('only an order outside the running group can be canceled, and not by a stranger', () => {
+test.each([1, 2, 3, 4, 5, 6])(
+  "a writer's orders and bulk batches run in chain order (seed %i)",
+  (seed) => {
+    const draw = (...at: (string | number)[]) => hash('dev', seed, ...at)[0]!;
+    const sent = Array.from({ length: 12 }, (_, at) => {
+      const account = 1 + (draw('writer', at) % 2);
+      return draw('kind', at) % 2
+        ? order(account)
+        : ([account, world.request(table, deposit())] as const);
+    });
+    const canceled = sent.filter((_, at) => draw('cancel', at) % 4 === 0);
+    const cancels = canceled.map(
+      ([by, { tag }]) => [by, { kind: 'cancel', table, writer: world.address(by), tag }] as const,
+    );
+    expect(world.step(...sent, ...cancels).filter(Boolean)).toEqual([]);
+    ends();
+    for (const writer of [1, 2]) {
+      const places = sent
+        .filter((one) => one[0] === writer && !canceled.includes(one))
+        .map(([, change]) => {
+          const { record, place } =
+            change.kind === 'order'
+              ? world.outcome(writer, change)!
+              : { record: world.records(table).find(({ tag }) => tag === change.tag)!, place: 0 };
+          expect(endOf(record)).toBe('done');
+          return 100 * record.number + place;
+        });
+      expect(places).toEqual(places.toSorted((a, b) => a - b));
+    }
+  },
+);
+
+test('an order that runs alone can be canceled, and pays for its work', () => {
+  const running = order(1);
+  const cancel = [
+    1,
+    { kind: 'cancel', table, writer: world.address(1), tag: running[1].tag },
+  ] as const;
+  world.step(running);
+  expect(world.step(cancel, cancel)).toEqual([null, 'TABLE_NOT_WAITING']);
+  expect([ends(running), world.head(table).rows]).toEqual([['TABLE_CANCELLED'], 0]);
+  expect(world.outcome(...running)!.cost.work).toBeGreaterThan(0n);
+});
+
+test('an order cannot be canceled while it runs with others, or by a stranger', () => {
   const running = order(1);
   const waiting = order(1);
   const cancel = (by: number, tag: bigint, writer = world.address(1)) =>
     [by, { kind: 'cancel', table, writer, tag }] as const;
-  world.step(running);
+  world.step(running, order(2));
   const { tag } = waiting[1];
   expect(
     world.step(
@@ -263,8 +307,20 @@ test("only old outcomes beyond a writer's last 64 are removed", () => {
 test('writers whose orders fill every group do not keep a newcomer out', () => {
   const store = orderStore(new StateCursor(world.tip.map), table);
   for (let at = 0; at < 41; at++)
-    appendOrder(store, { writer: hash('dev', at < 40 ? at % 4 : 9), tag: BigInt(at) });
+    appendOrder(store, { writer: hash('dev', at < 40 ? at % 4 : 9), tag: BigInt(at) }, 0);
   const next = () => inRotation(queuedOrders(store)).slice(0, 4);
   removeOrders(store, next());
   expect(next().map(({ tag }) => tag)).toEqual([40n, 4n, 5n, 6n]);
+});
+
+test('canceling an order that waits for the holders ends it at once', () => {
+  begin(40, {}, { lossExponent: 1 });
+  for (let seat = 0; seat < 40; seat++) world.full.add(seat);
+  const sent = order(1);
+  const stage = () => world.store.run(table).get()?.stage.kind;
+  world.step(sent);
+  for (let block = 0; block < 10 && stage() !== 'storing'; block++) world.step();
+  expect(stage()).toBe('storing');
+  world.step([1, { kind: 'cancel', table, writer: world.address(1), tag: sent[1].tag }]);
+  expect([stage(), ...ends(sent)]).toEqual([undefined, 'TABLE_CANCELLED']);
 });
