@@ -1,6 +1,8 @@
 /** Turns the typed values of JSON and Parquet into cells, and counts them. */
+
 import { utf8 } from '../../protocol/bytes.ts';
 import { CellCounter } from './cell-counter.ts';
+import { nestingsOf } from './nested.ts';
 import { emptyString, escapeCell } from './rows.ts';
 import type { CellWriter } from './source.ts';
 import { type CellTally, cellKinds, isNumeric } from './tally.ts';
@@ -24,6 +26,16 @@ export class TallyingWriter implements CellWriter {
   }
 
   string(text: string): string {
+    this.#tally.note('declaredString', text);
+    return this.#text(text);
+  }
+
+  nested(json: string): string {
+    for (const nesting of nestingsOf(json)) this.#tally.note(nesting, json);
+    return this.#text(json);
+  }
+
+  #text(text: string): string {
     const isMarker = !this.#hasOwnNulls && (text === 'NULL' || text === '\\N' || text === 'NA');
     const cell = isMarker ? emptyString + escapeCell(text) : escapeCell(text);
     if (!this.#strings.isSurelyText(cell.charCodeAt(0), cell.charCodeAt(cell.length - 1)))

@@ -46,16 +46,16 @@ export function checkColumn(
     .map((one) => describe(column, one));
 }
 
+/** The number of cells that are not NULL; undefined if they were not counted one by one. */
+export function valueCount({ evidence: { examples, counts } }: DecidedColumn): number | undefined {
+  if (examples.fromPath || examples.declaredBoolean) return undefined;
+  return counts.reduce((sum, count) => sum + count) - counts[cellKinds.missing]!;
+}
+
 /** The warnings for a column whose lowest values are selected. */
-export function checkLowest(
-  { name, evidence }: DecidedColumn,
-  rowCount: number,
-): readonly string[] {
-  const { examples, counts } = evidence;
-  // These cells are not counted one by one.
-  if (examples.fromPath || examples.declaredBoolean) return [];
-  const valueCount = counts.reduce((sum, count) => sum + count) - counts[cellKinds.missing]!;
-  return valueCount < rowCount
+export function checkLowest(column: DecidedColumn, rowCount: number): readonly string[] {
+  const { name } = column;
+  return (valueCount(column) ?? rowCount) < rowCount
     ? [`the column ${JSON.stringify(name)} has NULLs, ${nullsFirstAdvice}`]
     : [];
 }
@@ -84,6 +84,11 @@ function refusalOf(
       ]
     );
   if (type === 'text') return textRefusal(column, demand, handled);
+  if (demand === 'zoneless')
+    return remark(
+      column.evidence.examples.offset,
+      'which DuckDB writes in the time zone of its session: use strftime() for UTC',
+    );
   if (demand === 'spelling' && isNumeric(type))
     return remark(
       column.evidence.examples.formatted,
@@ -106,8 +111,11 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
   const add = (cell: ExampleCell | undefined, reason: string): void => {
     if (cell !== undefined) remarks.push([cell, reason]);
   };
-  if (obstacle && (obstacle.kind !== 'code' || demands.includes('order')))
-    add(obstacle.cell, obstacle.reason);
+  // Beside 04109, a cell such as AK039 is one more code, and not a mistyped number.
+  const hasCodes =
+    obstacle?.kind === 'code' ||
+    (obstacle?.kind === 'stray' && examples.code && !examples.fraction);
+  if (obstacle && (!hasCodes || demands.includes('order'))) add(obstacle.cell, obstacle.reason);
   if (type === 'text' || notation === 'letters') {
     add(
       examples.null,

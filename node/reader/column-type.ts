@@ -2,6 +2,7 @@
 
 import type { DecimalSign } from '../../protocol/input/decimal.ts';
 import { shellWord } from '../base/text.ts';
+import { commonNesting, type Nesting } from './nested.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
 import {
   type CellTrait,
@@ -20,9 +21,9 @@ export type TypedColumn = {
   /**
    * How cells are written, where they do not all show it: with a decimal comma, in an order of day and
    * month, or booleans as 1 and 0, or as `letters`: strings such as Y that count as booleans on demand.
-   * A decimal is `declared` if its file or the user says that it is one.
+   * A decimal is `declared` if its file or the user says that it is one. Text may be nested JSON.
    */
-  readonly notation?: ',' | DateOrder | 'digits' | 'letters' | 'declared' | undefined;
+  readonly notation?: ',' | DateOrder | 'digits' | 'letters' | 'declared' | Nesting | undefined;
   /** Whether a decimal has more digits than a double preserves. */
   readonly isWide?: boolean | undefined;
 };
@@ -65,6 +66,13 @@ export function decideColumn(
   given: GivenColumn,
 ): DecidedColumn {
   return { name, evidence, given, ...decideType(name, evidence, given) };
+}
+
+export function withNesting(column: DecidedColumn): DecidedColumn {
+  const notation = commonNesting((trait) => trait in column.evidence.examples);
+  return notation && column.type === 'text' && !column.given.type
+    ? { ...column, notation }
+    : column;
 }
 
 function decideType(name: string, evidence: ColumnEvidence, given: GivenColumn): TypeDecision {

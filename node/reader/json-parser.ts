@@ -182,7 +182,7 @@ export function jsonCell(json: string, writer: CellWriter): string {
       return writer.string(stringOf(json));
     case '{':
     case '[':
-      return writer.string(json);
+      return writer.nested(json);
     case 'n':
       return '';
     case 't':

@@ -9,6 +9,8 @@ export type CellWriter = {
   readonly index: number;
   /** A string. Dates, times and timestamps are strings too, preferably in ISO 8601. */
   string(text: string): string;
+  /** An array or an object, as JSON. */
+  nested(json: string): string;
   /** A number in JSON's notation. Its digits decide whether it is an integer, a decimal or a real. */
   number(text: string): string;
   /** A value that the file declares as an exact decimal: `-?digits[.digits]`. */

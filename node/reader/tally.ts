@@ -1,8 +1,10 @@
 /** Collects the evidence from which the type of a column is decided: which kinds of cells it has. */
+
 import type { DecimalSign } from '../../protocol/input/decimal.ts';
 import { readMoment, resemblesDate, type WrittenMoment } from './cells/dates.ts';
 import { fits64Bits, readNumber, type WrittenNumber } from './cells/numbers.ts';
 import { infiniteWord, likelyMissingWord, missingWord, readBoolean } from './cells/words.ts';
+import type { Nesting } from './nested.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
 import { unescapeCell } from './rows.ts';
 
@@ -17,6 +19,7 @@ export type CellTrait =
   | ('numberString' | 'formattedString' | 'quantity' | 'dateLike')
   /** Any other text, and a second one that differs. */
   | ('word' | 'otherWord')
+  | (Nesting | 'declaredString')
   | 'irregularQuotes'
   | 'fromPath'
   /** The example's text is the reason. */

@@ -9,6 +9,8 @@ export type ColumnDemand =
   | ('plain' | 'order' | 'spelling')
   /** To select the rows with the lowest values, with NULL sorting first. */
   | 'lowest'
+  /** To be shown or computed with as a timestamp without a time zone. */
+  | 'zoneless'
   /** To be tested for equality with a date; joined with dates without a conversion. */
   | ('same-date' | 'own-key')
   /** To be converted to numbers explicitly; implicitly. */
@@ -38,6 +40,7 @@ export function textRefusal(
     isFiltered && !examples.otherWord && !localDate && !number && !unreadValue(column);
   switch (demand) {
     case 'lowest':
+    case 'zoneless':
     case 'spelling':
       return undefined;
     case 'same-date':

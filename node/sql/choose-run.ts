@@ -4,7 +4,8 @@ import { joinBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { SqlError } from '../base/sql-error.ts';
 import { defaultForm } from './default-plan.ts';
-import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
+import { plannerFeatures } from './features.ts';
+import { checkTables, disclosureWarning, noRows, readingLine, tooLargeForOneJob } from './job.ts';
 import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';
 import { lowerQuery } from './planner/lower.ts';
@@ -28,6 +29,8 @@ export type SingleRun<Table extends LoadedTable = LoadedTable> = TableRemarks & 
 export type StagedPlan = TableRemarks & {
   readonly kind: 'stages';
   readonly planner: ReturnType<typeof stagePlanner>;
+  /** Whether one item has already run out of fuel for this query. */
+  readonly lacksFuel?: boolean;
 };
 
 export type QueryTables<Table extends LoadedTable> = VersionedQuery & {
@@ -40,6 +43,7 @@ export async function privateJob<Table extends LoadedTable>(
   request: QueryTables<Table>,
 ): Promise<SingleRun<Table> | null> {
   const { query, tables, options } = request;
+  if (!plannerFeatures(request).stages) return singleJob(request);
   const form = defaultForm(lowerQuery(query, tables, options, request), tables);
   if (form === 'stages') return null;
   return singleJob(
@@ -91,6 +95,8 @@ async function rowsOf({ items, item }: LoadedTable): Promise<Uint8Array> {
 /** @throws SqlError */
 export function stagedPlan(request: QueryTables<LoadedTable>): StagedPlan {
   const { query, tables, options } = request;
+  if (!plannerFeatures(request).stages)
+    throw tooLargeForOneJob('the tables are too large for one job', 'SQL version 1');
   const described = tables.map(({ name, columns, nulls }): SqlTable => ({ name, columns, nulls }));
   const planner = stagePlanner(query, described, options, request);
   return {

@@ -6,7 +6,7 @@ import { currentVersions, legacyVersions, type SqlVersion, type SqlVersions } fr
 import { linkEngine } from './link-engine.ts';
 
 /** Our part of each engine. */
-const sides: Readonly<Record<SqlVersion, string>> = { 1: 'side-1', 2: 'side' };
+const sides: Readonly<Record<SqlVersion, string>> = { 1: 'side-1', 2: 'side-2', 3: 'side' };
 const made = new Map<string, Promise<Uint8Array>>();
 
 /** Builds an engine, once per process. The bytes are the same on every machine. Requires Node. */

@@ -9,7 +9,7 @@
  */
 import { assert } from '../../protocol/assert.ts';
 
-export type SqlVersion = 1 | 2;
+export type SqlVersion = 1 | 2 | 3;
 
 export type SqlVersions = {
   /** The version of the engine, and of the parameters that it reads. */
@@ -27,6 +27,12 @@ export type PlannerFeatures = {
   readonly joinLimit: boolean;
   /** Runs a query in stages, or on one item, where a job would disclose more than the result. */
   readonly stages: boolean;
+  /** Has the options `dialect` and `params`. */
+  readonly settings: boolean;
+  /** Accepts lists, series, grouping sets, PIVOT, UNPIVOT, SUMMARIZE and queries without a table. */
+  readonly reshaping: boolean;
+  /** Corrects overflow, `round`, and comparisons of JSON fields and codes, and avoids slow outer joins. */
+  readonly corrections: boolean;
 };
 
 export type ReaderFeatures = {
@@ -34,22 +40,48 @@ export type ReaderFeatures = {
   readonly typedColumns: boolean;
   /** Reads only the Parquet columns that a query names, unless the option `allColumns` is set. */
   readonly projection: boolean;
+  /** Marks the columns of lists and other nested values. */
+  readonly nestedColumns: boolean;
 };
 
-const engines: readonly unknown[] = [1, 2] satisfies SqlVersion[];
+export const sqlVersionNumbers: readonly SqlVersion[] = [1, 2, 3];
+const engines: readonly unknown[] = sqlVersionNumbers;
+const firstPlanner: PlannerFeatures = {
+  dialect: false,
+  types: false,
+  joinLimit: false,
+  stages: false,
+  settings: false,
+  reshaping: false,
+  corrections: false,
+};
+const secondPlanner = {
+  ...firstPlanner,
+  dialect: true,
+  types: true,
+  joinLimit: true,
+  stages: true,
+};
 const planners = new Map<unknown, PlannerFeatures>([
-  [1, { dialect: false, types: false, joinLimit: false, stages: false }],
-  [2, { dialect: true, types: true, joinLimit: true, stages: true }],
+  [1, firstPlanner],
+  [2, secondPlanner],
+  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true }],
 ]);
 const readers = new Map<unknown, ReaderFeatures>([
-  [1, { typedColumns: false, projection: false }],
-  [2, { typedColumns: true, projection: true }],
+  [1, { typedColumns: false, projection: false, nestedColumns: false }],
+  [2, { typedColumns: true, projection: true, nestedColumns: false }],
+  [3, { typedColumns: true, projection: true, nestedColumns: true }],
 ]);
+
+/** The engine, planner and reader that were released together under one number. */
+export function numberedVersions(version: SqlVersion): SqlVersions {
+  return { version, planner: version, reader: version };
+}
 
 /** Those of release 0.2. */
 export const legacyVersions: SqlVersions = { version: 1, planner: 1, reader: 1 };
 /** Those that new queries use. */
-export const currentVersions: SqlVersions = { version: 2, planner: 2, reader: 2 };
+export const currentVersions: SqlVersions = { version: 3, planner: 3, reader: 3 };
 
 export function plannerFeatures({ planner }: SqlVersions): PlannerFeatures {
   assert(planners.has(planner), 'the version of the planner is known');

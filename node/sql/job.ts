@@ -29,11 +29,18 @@ import {
   type InputFile,
   type InputOf,
   type JobInput,
+  memoryFile,
   pathsOf,
   type ReadItem,
 } from '../program/input.ts';
 import { nameKey } from '../reader/column-names.ts';
-import { currentVersions, pickVersions, readerFeatures } from './features.ts';
+import {
+  currentVersions,
+  pickVersions,
+  plannerFeatures,
+  readerFeatures,
+  type SqlVersions,
+} from './features.ts';
 import { withTables } from './linked-tables.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { checkNames, planQuery, type SqlPlan } from './planner/plan.ts';
@@ -82,13 +89,16 @@ export const noRows = utf8('\\z\n');
 export async function sqlJob(
   engine: Uint8Array,
   query: SqlQuery,
-  sources: readonly (SqlSource & { readonly data?: unknown })[],
+  named: readonly (SqlSource & { readonly data?: unknown })[],
   given: QueryReading,
   signal?: AbortSignal,
   obstacle?: string,
+  warningsOf: (
+    request: VersionedQuery & { readonly tables: readonly SqlTable[] },
+  ) => readonly string[] = () => [],
 ): Promise<SqlJob> {
-  checkSources(sources);
   const versions = pickVersions(knownEngine(engine) ?? currentVersions);
+  const sources: typeof named = withInput(named, versions);
   const { select } = openReader({ query, ...versions, options: given });
   const sizes = sources.map(({ files }) => bytesOf(select(files).files));
   const large = sources[sizes.indexOf(Math.max(...sizes))]!;
@@ -103,7 +113,8 @@ export async function sqlJob(
   let plan: SqlPlan | null = null;
   const input = sqlInput(request, large, linked, (made, table) => {
     plan = made;
-    const notes = checkTables(made, [table, ...linked], options);
+    const tables = [table, ...linked];
+    const notes = [...checkTables(made, tables, options), ...warningsOf({ ...request, tables })];
     return obstacle === undefined ? notes : [...notes, ...disclosureWarning(made)];
   });
   return {
@@ -114,9 +125,14 @@ export async function sqlJob(
   };
 }
 
-/** @throws SqlError SQL_TABLE */
-export function checkSources(sources: readonly SqlSource[]): void {
-  if (sources.length > 0) return;
+/** A job needs an input, so a query without a table gets one that it does not read. @throws SqlError SQL_TABLE */
+export function withInput(
+  sources: readonly SqlSource[],
+  versions: SqlVersions,
+): readonly SqlSource[] {
+  if (sources.length > 0) return sources;
+  if (plannerFeatures(versions).reshaping)
+    return [{ name: '(no table)', files: [memoryFile('(no table)', utf8('{"a":0}\n'))] }];
   throw new SqlError('SQL_TABLE', "the query reads no table: name a file, as in FROM 'sales.csv'");
 }
 

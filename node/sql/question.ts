@@ -70,7 +70,7 @@ function replanned(
     const { tables, query, options, partial, final }: SqlParameters = JSON.parse(text);
     const input = tableOfPlan(tables[0]!);
     if (![input, ...linked].every((table) => isOfReader(table, options, versions))) return null;
-    const parsed = parseQuery(String(query), versions);
+    const parsed = parseQuery(String(query), { ...versions, options });
     // This throws if the options contradict those in the query.
     openReader({ query: parsed, ...versions, options: knownOptions(options, versions) ?? {} });
     // Reject a table that is listed but never read, or shadowed by one with the same name. It would
@@ -96,6 +96,11 @@ export function isOfReader(
 ): boolean {
   if (!readerFeatures(versions).typedColumns)
     return nulls === undefined && columns.every(({ type }) => sqlTypes.includes(type as SqlType));
+  if (
+    !readerFeatures(versions).nestedColumns &&
+    columns.some(({ type, notation }) => type === 'text' && notation)
+  )
+    return false;
   const possible = [
     ...markersOf(knownOptions(options, versions) ?? {}),
     ...Object.values(writersMarkers),

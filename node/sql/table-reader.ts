@@ -3,8 +3,9 @@
 import type { AstNode, FromClause } from 'sqlite3-parser';
 import { SqlError } from '../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
-import { type ColumnDemand, checkColumn, checkLowest } from '../reader/check-column.ts';
+import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
+import { withNesting } from '../reader/column-type.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
 import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
@@ -15,15 +16,19 @@ import { readerFeatures, type SqlVersions } from './features.ts';
 import { fileName, joinBits, joinType, type SqlColumnUse } from './planner/names.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { findNode } from './planner/syntax.ts';
+import type { QuerySettings } from './settings.ts';
 import type { SqlTable } from './table.ts';
 
 /** The options of reading, as the parameters of a job record them. */
-export type QueryReading = ReadOptions & {
-  /** Reads every column of a Parquet file, so that the items of a data set serve all queries. */
-  readonly allColumns?: true | undefined;
-  /** Joins the rows into one item that computes the result, so that the receipt has nothing else. */
-  readonly oneItem?: true | undefined;
-};
+export type QueryReading = ReadOptions &
+  QuerySettings & {
+    /** Reads every column of a Parquet file, so that the items of a data set serve all queries. */
+    readonly allColumns?: true | undefined;
+    /** Joins the rows into one item that computes the result, so that the receipt has nothing else. */
+    readonly oneItem?: true | undefined;
+    /** Shows dates as the file spells them in either dialect, to compare the two. No receipt has it. */
+    readonly asWritten?: true | undefined;
+  };
 
 /** How a query uses a column. Version 1 has only `use`. */
 export type UsedColumn = {
@@ -61,6 +66,8 @@ export type QueryTableReader<Found = unknown> = {
   readonly table: () => Omit<SqlTable, 'name'>;
   /** Whether the rows lack columns that the query does not name. */
   readonly isPartial?: () => boolean;
+  /** The number of a column's cells that are not NULL, if it is known. */
+  readonly valueCount?: (index: number) => number | undefined;
   /** Returns the warnings about these columns. @throws SqlError if one could give a wrong answer */
   readonly check: (uses: readonly UsedColumn[], rowCount: number) => readonly string[];
 };
@@ -70,7 +77,7 @@ export function tableReader(
   given: QueryReading,
   versions: SqlVersions,
 ): QueryTableReader<ColumnsOfFile> {
-  const options = { ...given, ...query.reading };
+  const { dialect: _, params: __, ...options } = { ...given, ...query.reading };
   const differing = readOptionNames.find(
     (name) => (given[name] ?? options[name]) !== options[name],
   );
@@ -105,7 +112,14 @@ export function tableReader(
       return { columns: columns.evidence(), notes };
     },
     add: (file) => table.add(file),
-    table: () => ({ columns: table.decided(), nulls: [...table.nulls].sort() }),
+    table: () => ({
+      columns: readerFeatures(versions).nestedColumns
+        ? table.decided().map(withNesting)
+        : table.decided(),
+      nulls: [...table.nulls].sort(),
+    }),
+    // Among strings, only the default markers are counted exactly.
+    valueCount: (index) => (options.nulls ? undefined : valueCount(table.decided()[index]!)),
     check: (uses, rowCount) => {
       const columns = new Map(table.decided().map((column) => [column.name, column]));
       return uses.flatMap(({ column, demands, literals }) => [

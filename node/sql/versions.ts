@@ -1,11 +1,13 @@
 /** The released engines, and the planner, the reader and the options that go with each. */
+
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { SqlError } from '../base/sql-error.ts';
 import { pickReadOptions } from '../reader/options.ts';
-import { legacyVersions, readerFeatures, type SqlVersions } from './features.ts';
+import { legacyVersions, plannerFeatures, readerFeatures, type SqlVersions } from './features.ts';
 import { firstReader, type TableOptions } from './legacy/read-table.ts';
 import type { SqlQuery } from './planner/parse.ts';
+import { pickSettings } from './settings.ts';
 import { type SqlType, sqlTypes } from './table.ts';
 import { type QueryReading, type QueryTableReader, tableReader } from './table-reader.ts';
 
@@ -20,6 +22,10 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
   [
     'bafyreihyzid5x4wrkg46tdyzbvfqdvu4icul55vilksapvpisd4ipogc44',
     { name: 'SQLite 3.55.0', version: 2, planner: 2, reader: 2 },
+  ],
+  [
+    'bafyreihauyhxt4tmx2ynnqfda5txoqecrmh65nbfnz3tndcnl4weon5fwy',
+    { name: 'SQLite 3.55.0', version: 3, planner: 3, reader: 3 },
   ],
 ]);
 
@@ -52,8 +58,9 @@ export function knownOptions(given: unknown, versions: SqlVersions): QueryReadin
     const { types = {}, ...picked } = pickReadOptions(given, (name) => {
       throw new RangeError(name);
     });
+    const settings = plannerFeatures(versions).settings ? pickSettings(given) : {};
     const others = typedColumns
-      ? [...Object.keys(picked), 'allColumns', 'oneItem']
+      ? [...Object.keys({ ...picked, ...settings }), 'allColumns', 'oneItem']
       : ['headerLine', 'decimal'];
     const hasTypes =
       typedColumns || Object.values(types).every((type) => sqlTypes.includes(type as SqlType));

@@ -1,4 +1,4 @@
-/** Fills in the node, the key and the trust file from environment variables or the user's client.toml. */
+/** Fills in the node, key, trust file and SQL dialect from environment variables or the user's client.toml. */
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import type { Context } from './context.ts';
@@ -10,6 +10,7 @@ const settingNames = {
   tokenFile: 'token_file',
   keyFile: 'key_file',
   trust: 'trust',
+  dialect: 'dialect',
 } as const;
 export type SavedName = keyof typeof settingNames;
 
@@ -44,14 +45,16 @@ export async function savedOptions(
     (name) =>
       ['text', 'source'].includes(declared[name]?.kind ?? '') &&
       given[name] === undefined &&
+      (!isLocal || name === 'dialect') &&
       !ignored.includes(name),
   );
-  if (wanted.length === 0 || isLocal) return [];
+  if (wanted.length === 0) return [];
   const found = [...fromEnvironment(context), ...(await fromFile(context))];
   const saved = wanted.flatMap((name) => found.find((one) => one.name === name) ?? []);
   const savedApi = saved.find(({ name }) => name === 'api');
   const api = given.api ?? savedApi?.value;
   return saved.filter(({ name, value, origin }) => {
+    if (name === 'dialect') return true;
     if (name === 'api') return value !== 'embedded' || isJob;
     if (api === 'embedded' && (isJob || given.api !== undefined)) return false;
     // A saved token is sent only to the node that was saved with it.
@@ -63,7 +66,7 @@ export async function savedOptions(
 }
 
 function isPath(name: SavedName, value: string): boolean {
-  return name !== 'api' && !(name === 'trust' && value === 'dev');
+  return name !== 'api' && name !== 'dialect' && !(name === 'trust' && value === 'dev');
 }
 
 const settings = Object.entries(settingNames) as [SavedName, string][];

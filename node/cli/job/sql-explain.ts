@@ -1,4 +1,5 @@
 /** Answers `sql --explain`: shows how a query would run, and estimates its cost. */
+
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { segmentLossDigits } from '../../../protocol/receipt/job/bundle.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
@@ -8,6 +9,7 @@ import { obstacleToStages } from '../../client/engines/sql/arrange.ts';
 import { estimateQuery, type QueryEstimate } from '../../client/engines/sql/estimate.ts';
 import { localTables } from '../../client/engines/sql/local.ts';
 import { openQuery } from '../../client/engines/sql/open-query.ts';
+import { comparedDialects } from '../../client/engines/sql/trial-runs.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
 import { privateJob, singleJob, stagedPlan } from '../../sql/choose-run.ts';
 import { tooLargeForOneJob } from '../../sql/job.ts';
@@ -34,6 +36,7 @@ export async function explainQuery(
     obstacle === null ? ((await privateJob(query)) ?? stagedPlan(query)) : await singleJob(query);
   if (run === null) throw tooLargeForOneJob('the tables are too large for one job', obstacle!);
   run.notes.forEach(output.warn);
+  (await comparedDialects(query, session, engine.host.openScratch)).forEach(output.warn);
   const estimate = await estimateQuery(run, query, session).catch((error: unknown) => {
     if (!(error instanceof SqlError) || error.code !== 'SQL_FAILED') throw error;
     output.warn(`there is no estimate, because ${error.message}`);

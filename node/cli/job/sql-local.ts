@@ -1,16 +1,19 @@
 /** Answers `sql --local` and DESCRIBE on this computer, without a job or a receipt. */
+
 import { availableParallelism } from 'node:os';
-import { type LocalSession, localTables, runLocally } from '../../client/engines/sql/local.ts';
+import { type LocalSession, localTables } from '../../client/engines/sql/local.ts';
 import { openQuery, type QueryRequest } from '../../client/engines/sql/open-query.ts';
+import { comparedDialects, localResult } from '../../client/engines/sql/trial-runs.ts';
 import { readReported } from '../../client/engines/sql/upload-tables.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { createExecutor } from '../../executor/pool.ts';
 import { folderFiles } from '../../program/files.ts';
 import { privateJob, stagedPlan } from '../../sql/choose-run.ts';
-import { describedColumns } from '../../sql/describe.ts';
+import { describedColumns, firstRows, isPlainTable } from '../../sql/describe.ts';
 import { checkTables, readingLine } from '../../sql/job.ts';
 import { tableInputs } from '../../sql/load-tables.ts';
+import type { QuerySettings } from '../../sql/settings.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -21,7 +24,13 @@ import { type OutputValues, presenter } from './sql-output.ts';
 
 export type SqlValues = JobValues &
   ReadValues &
-  OutputValues & { readonly table: readonly string[] };
+  OutputValues &
+  Pick<QuerySettings, 'dialect'> & {
+    readonly table: readonly string[];
+    readonly param: readonly string[];
+    readonly head: string | undefined;
+    readonly sqlVersion: string | undefined;
+  };
 
 export type LocalCommand = {
   readonly request: QueryRequest;
@@ -62,7 +71,8 @@ export async function runLocalQuery(
   const run = (await privateJob(query)) ?? stagedPlan(query);
   run.reading.split('\n').forEach(output.detail);
   run.notes.forEach(output.warn);
-  const { result } = await runLocally(run, query, session);
+  const result = await localResult(run, query, session);
+  (await comparedDialects(query, session, engine.host.openScratch)).forEach(output.warn);
   output.note(
     'Computed on this computer only. The result is not verified, and there is no receipt.',
   );
@@ -76,13 +86,27 @@ export async function describeTable(
   const { output } = context;
   const print = await resultPrinter('DESCRIBE', values, context);
   const opened = await openQuery(request, engine);
-  const input = tableInputs(opened, opened.sources)[0]!;
-  await readReported([[input, async () => undefined]], engine);
-  const table = input.described();
+  if (values.head !== undefined) {
+    if (
+      !/^select \* from ('[^']*'|"[^"]*"|\w+\(.*\)|\S+)[\s;]*$/is.test(request.query) ||
+      !isPlainTable(opened.query)
+    )
+      throw usageError(
+        '--head takes one table, not a query',
+        'For the first rows of a query, use ORDER BY and LIMIT with --local.',
+      );
+    return print(await firstRows(opened, opened.sources[0]!, Number(values.head), engine.signal));
+  }
+  const inputs = tableInputs(opened, opened.sources);
+  await readReported(
+    inputs.map((input) => [input, async () => undefined]),
+    engine,
+  );
+  const tables = inputs.map((input) => input.described());
   const unused = { uses: [], warnings: [] };
-  output.note(readingLine(unused, table, table.rowCount));
-  checkTables(unused, [table], opened.options).forEach(output.warn);
-  return print(describedColumns(table));
+  for (const table of tables) output.note(readingLine(unused, table, table.rowCount));
+  checkTables(unused, tables, opened.options).forEach(output.warn);
+  return print(describedColumns(opened, tables));
 }
 
 /** Checks the options before anything is read, and returns the function that prints the result. */

@@ -8,6 +8,7 @@ import { type QueryRequest, queryWork } from '../../client/engines/engines.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { ClientError } from '../../program/error.ts';
 import { describedQuery } from '../../sql/describe.ts';
+import { sqlVersionNumbers } from '../../sql/features.ts';
 import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -35,6 +36,11 @@ export async function runQuery(
 ): Promise<number> {
   const values = given.file ? { ...given, query: await readQuery(given, context) } : given;
   const described = describedQuery(values.query);
+  if (values.head !== undefined && (described === null || !/^[1-9]\d{0,5}$/.test(values.head)))
+    throw usageError(
+      '--head takes DESCRIBE and a number from 1 to 999999',
+      `Write: anwansi sql "describe 'a.csv'" --head 5`,
+    );
   const request = requestOf({ ...values, query: described ?? values.query }, context);
   if (described === null && !values.local && !values.explain) {
     const prepare = (engine: EngineContext) => queryWork(request, engine);
@@ -84,9 +90,26 @@ function requestOf(values: SqlValues, context: Context): QueryRequest {
   return {
     query: values.query,
     reading: readOptionsOf(values),
+    dialect: values.dialect,
+    params: paramsOf(values.param),
+    sqlVersion: sqlVersionNumbers.find((one) => `${one}` === values.sqlVersion),
     since: values.since,
     data: values.data,
     networkTables: values.table.filter((text) => !isPair(text)),
     filesOf: (tables) => sourcesOf(tables, ofFiles, context),
   };
+}
+
+function paramsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
+  const params = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, name, value] = /^\$?([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (name === undefined || params.has(name))
+      throw usageError(
+        `--param ${pair}: expected NAME=VALUE, once for each name`,
+        'For $city, write --param city=Leipzig.',
+      );
+    params.set(name, value!);
+  }
+  return Object.fromEntries(params);
 }

@@ -35,7 +35,7 @@ export function sqlOn(networks: JobNetworks) {
       query: {
         kind: 'text',
         describe:
-          'A SELECT statement with file names in FROM, or DESCRIBE followed by a file name.',
+          'A SELECT statement with file names in FROM, or DESCRIBE followed by a file name or a query.',
       },
     },
     options: {
@@ -43,6 +43,29 @@ export function sqlOn(networks: JobNetworks) {
         kind: 'flag',
         precedesArgument: true,
         describe: 'Treat the argument as a file that contains the query; `-` is standard input.',
+      },
+      dialect: {
+        kind: 'text',
+        placeholder: 'NAME',
+        choices: ['sqlite', 'duckdb'],
+        describe:
+          "Whose meaning the query has. Default: SQLite's, with a warning if DuckDB may differ.",
+      },
+      param: {
+        kind: 'repeated',
+        placeholder: 'NAME=VALUE',
+        describe: 'Bind a string to $NAME in the query.',
+      },
+      head: {
+        kind: 'text',
+        placeholder: 'N',
+        describe: 'With DESCRIBE, print the first N rows of the table, without reading the rest.',
+      },
+      sqlVersion: {
+        kind: 'text',
+        placeholder: 'N',
+        choices: ['1', '2', '3'],
+        describe: 'Run the SQL of an earlier release: 1 for 0.2, or 2 for 0.3.',
       },
       ...outputOptions,
       local: {

@@ -1,5 +1,6 @@
 /** The functions that a query may call: the SQLite functions that give every validator the same value. */
-import { argumentsOf, folded, type SqlCall } from './syntax.ts';
+import type { Expr } from 'sqlite3-parser';
+import { argumentsOf, folded, isCall, type SqlCall } from './syntax.ts';
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 
@@ -47,6 +48,8 @@ export const allowedFunctions: readonly string[] = [
 /** Table-valued functions, for use in FROM. Their columns come from SQLite's JSON extension. */
 export const tableFunctions = words('json_each json_tree');
 export const tableFunctionColumns = words('key value type atom id parent fullkey path');
+/** The only column of the engine's table function `unnest`. `*` leaves it out. */
+export const elementColumn = '#element';
 
 /** `computing` functions do arithmetic on their arguments. `choosing` functions return one of them. */
 export const computing = [...mathFunctions, ...percentiles, 'sum', 'avg', 'total'];
@@ -67,4 +70,10 @@ export function isAggregateName(name: string, hasSeveralArguments: boolean): boo
 /** Whether a call in a lowered query is an aggregate. */
 export function isAggregate(call: SqlCall): boolean {
   return isAggregateName(functionName(call), argumentsOf(call).length > 1);
+}
+
+/** Whether SQLite marks the value as JSON. A value loses that mark when it is stored. */
+export function givesJson(expr: Expr): boolean {
+  if (expr.type === 'BinaryExpr') return expr.op === 'ArrowRight';
+  return isCall(expr) && /^json(_(group_)?(array|object))?$/.test(functionName(expr));
 }

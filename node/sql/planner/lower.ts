@@ -1,18 +1,22 @@
 /** Lowers a query to the statement that the planners work with: SQLite's syntax and the engine's functions. */
+
 import type { Select } from 'sqlite3-parser';
 import { SqlError } from '../../base/sql-error.ts';
 import { missingWord } from '../../reader/cells/words.ts';
+import { nameKey } from '../../reader/column-names.ts';
 import { escapeCell } from '../../reader/rows.ts';
 import { plannerFeatures, type SqlVersions } from '../features.ts';
 import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
 import { functionName } from './allowed-functions.ts';
+import { duckdbRules } from './duckdb/rules.ts';
 import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
 import { parseSelect, parseStatement, type SqlQuery } from './parse.ts';
 import { findNode, isCall } from './syntax.ts';
 import { dialectFunctions } from './types/dialect-functions.ts';
 import { rewriteTypes } from './types/rewrite.ts';
-import { columnType } from './types/typed.ts';
+import type { TypeRules } from './types/rules.ts';
+import { columnType, type TypedExpr } from './types/typed.ts';
 
 export type LoweredQuery = {
   /** A result column whose expression was rewritten has its original name as an alias. */
@@ -23,6 +27,12 @@ export type LoweredQuery = {
   /** For each table, the columns that the query reads, each with the markers that it keeps. */
   readonly read: readonly ReadonlyMap<number, readonly string[]>[];
   readonly warnings: readonly string[];
+  /** Some places where SQLite's meaning is likely to surprise. Empty if the user has named a dialect. */
+  readonly differences: readonly string[];
+  /** The types of the result's columns; empty in version 1. */
+  readonly types: readonly TypedExpr[];
+  /** Whether dates and booleans of files are shown as in DuckDB, instead of in their own spelling. */
+  readonly showsIso: boolean;
   readonly versions: SqlVersions;
 };
 
@@ -37,14 +47,22 @@ export function lowerQuery(
   versions: SqlVersions,
 ): LoweredQuery {
   const features = plannerFeatures(versions);
-  const statement = parseStatement(query.text, tables, versions);
+  const statement = parseStatement(query, tables, versions);
   const written = resolveNames(statement.text, statement.select, tables);
   if (features.joinLimit && written.joinedFields.length > joinedColumnsMax)
     throw new SqlError(
       'SQL_TOO_LARGE',
       `USING and NATURAL compare more than ${joinedColumnsMax} columns`,
     );
-  const typed = features.types ? rewriteTypes(statement, written) : undefined;
+  const { dialect } = query.settings;
+  const { types = {}, asWritten } = (options ?? {}) as QueryReading;
+  const rules: TypeRules = {
+    hasCorrections: features.corrections,
+    isDialectNamed: dialect !== undefined,
+    isDeclared: ({ name }) => Object.keys(types).some((key) => nameKey(key) === nameKey(name)),
+    strict: dialect === 'duckdb' ? duckdbRules : undefined,
+  };
+  const typed = features.types ? rewriteTypes(statement, written, rules) : undefined;
   const { text } = typed ?? statement;
   const select = text === statement.text ? statement.select : parseSelect(text);
   const names = text === statement.text ? written : resolveNames(text, select, tables);
@@ -62,7 +80,18 @@ export function lowerQuery(
         literals: [...literals],
       };
     });
-  return { text, select, names, uses, read, warnings: typed?.warnings ?? [], versions };
+  return {
+    text,
+    select,
+    names,
+    uses,
+    read,
+    warnings: typed?.warnings ?? [],
+    differences: typed?.differences ?? [],
+    types: typed?.types ?? [],
+    showsIso: dialect === 'duckdb' && !asWritten,
+    versions,
+  };
 }
 
 /**
@@ -74,7 +103,7 @@ export function outlineQuery(
   tables: readonly SqlTable[],
   versions: SqlVersions,
 ): Pick<LoweredQuery, 'text' | 'select' | 'names'> {
-  const { text, select } = parseStatement(query.text, tables, versions);
+  const { text, select } = parseStatement(query, tables, versions);
   findNode(select, (node) => {
     const kind = isCall(node) && dialectFunctions.get(functionName(node))?.kind;
     if (kind && kind !== 'scalar')

@@ -4,6 +4,7 @@
  * SQLite does the same when the query runs. The planner needs the result earlier: to report an unknown
  * column, to learn which columns are read and how, and to compare expressions with those in GROUP BY.
  */
+
 import type {
   AstNode,
   CommonTableExpr,
@@ -23,7 +24,13 @@ import { SqlError } from '../../base/sql-error.ts';
 import { cutText, nearestWord } from '../../base/text.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
 import type { SqlTable } from '../table.ts';
-import { choosing, computing, functionName, tableFunctionColumns } from './allowed-functions.ts';
+import {
+  choosing,
+  computing,
+  elementColumn,
+  functionName,
+  tableFunctionColumns,
+} from './allowed-functions.ts';
 import {
   argumentsOf,
   bare,
@@ -59,6 +66,8 @@ export type SqlField = {
   readonly source?: { readonly select: Select; readonly index: number };
   /** Set if it is a column of USING in a full join, which has the value of either side. */
   readonly sides?: readonly SqlField[];
+  /** Set if it is the column of `unnest`. */
+  readonly elementOf?: Expr | undefined;
 };
 
 /** A column of a result: an expression, or a field that `*` stands for. */
@@ -368,6 +377,7 @@ function resolveOutputs(names: Resolver, core: SelectFrom, scope: NameScope): Sq
     for (const source of sources) {
       isOpen ||= source.isOpen;
       for (const field of source.all) {
+        if (field.elementOf !== undefined) continue;
         if (column.type === 'StarResultColumn' && source.merged.has(folded(field.name))) continue;
         use(names, field.origins, 'plain');
         // After a RIGHT JOIN, a column of USING has the value of the other table.
@@ -479,7 +489,10 @@ function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): vo
     add(fields, []);
   } else if (table.type === 'TableCallSelectTable') {
     draft.conditions.push(...(table.args ?? []));
-    const all = tableFunctionColumns.map((name) => ({ name, origins: [] }));
+    const all =
+      folded(fileName(table.tblName)) === 'unnest'
+        ? [{ name: elementColumn, origins: [], elementOf: table.args?.[0] }]
+        : tableFunctionColumns.map((name) => ({ name, origins: [] }));
     names.sources.set(table, { fields: all });
     add({ all, isOpen: false }, [table.tblName.objName.text]);
   } else {

@@ -1,10 +1,12 @@
 /** Parses a query, and refuses what the engine must not run. */
+
 import { type AstNode, parse, type Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { cutText, nearestWord } from '../../base/text.ts';
 import type { ReadOptions } from '../../reader/options.ts';
-import { currentVersions, legacyVersions, plannerFeatures, type SqlVersions } from '../features.ts';
+import { currentVersions, plannerFeatures, type SqlVersions } from '../features.ts';
+import { pickSettings, type QuerySettings } from '../settings.ts';
 import type { SqlTable } from '../table.ts';
 import {
   allowedFunctions,
@@ -14,11 +16,15 @@ import {
   tableFunctions,
 } from './allowed-functions.ts';
 import { noClock } from './dialect/advice.ts';
-import { SyntaxMismatch } from './dialect/tokens.ts';
+import { type QuerySyntax, SyntaxMismatch } from './dialect/tokens.ts';
 import { type QueryTranslation, translateQuery } from './dialect/translate.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
-import { type DialectFunction, dialectFunctions } from './types/dialect-functions.ts';
+import {
+  basicFunctions,
+  type DialectFunction,
+  dialectFunctions,
+} from './types/dialect-functions.ts';
 
 export type SqlQuery = {
   /** As the user wrote it. */
@@ -29,62 +35,64 @@ export type SqlQuery = {
   readonly select: Select;
   /** The options of `read_csv`. */
   readonly reading: ReadOptions;
+  readonly settings: QuerySettings;
 };
 
 /** A query in SQLite's syntax. The lines and columns in its tree are those of the user's text. */
-export type ParsedStatement = Omit<SqlQuery, 'tables'>;
+export type ParsedStatement = Omit<SqlQuery, 'tables' | 'settings'>;
 
 /** Each SELECT uses space on SQLite's stack, and multiplies the planner's work. */
 const selectCountMax = 200;
 
 /**
- * @param versions - Those of a receipt. A submitter parses the query before it knows its engine.
+ * @param versions - With the options that have the dialect and the parameters.
  * @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED, SQL_UNKNOWN_NAME, SQL_TOO_LARGE
  */
-export function parseQuery(text: string, versions?: SqlVersions): SqlQuery {
+export function parseQuery(
+  text: string,
+  versions: SqlVersions & { readonly options?: unknown } = currentVersions,
+): SqlQuery {
   if (text.length > parameterBytesMax)
     throw new SqlError('SQL_TOO_LARGE', `the query has more than ${parameterBytesMax} characters`);
   if (text.includes('\0') || !text.isWellFormed())
     throw new SqlError('SQL_SYNTAX', 'the query has a NUL character or half a surrogate pair');
-  const read = (tried: SqlVersions): SqlQuery => {
-    const statement = parseStatement(text, [], tried);
-    const { references } = resolveNames(statement.text, statement.select, null);
-    return { ...statement, text, tables: [...new Set(references)] };
-  };
-  if (versions !== undefined) return read(versions);
-  try {
-    return read(currentVersions);
-  } catch (error) {
-    // A file of receipts may continue a query that is refused now. The current planner refuses it again.
-    try {
-      return read(legacyVersions);
-    } catch {
-      throw error;
-    }
-  }
+  const settings = plannerFeatures(versions).settings ? pickSettings(versions.options) : {};
+  const statement = parseStatement({ text, settings }, [], versions);
+  const { references } = resolveNames(statement.text, statement.select, null);
+  return { ...statement, text, settings, tables: [...new Set(references)] };
 }
 
 /** Translates and checks a query. @param files - Empty if they have not been read. @throws SqlError */
 export function parseStatement(
-  query: string,
+  query: Pick<SqlQuery, 'text' | 'settings'>,
   files: readonly SqlTable[],
   versions: SqlVersions,
 ): ParsedStatement {
-  const { dialect } = plannerFeatures(versions);
+  const { dialect, reshaping, settings } = plannerFeatures(versions);
+  const syntax = {
+    hasReshaping: reshaping,
+    isDuckdb: query.settings.dialect === 'duckdb',
+    params: settings ? new Map(Object.entries(query.settings.params ?? {})) : null,
+  };
   const { text, reading, locate }: QueryTranslation = dialect
-    ? translated(query, files)
-    : { text: query, reading: {} };
+    ? translated(query.text, files, syntax)
+    : { text: query.text, reading: {} };
   const select = parseSelect(text, locate);
-  checkTree(select, dialect ? dialectFunctions : new Map(), locate);
+  checkTree(select, reshaping ? dialectFunctions : dialect ? basicFunctions : new Map(), locate);
   return { text, select, reading };
 }
 
 /** If neither grammar accepts a query, the one that gets further reports the error. */
-function translated(text: string, files: readonly SqlTable[]): QueryTranslation {
+function translated(
+  text: string,
+  files: readonly SqlTable[],
+  syntax: QuerySyntax,
+): QueryTranslation {
   try {
-    return translateQuery(text, files);
+    return translateQuery(text, files, syntax);
   } catch (error) {
     if (!(error instanceof SyntaxMismatch)) throw error;
+    if (syntax.isDuckdb || syntax.params?.size) throw error.refusal;
     const parsed = parse(text);
     if (parsed.status !== 'ok' && parsed.errors[0]!.span.offset < error.offset) throw error.refusal;
     return { text, reading: {} };
@@ -141,7 +149,7 @@ function checkTree(
         node.span,
         `a query can have at most ${selectCountMax} SELECTs`,
       );
-    const reason = isCall(node) ? callRefusal(node, added) : refusal(node);
+    const reason = isCall(node) ? callRefusal(node, added) : refusal(node, added);
     const { span } = node.type === 'TableCallSelectTable' ? node.tblName : node;
     if (reason !== null) throw errorAt('SQL_UNSUPPORTED', span, reason);
     for (const child of childrenOf(node)) check(child, depth + 1);
@@ -149,14 +157,14 @@ function checkTree(
   check(select, 0);
 }
 
-function refusal(node: AstNode): string | null {
+function refusal(node: AstNode, added: AddedFunctions): string | null {
   switch (node.type) {
     case 'CurrentDateLiteral':
     case 'CurrentTimeLiteral':
     case 'CurrentTimestampLiteral':
       return noClock;
     case 'VariableExpr':
-      return `the parameter ${node.name} has no value; write the value into the query, or pass untrusted values as a table`;
+      return `the parameter ${node.name} has no value; write it as $name, and add --param name=VALUE`;
     case 'RaiseExpr':
       return 'RAISE is for triggers';
     case 'IndexedByIndexed':
@@ -170,6 +178,8 @@ function refusal(node: AstNode): string | null {
     case 'InTableExpr':
       return node.args === undefined ? null : 'write IN (SELECT … FROM …) for a table function';
     case 'TableCallSelectTable':
+      if (fileName(node.tblName) === 'unnest' && node.args?.length === 1 && added.has('list'))
+        return null;
       if (tableFunctions.includes(folded(fileName(node.tblName)))) return null;
       return `${fileName(node.tblName)}() is not a supported table function; name a file as in FROM 'data.csv'`;
     default:
@@ -179,8 +189,7 @@ function refusal(node: AstNode): string | null {
 
 /** Suggests only what a typing error can explain: `corr` is as near to `cos` as `lenght` is to `length`. */
 function unknownFunction(name: string): string {
-  if (dialectFunctions.has(name))
-    return `the function ${name}() is not in the engine of version 0.2`;
+  if (dialectFunctions.has(name)) return `the function ${name}() needs a later SQL version`;
   const letters = (word: string): string => [...word].sort().join('');
   const lacksOne = (short: string, long: string): boolean =>
     [...long].some((_, at) => long.slice(0, at) + long.slice(at + 1) === short);

@@ -61,13 +61,13 @@ export type SqlPlanSettings = {
 export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const { input, linked, options, versions = currentVersions } = settings;
   const tables = [input, ...byName(linked)];
-  const { text, select, names, uses, read, warnings } = lowerQuery(
+  const { text, select, names, uses, read, warnings, showsIso } = lowerQuery(
     query,
     tables,
     options,
     versions,
   );
-  const split = splitQuery(text, select, names, input.name);
+  const split = splitQuery(text, select, names, input.name, plannerFeatures(versions).corrections);
   const finishes =
     plannerFeatures(versions).stages && (options as QueryReading | null)?.oneItem === true
       ? true
@@ -82,7 +82,12 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
     typeof split === 'string' ? unsplit(text, names, split) : split;
   const write = (hasAllNames: boolean): Uint8Array => {
     const planned = tables.map((one, at) =>
-      plannedTable(one, { versions, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
+      plannedTable(one, {
+        versions,
+        showsIso,
+        read: read[at]!,
+        hasAllNames: hasAllNames && at === 0,
+      }),
     );
     return writeParameters(
       {

@@ -17,6 +17,7 @@ export type SqlPlannedTable = {
   readonly nulls?: readonly string[];
   /** Markers that stay strings in a column, because the query tests the column for them. */
   readonly kept?: readonly (readonly [column: number, cell: string])[];
+  readonly iso?: true;
 };
 
 /** W is a wide decimal. */
@@ -38,6 +39,13 @@ const notationLetters = {
   digits: '1',
   letters: 'l',
   declared: 'x',
+  nested: '{',
+  'nested[]': '[',
+  'null[]': 'n',
+  'text[]': 't',
+  'integer[]': 'i',
+  'double[]': 'r',
+  'boolean[]': 'b',
 } as const;
 
 /** The two characters for a column's type and notation. */
@@ -52,7 +60,7 @@ export function columnOfCode(name: string, [letter, sign]: string): TypedColumn 
     wanted: string | undefined,
   ) => (Object.keys(letters) as Key[]).find((key) => letters[key] === wanted);
   const type = letter === 'W' ? 'decimal' : (keyOf(typeLetters, letter) ?? 'text');
-  const notation = /^([IRNW],|[NW]x|[DS][dmy]|B[1l])$/.test(`${letter}${sign}`)
+  const notation = /^([IRNW],|[NW]x|[DS][dmy]|B[1l]|T[{[ntirb])$/.test(`${letter}${sign}`)
     ? keyOf(notationLetters, sign)
     : undefined;
   return { name, type, ...(notation && { notation }), ...(letter === 'W' && { isWide: true }) };
@@ -64,11 +72,12 @@ type TableReading = {
   readonly read: ReadonlyMap<number, readonly string[]>;
   /** The names of the other columns may be left empty, so that wide tables fit. */
   readonly hasAllNames: boolean;
+  readonly showsIso: boolean;
 };
 
 export function plannedTable(
   { name, columns, nulls = [] }: SqlTable,
-  { versions, read, hasAllNames }: TableReading,
+  { versions, read, hasAllNames, showsIso }: TableReading,
 ): SqlPlannedTable {
   const seen = new Set<string>();
   for (const at of read.keys()) {
@@ -90,7 +99,13 @@ export function plannedTable(
   };
   if (!plannerFeatures(versions).types) return common;
   const kept = [...read].flatMap(([at, cells]) => cells.map((cell) => [at, cell] as const));
-  return { ...common, notations: codes.map(([, sign]) => sign).join(''), nulls, kept };
+  return {
+    ...common,
+    notations: codes.map(([, sign]) => sign).join(''),
+    nulls,
+    kept,
+    ...(showsIso && { iso: true }),
+  };
 }
 
 /** Reads a table from untrusted parameters. Only planning it again shows that they were valid. */

@@ -1,10 +1,12 @@
 /** Splits a query into what runs on each item, how results merge, and what runs at the end. */
+
 import type { AstNode, Expr, Select, SelectFrom, SelectTable } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { cutText } from '../../base/text.ts';
-import { functionName, isAggregate, mergeableAggregates } from './allowed-functions.ts';
+import { functionName, givesJson, isAggregate, mergeableAggregates } from './allowed-functions.ts';
 import { scanFilters } from './filters.ts';
+import { type Identities, identitiesOf } from './identities.ts';
 import { fileName, joinBits, joinType, positionOf, type SqlNames } from './names.ts';
 import { noLimit, type SqlShape, type SqlSteps, wholeSteps } from './parameters.ts';
 import {
@@ -14,7 +16,6 @@ import {
   folded,
   integerOf,
   isCall,
-  isExpr,
   operandsOf,
   quoted,
   type SqlCall,
@@ -31,17 +32,15 @@ export type SqlSplit = {
   readonly disclosure: string | null;
 };
 
-type Splitter = {
+type Splitter = Identities & {
   readonly text: string;
   readonly select: Select;
   readonly core: SelectFrom;
   readonly names: SqlNames;
   /** Prints part of the query as the engine reads it, with aliases replaced by their expressions. */
   readonly print: (range: SqlRange) => string;
-  /** Strips the parentheses from an expression, and resolves it if it is an alias. */
-  readonly meaning: (expr: Expr) => Expr;
-  /** Returns the same number for equal expressions. */
-  readonly identity: (expr: Expr) => number;
+  /** Whether a group key that is JSON stays JSON inside another JSON function. */
+  readonly keepsJsonKeys: boolean;
 };
 
 class Unsplittable extends Error {}
@@ -56,11 +55,12 @@ export function splitQuery(
   select: Select,
   names: SqlNames,
   input: string,
+  keepsJsonKeys = false,
 ): SqlSplit | string {
   try {
     const core = checkClauses(select, names);
     checkJoins(core, names, input);
-    const splitter = newSplitter(text, select, core, names);
+    const splitter = newSplitter(text, select, core, names, keepsJsonKeys);
     const isGrouped = core.groupBy !== undefined || core.columns.some(hasAggregate);
     if (isGrouped) return splitGroups(splitter, groupKeys(splitter));
     if (core.having !== undefined || select.orderBy?.some(hasAggregate))
@@ -126,10 +126,13 @@ function bounded(statement: string): string {
   throw new SqlError('SQL_TOO_LARGE', 'the query is too long once its aliases are written out');
 }
 
-/** Node types whose text is case-insensitive, such as `TRUE`, `1E3` and `x'AB'`. */
-const caseless = ['Id', 'NumericLiteral', 'BlobLiteral'];
-
-function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlNames): Splitter {
+function newSplitter(
+  text: string,
+  select: Select,
+  core: SelectFrom,
+  names: SqlNames,
+  keepsJsonKeys: boolean,
+): Splitter {
   const written = new Map<Expr, string>();
   const edits: SqlEdit[] = [...names.edits.filter(({ span }) => span.length > 0)];
   const renames = [...edits];
@@ -137,29 +140,8 @@ function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlN
     if (!written.has(expr)) written.set(expr, `(${textOf(text, expr.span, renames)})`);
     edits.push({ span, text: written.get(expr)! });
   }
-  const meaning = (expr: Expr): Expr => bare(names.aliases.get(bare(expr)) ?? expr);
-  const numbers = new Map<unknown, number>();
-  const numberOf = (key: unknown): number => {
-    if (!numbers.has(key)) numbers.set(key, numbers.size);
-    return numbers.get(key)!;
-  };
-  const known = new Map<Expr, number>();
-  const identity = (given: Expr): number => {
-    const expr = meaning(given);
-    const part = (key: string, value: unknown): unknown => {
-      if (key === 'span') return undefined;
-      if (key === 'name' && isCall(expr)) return functionName(expr);
-      const node = value as AstNode | undefined;
-      if (node?.type === 'Type') return folded(node.name);
-      if (typeof value === 'string' && caseless.includes(expr.type)) return folded(value);
-      return key !== '' && typeof node?.type === 'string' && isExpr(node) ? identity(node) : value;
-    };
-    if (!known.has(expr))
-      known.set(expr, numberOf(names.fields.get(expr) ?? JSON.stringify(expr, part)));
-    return known.get(expr)!;
-  };
   const print = (range: SqlRange): string => bounded(textOf(text, range, edits));
-  return { text, select, core, names, print, meaning, identity };
+  return { text, select, core, names, print, keepsJsonKeys, ...identitiesOf(names) };
 }
 
 /** The index of the input column that an expression refers to, or -1 if it is not such a column. */
@@ -360,8 +342,13 @@ function readOrComputed(splitter: Splitter, expr: Expr, isComputed = false) {
  * Adds a cast, because a parameter has no affinity, while a column or a CAST has one that affects
  * comparisons.
  */
-function keyParameter({ names, meaning, text }: Splitter, key: Expr, place: number): string {
+function keyParameter(
+  { names, meaning, text, keepsJsonKeys }: Splitter,
+  key: Expr,
+  place: number,
+): string {
   const expr = meaning(key);
+  if (keepsJsonKeys && givesJson(expr)) return `json(?${place})`;
   const cast = expr.type === 'CastExpr' && expr.typeName && textOf(text, expr.typeName.span);
   const { column } = names.fields.get(expr) ?? {};
   if (expr.type === 'CollateExpr' || (column && isTagged(columnType(column).kind)))

@@ -38,6 +38,7 @@ export type PlanKnowledge = {
   readonly estimates: (stages: Preview) => readonly OutputEstimate[];
   /** The ids, without partitioning, of stages whose output did not fit in an earlier plan. */
   readonly oversize: ReadonlySet<string>;
+  readonly lacksFuel?: boolean;
 };
 
 function indexOfLeast(scores: readonly number[]): number {
@@ -64,7 +65,9 @@ export function advise(question: PlanQuestion, known: PlanKnowledge): number {
   const { sizes, tables, estimates } = known;
   switch (question.kind) {
     case 'file-order':
-      return Number(known.oversize.size === 0 && keepsFileOrder(question, tables, sizes));
+      return Number(
+        !known.lacksFuel && known.oversize.size === 0 && keepsFileOrder(question, tables, sizes),
+      );
     case 'first-table':
     case 'next-table':
       // Ask for all samples at once.

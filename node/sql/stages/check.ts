@@ -79,7 +79,7 @@ function replan(
   versions: SqlVersions,
 ): StagePlan | string {
   try {
-    const query = parseQuery(text, versions);
+    const query = parseQuery(text, { ...versions, options });
     if (
       tables.length !== query.tables.length ||
       tables.some(({ name }, at) => name !== query.tables[at])

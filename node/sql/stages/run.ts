@@ -14,7 +14,13 @@
 
 import type { Choose } from '../planner/stages/choices.ts';
 import type { StagePlan, StagePlanner } from '../planner/stages/plan.ts';
-import { jobCountMax, type Stage, sourcesOf, tooManyJobs } from '../planner/stages/stage.ts';
+import {
+  jobCountMax,
+  type RowOrder,
+  type Stage,
+  sourcesOf,
+  tooManyJobs,
+} from '../planner/stages/stage.ts';
 import { advise, defaultSizes, type PlanKnowledge, type StageSizes } from './advice.ts';
 import { StageExecutor } from './executor.ts';
 import type { ScannedTable, StageHost } from './host.ts';
@@ -36,6 +42,9 @@ export type StagedRun<Proof> = {
 export type StageRunOptions = {
   /** Divides all target sizes, so that small tables are partitioned too. */
   readonly shrink?: number | undefined;
+  /** Whether the query is known to need more fuel than one item has, and the test for such a failure. */
+  readonly lacksFuel?: boolean | undefined;
+  readonly isOutOfFuel?: (error: unknown) => boolean;
   readonly warn?: (text: string) => void;
 };
 
@@ -57,7 +66,7 @@ export async function runStages<Proof>(
   planner: StagePlanner,
   tables: readonly ScannedTable[],
   host: StageHost<Proof>,
-  { shrink = 1, warn }: StageRunOptions = {},
+  { shrink = 1, warn, lacksFuel = false, isOutOfFuel }: StageRunOptions = {},
 ): Promise<StagedRun<Proof>> {
   const sizes = Object.fromEntries(
     Object.entries(defaultSizes).map(([name, bytes]) => [name, bytes / shrink]),
@@ -78,17 +87,27 @@ export async function runStages<Proof>(
       return stages.map(({ contentId }) => estimates.get(contentId)!);
     },
   };
+  let rowOrder: RowOrder | undefined;
   for (let replans = 0; ; replans++)
     try {
       const plan = await planWithSamples(
         planner,
-        (_, question) => advise(question(), known),
+        (_, question) => advise(question(), { ...known, lacksFuel }),
         executors.sorted,
       );
+      rowOrder = plan.rowOrder;
       const run = await runPlan(plan, executors[plan.rowOrder]);
       for (const warning of plan.warnings) warn?.(warning);
+      if (lacksFuel)
+        warn?.(
+          'one item has too little fuel for the query, so it ran in stages; where it leaves the order open, rows are sorted by value',
+        );
       return run;
     } catch (error) {
+      if (rowOrder === 'file' && !lacksFuel && isOutOfFuel?.(error)) {
+        lacksFuel = true;
+        continue;
+      }
       if (!(error instanceof OversizeError)) throw error;
       if (
         replans === replanCountMax ||

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { findToolsOfC } from '../../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 
-// side-1.wasm is the released version 1, which this script built from the sources of release 0.2.
+// This script built side-1.wasm and side-2.wasm from the sources of releases 0.2 and 0.3.
 const source = fileURLToPath(new URL('source', import.meta.url));
 export const sqlSidePath = fileURLToPath(new URL('side.wasm', import.meta.url));
 

@@ -32,6 +32,7 @@ async function recorded(
     return {
       index: names.indexOf(name),
       string: cell('string'),
+      nested: cell('string'),
       number: cell('number'),
       decimal: cell('decimal'),
       real: cell('real'),

@@ -1,16 +1,24 @@
 /** Reads the tables of a query into a network, and arranges one job or stages for it. */
+
 import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { limit } from '../../../base/async.ts';
 import { SqlError } from '../../../base/sql-error.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
-import { privateJob, type SingleRun, singleJob, stagedPlan } from '../../../sql/choose-run.ts';
+import {
+  privateJob,
+  type SingleRun,
+  singleJob,
+  stagedPlan,
+  type TableRemarks,
+} from '../../../sql/choose-run.ts';
 import type { TableInput } from '../../../sql/load-tables.ts';
 import { stageProgram } from '../../../sql/stages/engine-program.ts';
 import type { Arrangement } from '../../jobs/arrangement.ts';
 import type { Gateway } from '../../jobs/gateway.ts';
 import type { JobPlan, JobSession } from '../../jobs/plan.ts';
 import { linkedWork, type OpenedQuery } from './open-query.ts';
+import { comparedDialects, lacksFuel } from './trial-runs.ts';
 import { rowUpload, type UploadedTable, uploadTables } from './upload-tables.ts';
 
 export type QueryPreference = {
@@ -44,10 +52,19 @@ export async function arrangeQuery(
   const request = { ...opened, tables };
   const single =
     shrink === undefined ? await (prefersOneJob ? singleJob : privateJob)(request) : null;
-  if (single !== null) return oneJob(single, plan, session);
+  const run =
+    single === null || (await lacksFuel(single, request, session))
+      ? { ...stagedPlan(request), lacksFuel: single !== null }
+      : single;
+  const warnings = await comparedDialects(request, session, session.host.openScratch);
+  const warned = <Run extends TableRemarks>(one: Run): Run => ({
+    ...one,
+    notes: [...one.notes, ...warnings],
+  });
+  if (run.kind === 'job') return oneJob(warned(run), plan, session);
   if (!(await node.keepsOutputs({ signal }))) {
     const linked = await singleJob(request);
-    if (linked !== null) return oneJob(linked, plan, session);
+    if (linked !== null) return oneJob(warned(linked), plan, session);
     throw new SqlError(
       'SQL_TOO_LARGE',
       'the query needs stages, and the node or a third of its peers are too old to keep their outputs; upgrade them',
@@ -58,7 +75,7 @@ export async function arrangeQuery(
       kind: 'note',
       text: `${option('subtasks')} has no effect: in stages, each item is a subtask`,
     });
-  const query = { staged: stagedPlan(request), tables, shrink, prepareMs: Date.now() - startedAt };
+  const query = { staged: warned(run), tables, shrink, prepareMs: Date.now() - startedAt };
   const { runOnNetwork } = await import('./network-stages.ts');
   return { kind: 'stages', run: () => runOnNetwork(query, plan, session) };
 }

@@ -5,6 +5,7 @@ import { type InputData, memoryFile } from '../../../program/input.ts';
 import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import type { SqlResult } from '../../../sql/result.ts';
+import type { QueryChoices } from '../../../sql/settings.ts';
 import {
   type JobSettings,
   jobEvents,
@@ -15,8 +16,9 @@ import type { QueryPreference } from './arrange.ts';
 
 /** The query, input and settings for {@link runSql}. */
 export type SqlRequest = JobSettings &
-  ReadOptions & {
-    /** One SELECT statement, in SQLite's dialect. */
+  ReadOptions &
+  QueryChoices & {
+    /** One SELECT statement. */
     readonly query: string;
     /** The content of the file, or of the files, of each table that the query names. */
     readonly tables: Readonly<Record<string, InputData | readonly InputData[]>>;
@@ -62,7 +64,7 @@ export async function* queryEvents(
     import('../../../sql/result.ts'),
     import('../../jobs/library.ts'),
   ]);
-  const { query, tables, engine } = request;
+  const { query, tables, engine, dialect, params, sqlVersion } = request;
   const sourceOf = (name: string): SqlSource => {
     const files = Object.hasOwn(tables, name) ? [tables[name]!].flat() : [];
     if (files.length === 0)
@@ -81,7 +83,18 @@ export async function* queryEvents(
   const filesOf = async (names: readonly string[]) => names.map(sourceOf);
   const { signal = new AbortController().signal } = options;
   const work = await queryWork(
-    { networkTables: [], ...preference, query, reading, engine, filesOf, data: [] },
+    {
+      networkTables: [],
+      ...preference,
+      query,
+      reading,
+      engine,
+      dialect,
+      params,
+      sqlVersion,
+      filesOf,
+      data: [],
+    },
     await contextOf({ ...options, signal }, []),
   );
   for await (const event of jobEvents(work, request, options))

@@ -1,10 +1,12 @@
 /** Runs the stages of a query on a host, and leaves no work behind if one of them fails. */
+
 import type { StagedPlan } from '../../../sql/choose-run.ts';
 import { runStages, type ScannedTable, type StageHost } from '../../../sql/stages/run.ts';
+import { isOutOfFuel } from './sandbox.ts';
 
 /** @param hostFor - Creates the host. Its signal fires as soon as the query has ended. */
 export async function hostStages<Proof>(
-  { planner }: Pick<StagedPlan, 'planner'>,
+  { planner, lacksFuel }: Pick<StagedPlan, 'planner' | 'lacksFuel'>,
   tables: readonly ScannedTable[],
   hostFor: (signal: AbortSignal) => StageHost<Proof>,
   {
@@ -27,7 +29,7 @@ export async function hostStages<Proof>(
     runJob: (...call) => tracked(() => host.runJob(...call)),
   };
   try {
-    return await runStages(planner, tables, watched, options);
+    return await runStages(planner, tables, watched, { ...options, lacksFuel, isOutOfFuel });
   } finally {
     stop.abort(new Error('the query has ended'));
     await Promise.all(started);

@@ -1,14 +1,17 @@
 /** The function `sql` of `anwansi/client`. */
+
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
 import { pickReadOptions, type ReadOptions, readOptionNames } from '../../../reader/options.ts';
 import { formatResult, type ResultFormat } from '../../../sql/format.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
+import type { QueryChoices } from '../../../sql/settings.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../../jobs/library.ts';
 import type { JobFile } from '../../jobs/open-files.ts';
 
 /** The options of {@link sql}. */
 export type QueryOptions = CallOptions &
-  ReadOptions & {
+  ReadOptions &
+  QueryChoices & {
     /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
@@ -39,11 +42,14 @@ const optionNames = [
   'data',
   'table',
   'engine',
+  'dialect',
+  'params',
+  'sqlVersion',
   ...readOptionNames,
 ] as const satisfies readonly (keyof QueryOptions)[];
 
 /**
- * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this computer.
+ * Runs one SELECT statement, and verifies its result on this computer.
  * @typeParam Row - The type of a row. It is your claim, and is not checked.
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */
@@ -57,7 +63,7 @@ export async function sql<Row = QueryRow>(
       import('./work.ts'),
       import('./library-sources.ts'),
     ]);
-    const { tables, since } = options;
+    const { tables, since, dialect, params, sqlVersion } = options;
     if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
       throw invalidOptions(
         'the engine option is required outside Node',
@@ -70,6 +76,9 @@ export async function sql<Row = QueryRow>(
       query,
       reading,
       since,
+      dialect,
+      params,
+      sqlVersion,
       data: listOf(options.data),
       networkTables: listOf(options.table),
       filesOf: (names: readonly string[]) => sourcesOf(names, tables, context),

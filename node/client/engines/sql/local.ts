@@ -18,6 +18,8 @@ export type LocalSession = Pick<JobSession, 'executor' | 'files' | 'signal' | 'e
   readonly scratch: Scratch;
   /** The number of items that run at the same time. */
   readonly width: number;
+  /** The limit for each item. Default: the most that a network allows. */
+  readonly fuel?: bigint;
 };
 
 /** What one execution of a job took. */
@@ -104,7 +106,7 @@ export function localHost(session: LocalSession, programPath: string): StageHost
   return {
     store: scratch.store,
     tryItem: async (parameters, item, onFuel) => {
-      const mapped = await mapItem(sandbox, parameters, item);
+      const mapped = await mapItem(sandbox, parameters, item, session.fuel);
       onFuel?.(mapped.measured.fuel);
       return valueOrFailure(mapped);
     },
@@ -118,7 +120,7 @@ export function localHost(session: LocalSession, programPath: string): StageHost
         writtenBytes: 0,
       };
       const runItem = async (index: number): Promise<void> => {
-        const mapped = await mapItem(sandbox, job.parameters, await job.item(index));
+        const mapped = await mapItem(sandbox, job.parameters, await job.item(index), session.fuel);
         await keep(index, valueOrFailure(mapped));
         usage.fuel += Number(mapped.measured.fuel);
         usage.readBytes += mapped.measured.bytes!;

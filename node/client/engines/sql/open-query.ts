@@ -1,31 +1,39 @@
 /** Parses a query, finds its tables, and selects the version of the engine. */
+
 import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programManifest } from '../../../../protocol/wasm/manifest.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import type { Program } from '../../../program/program.ts';
 import type { ReadOptions } from '../../../reader/options.ts';
+import { plannedDialectWarning } from '../../../sql/agreement.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
 import {
   currentVersions,
+  numberedVersions,
   pickVersions,
+  plannerFeatures,
   readerFeatures,
   type SqlVersions,
+  sqlVersionNumbers,
 } from '../../../sql/features.ts';
-import { checkSources, type SqlJob, sqlJob } from '../../../sql/job.ts';
+import { type SqlJob, sqlJob, withInput } from '../../../sql/job.ts';
 import { withoutTables } from '../../../sql/linked-tables.ts';
 import { parseQuery } from '../../../sql/planner/parse.ts';
+import { pickSettings, type QueryChoices, type QuerySettings } from '../../../sql/settings.ts';
 import { knownEngine, type VersionedQuery } from '../../../sql/versions.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type SourceRequest, type TableSources, tableSources } from './table-sources.ts';
 
-export type QueryRequest = SourceRequest & {
-  readonly query: string;
-  readonly reading: ReadOptions;
-  /** The file of earlier receipts that this run continues. */
-  readonly since?: string | undefined;
-  /** SQLite as a program. Default: it is linked from its package, which needs Node. */
-  readonly engine?: Uint8Array | undefined;
-};
+export type QueryRequest = SourceRequest &
+  QueryChoices & {
+    readonly query: string;
+    readonly reading: ReadOptions;
+    /** The file of earlier receipts that this run continues. */
+    readonly since?: string | undefined;
+    /** SQLite as a program. Default: it is linked from its package, which needs Node. */
+    readonly engine?: Uint8Array | undefined;
+  };
 
 export type OpenedQuery = VersionedQuery & TableSources & { readonly engine: Uint8Array };
 
@@ -34,15 +42,35 @@ export async function openQuery(
   request: QueryRequest,
   context: EngineContext,
 ): Promise<OpenedQuery> {
-  const query = parseQuery(request.query);
-  const { sources, proof } = await tableSources(query.tables, request, context);
-  checkSources(sources);
-  const engine = request.engine ?? (await sqlEngine(await versionsFor(request.since, context)));
-  const versions = pickVersions(knownEngine(engine) ?? currentVersions);
+  const versions = pickVersions(
+    request.engine
+      ? (knownEngine(request.engine) ?? currentVersions)
+      : await versionsFor(request, context),
+  );
+  const reading = { ...request.reading, ...settingsFor(request, versions, context) };
+  const query = parseQuery(request.query, { ...versions, options: reading });
+  const { sources: named, proof } = await tableSources(query.tables, request, context);
+  const sources: typeof named = withInput(named, versions);
+  const engine = request.engine ?? (await sqlEngine(versions));
   const hasDataSet =
     readerFeatures(versions).projection && sources.some(({ data }) => data !== undefined);
-  const options = hasDataSet ? { ...request.reading, allColumns: true as const } : request.reading;
+  const options = hasDataSet ? { ...reading, allColumns: true as const } : reading;
   return { query, ...versions, options, sources, proof, engine };
+}
+
+/** The earlier versions have only SQLite's dialect, and do not record it. */
+function settingsFor(
+  request: QueryRequest,
+  versions: SqlVersions,
+  { option }: EngineContext,
+): QuerySettings {
+  const settings = pickSettings(request);
+  if (plannerFeatures(versions).settings) return settings;
+  if (settings.dialect !== 'duckdb' && settings.params === undefined) return {};
+  throw new SqlError(
+    'SQL_UNSUPPORTED',
+    `this run uses SQL version ${versions.version}, which has no parameters and only ${option('dialect')} sqlite`,
+  );
 }
 
 /** Admitting a program rewrites all its code. A released engine is known to pass, so it skips that. */
@@ -62,7 +90,15 @@ export async function linkedWork(
   obstacle: string,
   signal: AbortSignal,
 ): Promise<Pick<JobWork, 'program' | 'data'> & Pick<SqlJob, 'input' | 'explanation'>> {
-  const job = await sqlJob(engine, query, sources, options, signal, obstacle);
+  const job = await sqlJob(
+    engine,
+    query,
+    sources,
+    options,
+    signal,
+    obstacle,
+    plannedDialectWarning,
+  );
   return {
     ...job,
     program: engineProgram(job.program),
@@ -72,9 +108,16 @@ export async function linkedWork(
 
 /** A file of receipts continues with the engine, planner and reader that began it. */
 async function versionsFor(
-  since: string | undefined,
-  { host, emit }: EngineContext,
+  { since, sqlVersion }: QueryRequest,
+  { host, emit, option }: EngineContext,
 ): Promise<SqlVersions> {
+  if (sqlVersion !== undefined) {
+    if (sqlVersionNumbers.includes(sqlVersion)) return numberedVersions(sqlVersion);
+    throw new SqlError(
+      'SQL_UNSUPPORTED',
+      `${option('sqlVersion')} must be one of ${sqlVersionNumbers.join(', ')}`,
+    );
+  }
   const read = (path: string) => host.readFile(path, bundleBytesMax);
   const earlier =
     since === undefined ? null : ((await read(since)) ?? (await read(`${since}.part`)));

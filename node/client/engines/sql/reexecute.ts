@@ -38,7 +38,11 @@ export async function reexecuteStages(
   mark('I22');
   const { claim, versions } = work;
   const { files, signal } = session;
-  const request = { ...versions, query: parseQuery(claim.query, versions), options: claim.options };
+  const request = {
+    ...versions,
+    query: parseQuery(claim.query, { ...versions, options: claim.options }),
+    options: claim.options,
+  };
   const programPath = await files.write(work.program);
   try {
     const tables: ScannedTable[] = [];

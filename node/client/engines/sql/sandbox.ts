@@ -76,3 +76,12 @@ export function valueOrFailure({ measured, value }: MappedItem): Uint8Array {
   if (value === null) throw new QueryFailure(measured);
   return value;
 }
+
+/** Whether an item has used up the most fuel that an item can get. */
+export function isOutOfFuel(error: unknown): boolean {
+  return (
+    error instanceof QueryFailure &&
+    error.call.class === 'out-of-fuel' &&
+    error.call.fuel >= fuelCallMax
+  );
+}

@@ -1,10 +1,9 @@
 /** What to write instead of the constructs and functions that are not available. */
 
-const lists =
-  "write string_agg(x, ',') or json_group_array(x) to collect values, split_part(text, ',', n) for a part, x IN (1, 2) for a test, and one call for each quantile";
-const subtotals = 'write one GROUP BY for each level, and combine them with UNION ALL';
+const lists = 'docs/reference/sql.md has the list functions of SQL version 3';
 const offsets = 'timestamps are in UTC, so add the offset, as in ts + INTERVAL 2 HOUR';
 
+const needsVersion = 'needs SQL version 3';
 export const noClock = 'the present time differs between validators; write the date into the query';
 
 export const constructAdvice = {
@@ -22,34 +21,33 @@ export const constructAdvice = {
     'databases differ on whether INTERSECT comes before UNION and EXCEPT; put the first operation in parentheses',
   lateral:
     'LATERAL is not available; write a subquery in the select list, or a JOIN with QUALIFY row_number() OVER (…) <= n',
-  list: `lists are not available; ${lists}`,
+  list: `a list is not available in this place; ${lists}`,
   method:
     "a dot only follows the name of a table; write lower(x) for x.lower(), and x ->> 'field' for a field",
   percent:
     'LIMIT takes a number of rows; for a share, write QUALIFY cume_dist() OVER (ORDER BY …) <= 0.1',
-  pivot:
-    "PIVOT is not available; write a column for each value, as in sum(x) FILTER (WHERE key = 'a'), with GROUP BY",
+  pivot: `PIVOT ${needsVersion}`,
   positional: 'POSITIONAL JOIN is not available; join on row_number() OVER (ORDER BY …)',
   quantifier:
     'only = ANY (SELECT …) and <> ALL (SELECT …) are available; write IN (1, 2), EXISTS, or a comparison with (SELECT max(…) …)',
-  rollup: `ROLLUP, CUBE and GROUPING SETS are not available; ${subtotals}`,
+  rollup: `write GROUP BY ROLLUP (a, b), which ${needsVersion}`,
   sample:
     'a random sample differs between validators; write a condition such as WHERE id % 100 = 0',
   semi: 'SEMI JOIN is not available; write WHERE EXISTS (SELECT 1 FROM … WHERE …)',
   struct: "structs are not available; write separate columns, or json_object('name', value)",
   subscript:
-    "subscripts are not available; write substr(text, start, length), split_part(text, ',', n), or x ->> 0 for the first element of a JSON array",
-  summarize:
-    "SUMMARIZE is not available; write DESCRIBE 'file' for the types, and select min(), max(), avg() and count()",
+    "this subscript is not available; write list_extract(list, n), substr(text, start, length), or x ->> 'field'",
+  summarize: `SUMMARIZE ${needsVersion}`,
   symmetric: 'BETWEEN SYMMETRIC is not available; write BETWEEN least(a, b) AND greatest(a, b)',
   ties: 'WITH TIES is not available; write QUALIFY rank() OVER (ORDER BY …) <= n',
   timeZone: `AT TIME ZONE is not available; ${offsets}`,
-  unpivot:
-    'UNPIVOT is not available; write one SELECT for each column, and combine them with UNION ALL',
+  unnest:
+    'a select list can have one unnest(), without aggregates or windows; otherwise write FROM t, unnest(t.tags) AS u(tag)',
+  unpivot: `UNPIVOT ${needsVersion}`,
 } as const;
 
 const alternatives: readonly (readonly [names: string, advice: string])[] = [
-  ['rollup|cube|grouping(_id)?', subtotals],
+  ['rollup|cube|grouping(_id)?', constructAdvice.rollup],
   ['(list|array)(_\\w+)?|(str(ing)?_)?split(_regex)?|string_to_array|regexp_split_to_\\w+', lists],
   [
     'regexp_(extract_all|substr|match)',
@@ -59,10 +57,7 @@ const alternatives: readonly (readonly [names: string, advice: string])[] = [
     'unnest|explode|jsonb?_array_elements(_text)?',
     'write FROM t, json_each(t.column) for the elements of a JSON array',
   ],
-  [
-    'generate_series|range',
-    'write WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 10)',
-  ],
+  ['generate_series|range|approx_count_distinct', `it ${needsVersion}`],
   [
     'row|struct_\\w+|map(_\\w+)?|jsonb?_build_object',
     "write separate columns, or json_object('name', value)",
@@ -71,7 +66,6 @@ const alternatives: readonly (readonly [names: string, advice: string])[] = [
   ['json_keys', 'select key FROM t, json_each(t.column)'],
   ['to_json', 'write json_quote(x)'],
   ['columns', 'list the columns, or write * EXCLUDE (…)'],
-  ['approx_count_distinct', 'write count(DISTINCT x)'],
   ['(approx|reservoir)_quantile', 'write quantile_cont(x, fraction)'],
   ['histogram|approx_top_k|entropy', 'start from SELECT x, count(*) … GROUP BY x'],
   ['width_bucket', 'write floor((x - low) / width) + 1'],

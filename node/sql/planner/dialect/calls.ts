@@ -6,6 +6,7 @@ import { stringLiteral } from '../types/typed.ts';
 import { constructAdvice, functionAdvice } from './advice.ts';
 import { commaList, emit, type FragmentPart, type SqlFragment, sequence } from './fragment.ts';
 import type { DialectScope } from './scope.ts';
+import { elementIn, withoutAliases } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
 type ExpressionReader = (scope: DialectScope, weakest?: string) => SqlFragment;
@@ -21,14 +22,17 @@ export function readTypeName(cursor: TokenCursor): FragmentPart {
       commaList(cursor, () => cursor.next()),
       cursor.expect(')'),
     );
+  if (cursor.syntax.isDuckdb && cursor.sees('with', 'time'))
+    cursor.refuse(constructAdvice.timeZone);
   cursor.take('with|without', 'time', 'zone');
-  if (/^\[\d*\]$/.test(cursor.peek().key)) cursor.refuse(constructAdvice.list);
+  if (/^\[(\d*\])?$/.test(cursor.peek().key)) cursor.refuse(constructAdvice.list);
   return parts;
 }
 
 export function readDirection({ cursor, hasNullsLast }: DialectScope): FragmentPart {
   const order = cursor.take('asc|desc');
-  return [order, cursor.take('nulls', 'first|last') ?? (hasNullsLast ? ' nulls last' : undefined)];
+  const isLast = hasNullsLast || (cursor.syntax.isDuckdb && order?.[0]?.key !== 'desc');
+  return [order, cursor.take('nulls', 'first|last') ?? (isLast ? ' nulls last' : undefined)];
 }
 
 function readOrder(scope: DialectScope, read: ExpressionReader): FragmentPart {
@@ -110,7 +114,9 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   const { cursor } = scope;
   const token = cursor.peek();
   const name = folded(unquoted(token));
-  const advice = functionAdvice(name);
+  const { hasReshaping, isDuckdb } = cursor.syntax;
+  if (hasReshaping && name === 'unnest') return readUnnest(scope, read);
+  const advice = hasReshaping && dialectFunctions.has(name) ? undefined : functionAdvice(name);
   if (advice !== undefined) cursor.refuse(advice);
   if (keywordCalls.has(name) && hasKeyword(cursor, keywordCalls.get(name)!)) {
     cursor.at += 2;
@@ -122,6 +128,7 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   const isDistinct = cursor.peek(-1).key === 'distinct';
   if (name === 'cast') {
     const parts: FragmentPart[] = [head, read(scope), cursor.expect('as')];
+    if (isDuckdb) return sequence(parts, ' strict ', readTypeName(cursor), cursor.expect(')'));
     while (!cursor.sees(')'))
       parts.push(Array.from({ length: cursor.after(0) }, () => cursor.next()));
     if (cursor.peek(-1).key === '[]') cursor.refuse(constructAdvice.list);
@@ -177,6 +184,16 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   return { ...sequence(call, condition, over, mark), offset: token.offset, role };
 }
 
+/** The SELECT joins the list's elements to its rows. */
+function readUnnest(scope: DialectScope, read: ExpressionReader): SqlFragment {
+  const { cursor, unnested } = scope;
+  if (unnested === null || unnested.length > 0) return cursor.refuse(constructAdvice.unnest);
+  cursor.at += 2;
+  unnested.push(withoutAliases(read({ ...scope, unnested: null }), scope));
+  cursor.expect(')');
+  return sequence(elementIn('#unnest'));
+}
+
 function readOrderedSet(
   name: string,
   fraction: FragmentPart,
@@ -193,6 +210,8 @@ function readOrderedSet(
   readDirection(scope);
   if (name === 'mode') return [' mode(', value, ')'];
   // A negative fraction counts from the largest value.
-  const signed = isDescending ? emit`iif((${fraction}) = 0, 1, -(${fraction}))` : fraction;
+  const signed = isDescending
+    ? emit`${cursor.syntax.isDuckdb ? 'if' : 'iif'}((${fraction}) = 0, 1, -(${fraction}))`
+    : fraction;
   return [` ${name.replace('percentile', 'quantile')}(`, value, ', ', signed, ')'];
 }

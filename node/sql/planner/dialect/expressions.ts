@@ -1,5 +1,6 @@
 /** Translates expressions. An operator that SQLite lacks becomes a call of DuckDB's function for it. */
-import { quoted } from '../syntax.ts';
+
+import { folded, quoted } from '../syntax.ts';
 import { stringLiteral } from '../types/typed.ts';
 import { constructAdvice } from './advice.ts';
 import { readCall, readTypeName } from './calls.ts';
@@ -10,11 +11,13 @@ import {
   keyAt,
   type SqlFragment,
   sequence,
+  termsOf,
+  withCommas,
 } from './fragment.ts';
-import { type DialectScope, mayBeColumn } from './scope.ts';
+import { type DialectScope, elementIn, lateralSource, mayBeColumn } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
-/** DuckDB's precedence, lowest first. SQLite's operators are copied, and so keep their own. */
+/** DuckDB's precedence, lowest first. In the SQLite dialect, copied operators keep their own. */
 const levels = [
   'or',
   'and',
@@ -49,6 +52,11 @@ function readFromLevel(scope: DialectScope, least: number): SqlFragment {
     let left = readOperand(scope);
     for (;;) {
       const { key, gap } = cursor.peek();
+      const subscript = readSubscript(scope, left);
+      if (subscript !== undefined) {
+        left = subscript;
+        continue;
+      }
       // SQLite would take a subscript as an alias in brackets.
       if (gap === '' && /^\[([-\d: ]+|'.*')\]$/.test(key)) cursor.refuse(constructAdvice.subscript);
       if (
@@ -62,8 +70,13 @@ function readFromLevel(scope: DialectScope, least: number): SqlFragment {
       const level = precedence.get(key) ?? -1;
       if (level < least) return left;
       left = readOperation(scope, left, level);
+      if (key !== 'and' && key !== 'or') left = withPrecedence(cursor, left);
     }
   });
+}
+
+function withPrecedence({ syntax }: TokenCursor, operation: SqlFragment): SqlFragment {
+  return syntax.isDuckdb ? emit` (${operation})` : operation;
 }
 
 function readOperation(scope: DialectScope, left: SqlFragment, level: number): SqlFragment {
@@ -111,12 +124,19 @@ function readOperation(scope: DialectScope, left: SqlFragment, level: number): S
     case 'is': {
       const words = [cursor.take('not'), cursor.take('distinct', 'from')];
       const isUnknown = cursor.sees('unknown') && !mayBeColumn(scope, 'unknown');
+      if (cursor.syntax.isDuckdb && !words[1] && !isUnknown)
+        return copied(words, cursor.take('unknown') ? ' null' : cursor.expect('null|true|false'));
+      // Otherwise SQLite would take `IS DISTINCT FROM true` for a test of truth.
+      if (cursor.syntax.isDuckdb && cursor.sees('true|false'))
+        return copied(words, emit` (not not ${right()})`);
       return copied(words, isUnknown ? cursor.next() && ' null' : right());
     }
     case 'between':
       if (cursor.sees('symmetric')) cursor.unsupported(constructAdvice.symmetric);
       return copied(readExpression(scope, 'is'), cursor.expect('and'), right());
     case 'in':
+      if (cursor.syntax.isDuckdb && !cursor.sees('('))
+        return test(emit` contains(${right()}, ${left})`);
       if (listPattern.test(cursor.peek().text)) return copied(` (${unquoted(cursor.next())})`);
       if (cursor.sees('(')) return copied(cursor.take('(', ')') ?? readOperand(scope));
       return copied(cursor.name(), cursor.sees('.') ? [cursor.next(), cursor.name()] : []);
@@ -141,14 +161,17 @@ const listPattern = /^\[(?=.*[,'])(?:'[^']*'|-?\d|[\s.,])*\]$/s;
 
 /** Whether the next token opens parentheses around a query. */
 export function seesSubquery(cursor: TokenCursor): boolean {
-  if (!cursor.sees('(', '(')) return cursor.sees('(', 'select|with|values|from');
+  if (!cursor.sees('(', '(')) return cursor.seesQuery();
   return /^(union|intersect|except|order|limit)$/.test(cursor.peek(cursor.after(1)).key);
 }
 
 function readOperand(scope: DialectScope): SqlFragment {
   const { cursor } = scope;
   const { kind, key } = cursor.peek();
-  if (key === 'not') return sequence(cursor.next(), readExpression(scope, 'is'));
+  if (key === 'not')
+    return withPrecedence(cursor, sequence(cursor.next(), readExpression(scope, 'is')));
+  if (key === '~' && cursor.syntax.isDuckdb)
+    return sequence(cursor.next(), readExpression(scope, '+'));
   if (cursor.sees('-|+|~|exists')) return sequence(cursor.next(), readExpression(scope, '::'));
   if (key === 'case') return readCase(scope);
   if (seesSubquery(cursor))
@@ -165,6 +188,11 @@ function readOperand(scope: DialectScope): SqlFragment {
   if (key === '{') cursor.unsupported(constructAdvice.struct);
   if (key === '@') cursor.unsupported('@ is not available; write abs(x)');
   if (cursor.sees('$', '$')) cursor.refuse('write a string in single quotes instead of $$');
+  if (key === '$' && cursor.syntax.params !== null) return readParameter(cursor);
+  if (cursor.syntax.isDuckdb && (cursor.take('[') ?? cursor.take('array', '['))) {
+    const items = cursor.sees(']') ? [] : commaList(cursor, () => readExpression(scope));
+    return cursor.expect(']') && emit` list_value(${items})`;
+  }
   const following = cursor.peek(1);
   if (
     kind === 'number' ||
@@ -178,23 +206,29 @@ function readOperand(scope: DialectScope): SqlFragment {
     key === 'array'
       ? /^\[[-\d']/.test(following.key)
       : listPattern.test(key) && !mayBeColumn(scope, unquoted(cursor.peek()));
+  if (isList && cursor.syntax.hasReshaping && listPattern.test(key))
+    return emit` list_value(${unquoted(cursor.next())})`;
   if (isList) cursor.refuse(constructAdvice.list);
   return (
     readInterval(scope) ??
     readTypedLiteral(scope) ??
-    (following.key === '(' ? readCall(scope, readExpression) : readColumn(cursor))
+    (following.key === '(' ? readCall(scope, readExpression) : readColumn(scope))
   );
 }
 
 /** Keywords of SQLite that are ordinary names in DuckDB. */
 const freeKeywords = /^(add|alter|commit|delete|drop|index|insert|nothing|set|transaction|update)$/;
 
-function readColumn(cursor: TokenCursor): SqlFragment {
+function readColumn(scope: DialectScope): SqlFragment {
+  const { cursor } = scope;
   if (cursor.sees('true|false')) return sequence(cursor.next());
   const tokens = [cursor.name()];
   while (cursor.sees('.')) tokens.push(cursor.next(), cursor.name());
   if (cursor.sees('(')) cursor.unsupported(constructAdvice.method);
-  const column = { name: unquoted(tokens.at(-1)!), isQualified: tokens.length > 1 };
+  const table = tokens.length > 1 ? folded(unquoted(tokens[0]!)) : undefined;
+  const column = { name: unquoted(tokens.at(-1)!), isQualified: tokens.length > 1, table };
+  const lateral = cursor.syntax.hasReshaping && lateralSource(scope, column.name, table);
+  if (lateral) return { ...sequence(elementIn(lateral.qualifiers[0]!)), column };
   const parts = tokens.map((one) =>
     freeKeywords.test(one.key) ? ['', { ...one, text: quoted(one.text) }] : one,
   );
@@ -208,6 +242,29 @@ export function readLabel(cursor: TokenCursor): FragmentPart {
     freeKeywords.test(token.key) ||
     cursor.sees('all|check|default|group|limit|order|table|to|unique|values');
   return isKeyword ? quoted(cursor.next().text) : cursor.name();
+}
+
+/** A value becomes one literal of the translation, after the query has been split into tokens. */
+function readParameter(cursor: TokenCursor): SqlFragment {
+  const sign = cursor.next();
+  const isCount = /^(limit|offset|first|next)$/.test(cursor.peek(-2).key);
+  const { text: name, gap } = cursor.next();
+  const value = gap === '' ? cursor.syntax.params!.get(name) : undefined;
+  if (value === undefined)
+    cursor.refuse(`the parameter $${name} has no value; add --param ${name}=VALUE`, sign);
+  cursor.usedParams.add(name);
+  const isString = typeof value === 'string' && !(isCount && /^\d+$/.test(value));
+  return { ...sequence(` (${isString ? stringLiteral(value) : value})`), offset: sign.offset };
+}
+
+/** A term of GROUP BY or ORDER BY. An integer parameter would be taken as the position of a column. */
+export function readKey(scope: DialectScope): SqlFragment {
+  const { cursor } = scope;
+  const start = cursor.peek();
+  const key = readExpression(scope);
+  if (/^[\s(+-]*\$/.test(cursor.textFrom(start)) && termsOf(key).length === 0)
+    cursor.refuse('a parameter is a value, and cannot name the column to sort or group by', start);
+  return key;
 }
 
 function readCase(scope: DialectScope): SqlFragment {
@@ -250,7 +307,8 @@ function readTypedLiteral(scope: DialectScope): SqlFragment | undefined {
   const isInList = /^(select|distinct|all|[,+*/%-]|\|\|)$/.test(cursor.peek(-1).key);
   const mayBeAlias =
     /^(,|from|\))$/.test(cursor.peek(2).key) && (isInList || scope.files.length > 0);
-  if (!form.test(value.text) && mayBeAlias && mayBeColumn(scope, key)) return undefined;
+  if (!cursor.syntax.isDuckdb && !form.test(value.text) && mayBeAlias && mayBeColumn(scope, key))
+    return undefined;
   if (isType) {
     const type = readTypeName(cursor);
     return emit` cast(${cursor.next()} as strict ${type})`;
@@ -261,4 +319,25 @@ function readTypedLiteral(scope: DialectScope): SqlFragment | undefined {
   return sequence(
     stringLiteral(unquoted(value).replace(/\\(.)/gs, (_, one) => escapes[one] ?? one)),
   );
+}
+
+/** Reads `[n]` or `[first:last]`. In the SQLite dialect that is one token, and takes only numbers. */
+function readSubscript(scope: DialectScope, left: SqlFragment): SqlFragment | undefined {
+  const { cursor } = scope;
+  const { key, gap } = cursor.peek();
+  let bounds: readonly FragmentPart[];
+  if (cursor.syntax.isDuckdb && cursor.take('[')) {
+    const first = cursor.sees(':') ? '1' : readExpression(scope);
+    bounds = cursor.take(':') ? [first, cursor.sees(']') ? '-1' : readExpression(scope)] : [first];
+    cursor.expect(']');
+  } else if (
+    cursor.syntax.hasReshaping &&
+    gap === '' &&
+    /^\[(-?\d+|(-?\d+)?:(-?\d+)?)\]$/.test(key)
+  )
+    bounds = unquoted(cursor.next())
+      .split(':')
+      .map((bound, at) => bound || (at === 0 ? '1' : '-1'));
+  else return undefined;
+  return emit` ${bounds.length > 1 ? 'list_slice' : 'list_extract'}(${withCommas([left, ...bounds])})`;
 }

@@ -14,7 +14,9 @@ export type SqlFragment = {
   readonly isChanged: boolean;
   readonly role?: 'aggregate' | 'window' | 'subquery' | undefined;
   /** Set if it is a reference to a column. */
-  readonly column?: { readonly name: string; readonly isQualified: boolean } | undefined;
+  readonly column?:
+    | { readonly name: string; readonly isQualified: boolean; readonly table?: string | undefined }
+    | undefined;
 };
 
 export type FragmentPart = SqlFragment['parts'][number] | undefined | readonly FragmentPart[];
@@ -103,4 +105,37 @@ export function printFragment(root: SqlFragment): { text: string; origins: reado
   };
   visit(root, 0);
   return { text: pieces.join(''), origins };
+}
+
+/** The direct parts that are fragments, such as the arguments of a call. */
+export function innerFragments({ parts }: SqlFragment): SqlFragment[] {
+  return parts.filter((part) => typeof part !== 'string' && 'parts' in part);
+}
+
+/** Replaces the outermost fragments for which `replace` returns something. Subqueries stay as they are. */
+export function replaceFragments(
+  fragment: SqlFragment,
+  replace: (fragment: SqlFragment) => FragmentPart,
+): SqlFragment {
+  const other = replace(fragment);
+  if (other !== undefined) return sequence(other);
+  if (fragment.role === 'subquery') return fragment;
+  const parts = fragment.parts.map((part) =>
+    typeof part !== 'string' && 'parts' in part ? replaceFragments(part, replace) : part,
+  );
+  return { ...fragment, ...sequence(parts), offset: fragment.offset };
+}
+
+/** Reads a list with commas, and returns only its items. */
+export function readItems<T>(cursor: TokenCursor, item: () => T): T[] {
+  const items: T[] = [];
+  commaList(cursor, () => void items.push(item()));
+  return items;
+}
+
+export function inParentheses<T>(cursor: TokenCursor, item: () => T): T[] {
+  cursor.expect('(');
+  const items = readItems(cursor, item);
+  cursor.expect(')');
+  return items;
 }

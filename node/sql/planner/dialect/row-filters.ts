@@ -10,10 +10,19 @@ export type SelectCore = {
   readonly head: FragmentPart;
   readonly distinctOn: readonly SqlFragment[];
   readonly list: SelectList;
-  /** From FROM to WINDOW. */
-  readonly clauses: FragmentPart;
+  readonly from: FragmentPart;
+  readonly where: FragmentPart;
+  readonly groupBy: FragmentPart;
+  /** The keys of each set, if GROUP BY has ROLLUP, CUBE or GROUPING SETS. */
+  readonly sets?: readonly (readonly SqlFragment[])[] | undefined;
+  readonly having: readonly [keyword: FragmentPart, condition: SqlFragment] | undefined;
+  readonly windows: FragmentPart;
   readonly qualify: SqlFragment | undefined;
 };
+
+export function clausesOf({ from, where, groupBy, having, windows }: SelectCore): FragmentPart {
+  return [from, where, groupBy, having, windows];
+}
 
 export function filterRows(
   scope: DialectScope,
@@ -21,7 +30,8 @@ export function filterRows(
   order: readonly OrderTerm[],
 ): SqlFragment {
   const { cursor } = scope;
-  const { head, distinctOn, list, clauses, qualify } = core;
+  const { head, distinctOn, list, qualify } = core;
+  const clauses = clausesOf(core);
   if (list.isOpen) {
     if (scope.files.length > 0)
       cursor.refuse('the columns of * are not known here; list them', cursor.peek(-1));

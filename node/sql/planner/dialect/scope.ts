@@ -1,14 +1,22 @@
 /** The tables, columns and aliases that are visible at a place in a query. */
+
 import type { ReadOptions } from '../../../reader/options.ts';
 import type { SqlTable } from '../../table.ts';
-import { folded } from '../syntax.ts';
-import { emit, type SqlFragment, sequence, termsOf } from './fragment.ts';
+import { elementColumn } from '../allowed-functions.ts';
+import { folded, quoted } from '../syntax.ts';
+import { emit, type FragmentPart, type SqlFragment, sequence, termsOf } from './fragment.ts';
 import type { TokenCursor } from './tokens.ts';
 
 /** Null if they depend on a file that has not been read. */
 export type KnownColumns = readonly string[] | null;
 
 export type TranslatedSelect = { readonly sql: SqlFragment; readonly columns: KnownColumns };
+
+export type SourceTable = {
+  sql: FragmentPart;
+  columns: KnownColumns;
+  qualifiers: readonly string[];
+};
 
 export type VisibleTable = {
   /** The names for it, in lower case. */
@@ -18,6 +26,8 @@ export type VisibleTable = {
   readonly keys: ReadonlyMap<string, string>;
   /** Those that USING or NATURAL merges into an earlier table. */
   readonly merged: Set<string>;
+  /** Whether it is `unnest` of a column, whose own column has another name in the engine. */
+  readonly isLateral: boolean;
 };
 
 export type DialectScope = {
@@ -32,6 +42,8 @@ export type DialectScope = {
   readonly aliases: Map<string, SqlFragment>;
   /** Whether NULL sorts last by default, as in DuckDB. */
   readonly hasNullsLast: boolean;
+  /** Collects the arguments of `unnest` in a select list; null elsewhere. */
+  readonly unnested: SqlFragment[] | null;
 };
 
 /** Whether SQLite may find something else under this name than an alias of the same SELECT. */
@@ -74,4 +86,41 @@ export function withoutAliases(
       : part,
   );
   return { ...sequence(parts), offset: fragment.offset, role };
+}
+
+/** The column of `unnest` under this alias. */
+export function elementIn(alias: string): string {
+  return ` ${quoted(alias)}.${quoted(elementColumn)}`;
+}
+
+/** Repeats each row of the preceding FROM once for each number. `elementIn(alias)` is that number. */
+export function repeatRows(count: number, alias: string): string {
+  return ` cross join unnest("range"(${count})) as ${quoted(alias)}`;
+}
+
+/** The `unnest` of a column that a name refers to, if it does. */
+export function lateralSource(
+  scope: DialectScope,
+  name: string,
+  table: string | undefined,
+): VisibleTable | undefined {
+  for (let at: DialectScope | undefined = scope; at; at = at.outer) {
+    scope.cursor.spend(1 + at.sources.length);
+    const owners = at.sources.filter((one) => isCalled(one, table) && one.keys.has(folded(name)));
+    const lateral = owners.find(({ isLateral }) => isLateral);
+    if (lateral !== undefined && owners.length > 1)
+      scope.cursor.refuse(
+        `several tables have a column ${name}; write the table's name before it`,
+        scope.cursor.peek(-1),
+        'SQL_UNKNOWN_NAME',
+      );
+    // A file that has not been read may have the column, and must then be read for it.
+    if (
+      at.sources.some((one) => isCalled(one, table) && one.columns === null) &&
+      scope.files.length === 0
+    )
+      return undefined;
+    if (owners.length > 0) return lateral;
+  }
+  return undefined;
 }

@@ -1,4 +1,5 @@
 /** Translates the list after SELECT, including `*` with EXCLUDE, REPLACE and RENAME. */
+
 import { columnCountMax } from '../names.ts';
 import { folded, quoted } from '../syntax.ts';
 import { readExpression, readLabel } from './expressions.ts';
@@ -9,7 +10,13 @@ import {
   sequence,
   withCommas,
 } from './fragment.ts';
-import { type DialectScope, isCalled, type VisibleTable, withoutAliases } from './scope.ts';
+import {
+  type DialectScope,
+  elementIn,
+  isCalled,
+  type VisibleTable,
+  withoutAliases,
+} from './scope.ts';
 import { readAlias } from './sources.ts';
 import { isName, unquoted } from './tokens.ts';
 
@@ -35,7 +42,11 @@ export function readSelectList(scope: DialectScope): SelectList {
 /** The list of a query that has only FROM. */
 export function impliedList(scope: DialectScope): SelectList {
   const columns = starColumns(scope, undefined);
-  return { sql: ' *', columns: columns ?? [], isOpen: columns === null };
+  return {
+    sql: columns && scope.sources.some(({ isLateral }) => isLateral) ? namedColumns(columns) : ' *',
+    columns: columns ?? [],
+    isOpen: columns === null,
+  };
 }
 
 function readListed(scope: DialectScope, { columns }: SelectList): FragmentPart {
@@ -87,8 +98,19 @@ function starColumns(
         ({ keys, merged }) => keys.has(key) && (qualifier || !merged.has(key)),
       );
       const table = owners.length > 1 ? source.qualifiers.slice(0, 1) : [];
-      const text = ` ${[...table, name].map(quoted).join('.')}`;
-      return [{ name, source, expr: { ...sequence(text), column: { name, isQualified: true } } }];
+      const text = source.isLateral
+        ? elementIn(source.qualifiers[0]!)
+        : ` ${[...table, name].map(quoted).join('.')}`;
+      return [
+        {
+          name,
+          source,
+          expr: {
+            ...sequence(text),
+            column: { name, isQualified: true, table: source.qualifiers[0] },
+          },
+        },
+      ];
     }),
   );
 }
@@ -136,8 +158,12 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
   for (const column of columns ?? []) list.columns.push(column);
   if (list.columns.length > columnCountMax)
     cursor.refuse(`a result has at most ${columnCountMax} columns`, tokens[0], 'SQL_TOO_LARGE');
-  if (!isModified) return tokens;
+  if (!isModified && !columns?.some(({ source }) => source.isLateral)) return tokens;
   if (columns === null) return ['', tokens, replacements];
   if (columns.length === 0) cursor.refuse('EXCLUDE leaves no column; remove this *', tokens[0]);
+  return namedColumns(columns);
+}
+
+export function namedColumns(columns: readonly ListedColumn[]): FragmentPart {
   return withCommas(columns.map(({ expr, name }) => [expr, ` as ${quoted(name)}`]));
 }

@@ -1,8 +1,9 @@
 /** Translates a query: WITH, its SELECTs and their clauses, set operations, ORDER BY and LIMIT. */
+
 import { folded, quoted } from '../syntax.ts';
 import { constructAdvice } from './advice.ts';
 import { type OrderTerm, readDirection, readWindow } from './calls.ts';
-import { readExpression } from './expressions.ts';
+import { readExpression, readKey } from './expressions.ts';
 import {
   commaList,
   emit,
@@ -13,7 +14,9 @@ import {
   termsOf,
   withCommas,
 } from './fragment.ts';
-import { filterRows, type SelectCore } from './row-filters.ts';
+import { readGroupingSets, withoutSets } from './grouping-sets.ts';
+import { readReshaping } from './reshape.ts';
+import { clausesOf, filterRows, type SelectCore } from './row-filters.ts';
 import {
   type DialectScope,
   type KnownColumns,
@@ -21,7 +24,7 @@ import {
   withoutAliases,
 } from './scope.ts';
 import { impliedList, readSelectList, type SelectList } from './select-list.ts';
-import { completeNames, distinctNames, readNames, readSources } from './sources.ts';
+import { completeNames, distinctNames, readNames, readSources, readTable } from './sources.ts';
 import { type TokenCursor, unquoted } from './tokens.ts';
 
 const setOperators = 'union|intersect|except';
@@ -29,7 +32,7 @@ const setOperators = 'union|intersect|except';
 export function readSelect(outer: DialectScope): TranslatedSelect {
   const { cursor } = outer;
   return cursor.nested(() => {
-    const { scope, sql: withClause } = readWith({ ...outer, hasNullsLast: false });
+    const { scope, sql: withClause } = readWith({ ...outer, hasNullsLast: false, unnested: null });
     let hasParentheses = cursor.sees('(');
     const first = readPart(scope, true);
     const parts: FragmentPart[] = [withClause, first.sql];
@@ -41,7 +44,11 @@ export function readSelect(outer: DialectScope): TranslatedSelect {
       if (cursor.sees('by', 'name')) cursor.unsupported(constructAdvice.byName);
       hasParentheses ||= cursor.sees('(');
       if (operator.key !== 'intersect') isMixed = true;
-      else if (isMixed && hasParentheses) cursor.refuse(constructAdvice.intersect, operator);
+      else if (isMixed && cursor.syntax.isDuckdb) {
+        // INTERSECT comes first, so it takes only the previous part.
+        parts.push(emit` select * from (${parts.splice(-3)}${readPart(scope, false).sql})`);
+        continue;
+      } else if (isMixed && hasParentheses) cursor.refuse(constructAdvice.intersect, operator);
       parts.push(readPart(scope, false).sql);
     }
     const order = readOrderBy(scope, first.columns).sql;
@@ -92,6 +99,8 @@ function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
     return { sql: emit` select * from ${open}${sql}${cursor.expect(')')}`, columns };
   }
   if (cursor.sees('values')) return readValues(outer);
+  if (cursor.sees('pivot|unpivot|summarize') && cursor.syntax.hasReshaping)
+    return readReshaping({ ...outer, outer, sources: [], aliases: new Map() }, readTable);
   if (cursor.sees('pivot|unpivot|summarize'))
     cursor.unsupported(constructAdvice[cursor.peek().key as 'pivot' | 'unpivot' | 'summarize']);
   const hasNullsLast = cursor.sees('select', 'distinct', 'on');
@@ -110,9 +119,17 @@ function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
       ? readOrderBy(scope, columns)
       : { sql: undefined, terms: [] };
   if (order.sql && cursor.sees(`order|${setOperators}`)) cursor.mismatch();
+  const { core: plain, terms } = withoutSets(scope, core, order.terms);
   if (core.qualify !== undefined || core.distinctOn.length > 0)
-    return { sql: filterRows(scope, core, order.terms), columns };
-  return { sql: sequence(core.head, list.sql, core.clauses, order.sql), columns };
+    return { sql: filterRows(scope, plain, terms), columns };
+  const orderBy =
+    plain === core
+      ? order.sql
+      : order.sql && [
+          ' order by ',
+          withCommas(terms.map(({ expr, direction }) => [expr, direction])),
+        ];
+  return { sql: sequence(plain.head, plain.list.sql, clausesOf(plain), orderBy), columns };
 }
 
 function readValues(scope: DialectScope): TranslatedSelect {
@@ -158,7 +175,7 @@ function readCore(scope: DialectScope): SelectCore {
   const start = cursor.at;
   const fromStart = findClause(cursor, 'from');
   cursor.at = fromStart ?? start;
-  const from = fromStart === null ? [] : [cursor.next(), readSources(scope)];
+  const from: FragmentPart[] = fromStart === null ? [] : [cursor.next(), readSources(scope)];
   const fromEnd = cursor.at;
   const isFromFirst = fromStart === start;
   if (!isFromFirst) cursor.at = start;
@@ -169,23 +186,46 @@ function readCore(scope: DialectScope): SelectCore {
     cursor.expect(')');
   }
   const head = [isFromFirst ? ' select' : select, cursor.take('distinct|all')];
-  const list = select ? readSelectList(scope) : impliedList(scope);
+  const unnested: SqlFragment[] = [];
+  const list = select ? readSelectList({ ...scope, unnested }) : impliedList(scope);
   if (fromStart !== null && !isFromFirst) {
     if (cursor.at !== fromStart) cursor.mismatch('a comma or FROM');
     cursor.at = fromEnd;
   }
-  const condition = (keyword: string): FragmentPart =>
-    cursor.sees(keyword) ? [cursor.next(), readExpression(scope)] : [];
-  const clauses = [
-    from,
-    condition('where'),
-    readGroupBy(scope, list),
-    condition('having'),
-    readWindows(scope),
-  ];
+  const condition = (keyword: string): SelectCore['having'] =>
+    cursor.sees(keyword) ? [cursor.next(), readExpression(scope)] : undefined;
+  const where = condition('where');
+  const grouping = readGroupingSets(scope, list) ?? { groupBy: readGroupBy(scope, list) };
+  const having = condition('having');
+  const windows = readWindows(scope);
   const qualify = cursor.take('qualify') && readExpression(scope);
   if (cursor.sees('using', 'sample')) cursor.unsupported(constructAdvice.sample);
-  return { head, list, distinctOn, qualify, clauses: [clauses, readWindows(scope)] };
+  for (const argument of unnested) {
+    const terms = [argument, ...list.columns.map(({ expr }) => expr)].flatMap((one) =>
+      termsOf(one),
+    );
+    if (
+      grouping.groupBy ||
+      having ||
+      qualify ||
+      terms.some(({ role }) => role && role !== 'subquery')
+    )
+      cursor.refuse(constructAdvice.unnest, argument);
+    from.push(
+      emit` ${fromStart === null ? 'from' : 'cross join'} unnest(${argument}) as "#unnest"`,
+    );
+  }
+  return {
+    head,
+    list,
+    distinctOn,
+    qualify,
+    from,
+    where,
+    ...grouping,
+    having,
+    windows: [windows, readWindows(scope)],
+  };
 }
 
 function readWindows(scope: DialectScope): FragmentPart {
@@ -206,7 +246,7 @@ function readGroupBy(scope: DialectScope, list: SelectList): FragmentPart {
   if (cursor.take('all|*')) return groupByAll(scope, list);
   const terms = commaList(cursor, () => {
     if (cursor.sees('grouping', 'sets')) cursor.unsupported(constructAdvice.rollup);
-    const term = readExpression(scope);
+    const term = readKey(scope);
     return keyAt(term, 0) === '(' && keyAt(term, 2) === ',' ? [' ', term.parts.slice(1, -1)] : term;
   });
   if (cursor.sees('with', 'rollup|cube')) cursor.unsupported(constructAdvice.rollup);
@@ -258,9 +298,11 @@ function readOrderBy(
   }
   const keys = columns?.map(folded) ?? [];
   const list = commaList(cursor, () => {
-    const expr = readExpression(scope);
+    const expr = readKey(scope);
     // A name that several tables have means the column of the result.
     const key = expr.column?.isQualified === false ? folded(expr.column.name) : '';
+    if (scope.aliases.has(key) && scope.sources.some(({ isLateral }) => isLateral))
+      return add({ ...sequence(` ${quoted(key)}`), column: expr.column }, readDirection(scope));
     const isShared =
       scope.sources.filter((one) => one.keys.has(key) && !one.merged.has(key)).length > 1;
     if (isShared) cursor.spend(keys.length);

@@ -1,11 +1,13 @@
 /** Translates FROM, and makes its tables visible. */
-import { tableFunctionColumns, tableFunctions } from '../allowed-functions.ts';
+
+import { elementColumn, tableFunctionColumns, tableFunctions } from '../allowed-functions.ts';
 import { folded, quoted } from '../syntax.ts';
 import { constructAdvice, functionAdvice } from './advice.ts';
 import { readExpression, readLabel, seesSubquery } from './expressions.ts';
 import { isFileFunction, readFileFunction } from './file-functions.ts';
-import { commaList, emit, type FragmentPart, sequence } from './fragment.ts';
-import type { DialectScope, KnownColumns } from './scope.ts';
+import { commaList, emit, type FragmentPart, sequence, termsOf } from './fragment.ts';
+import { readPivotClause } from './reshape.ts';
+import type { DialectScope, SourceTable } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
 const joinWords = 'natural|left|right|full|inner|cross|outer';
@@ -56,11 +58,25 @@ export function distinctNames(names: readonly string[]): string[] {
   });
 }
 
-export function readSources(scope: DialectScope): FragmentPart {
+/** In DuckDB, JOIN comes before the comma. That matters for these joins, if they follow this comma. */
+function seesSensitiveJoin(cursor: TokenCursor): boolean {
+  const end = /^(|[,)]|select|where|group|order|union|intersect|except)$/;
+  for (let ahead = 1; !end.test(cursor.peek(ahead).key); ahead = cursor.after(ahead))
+    if (/^(right|full|natural|using)$/.test(cursor.peek(ahead).key)) return true;
+  return false;
+}
+
+/** @param isOperand - Whether to stop at a comma. */
+export function readSources(scope: DialectScope, isOperand = false): FragmentPart {
   const { cursor, sources } = scope;
   const first = sources.length;
   const parts = [readSource(scope)];
   while (cursor.sees(`,|join|${joinWords}`)) {
+    if (cursor.sees(',') && isOperand) break;
+    if (cursor.sees(',') && cursor.syntax.isDuckdb && seesSensitiveJoin(cursor)) {
+      parts.push(cursor.next(), ' (', readSources(scope, true), ')');
+      continue;
+    }
     const isNatural = cursor.sees('natural');
     while (cursor.sees(joinWords)) parts.push(cursor.next());
     refuseExtensions(cursor);
@@ -98,8 +114,6 @@ function refuseExtensions(cursor: TokenCursor): void {
     cursor.unsupported(constructAdvice.sample);
 }
 
-type SourceTable = { sql: FragmentPart; columns: KnownColumns; qualifiers: readonly string[] };
-
 function readSource(scope: DialectScope): FragmentPart {
   const { cursor } = scope;
   const { offset } = cursor.peek();
@@ -110,9 +124,19 @@ function readSource(scope: DialectScope): FragmentPart {
       cursor.expect(')'),
       readAlias(cursor)?.sql,
     ]);
-  let { sql, columns, qualifiers } = readTable(scope);
-  refuseExtensions(cursor);
-  const alias = readAlias(cursor);
+  if (cursor.syntax.hasReshaping && seesListTable(cursor)) return readListTable(scope);
+  let table = readTable(scope);
+  const isReshaped = (): boolean =>
+    cursor.syntax.hasReshaping && cursor.sees('pivot|unpivot', '(|include|exclude');
+  if (!isReshaped()) refuseExtensions(cursor);
+  let alias = isReshaped() ? undefined : readAlias(cursor);
+  if (isReshaped()) {
+    if (scope.sources.length > 0)
+      cursor.refuse('put the table and its PIVOT or UNPIVOT into a subquery');
+    table = readPivotClause(scope, { ...table, sql: [table.sql, alias?.sql] });
+    alias = readAlias(cursor);
+  }
+  let { sql, columns, qualifiers } = table;
   if (alias !== undefined && cursor.sees('(')) {
     const { names } = readNames(cursor);
     const own = quoted(`${alias.name} #${offset}`);
@@ -127,13 +151,47 @@ function readSource(scope: DialectScope): FragmentPart {
     columns,
     keys: new Map(columns?.map((name) => [folded(name), name])),
     merged: new Set(),
+    isLateral: false,
   });
   if (scope.sources.length > 64)
     cursor.refuse('a query joins at most 64 tables', { offset }, 'SQL_TOO_LARGE');
   return [sql, alias?.sql, cursor.take('not', 'indexed')];
 }
 
-function readTable(scope: DialectScope): SourceTable {
+function seesListTable(cursor: TokenCursor): boolean {
+  const names = 'unnest|generate_series|range';
+  return cursor.sees(names, '(') || cursor.sees('lateral', names, '(');
+}
+
+/** `unnest`, `generate_series` or `range`, with its alias. */
+function readListTable(scope: DialectScope): FragmentPart {
+  const { cursor } = scope;
+  cursor.take('lateral');
+  const { key } = cursor.next();
+  const args = sequence(
+    cursor.next(),
+    commaList(cursor, () => readExpression(scope)),
+    cursor.expect(')'),
+  );
+  const call = key === 'unnest' ? emit` unnest${args}` : emit` unnest(${quoted(key)}${args})`;
+  const alias = readAlias(cursor)?.name ?? key;
+  const columns = completeNames(cursor, cursor.sees('(') ? readNames(cursor).names : [], [alias]);
+  const name = columns[0]!;
+  const isLateral = termsOf(args).some(({ column }) => column) && scope.sources.length > 0;
+  scope.sources.push({
+    qualifiers: [folded(alias)],
+    columns,
+    keys: new Map([[folded(name), name]]),
+    merged: new Set(),
+    isLateral,
+  });
+  const rows = isLateral
+    ? call
+    : emit` (select ${quoted(elementColumn)} as ${quoted(name)} from ${call})`;
+  return [rows, ` as ${quoted(alias)}`];
+}
+
+export function readTable(scope: DialectScope): SourceTable {
   const { cursor } = scope;
   if (cursor.sees('(')) {
     const open = cursor.next();

@@ -27,7 +27,16 @@ export type QueryToken = {
   readonly offset: number;
 };
 
-function tokenize(query: string): QueryToken[] {
+/** What the version and the settings of a query decide about its syntax. */
+export type QuerySyntax = {
+  readonly hasReshaping: boolean;
+  readonly isDuckdb: boolean;
+  /** Null in the versions without parameters. */
+  readonly params: ReadonlyMap<string, string | number | boolean | null> | null;
+};
+
+/** Brackets enclose a list in DuckDB, and a name in SQLite. */
+function tokenize(query: string, isDuckdb: boolean): QueryToken[] {
   const tokens: QueryToken[] = [];
   let offset = 0;
   const match = (pattern: RegExp): string | undefined => {
@@ -36,8 +45,16 @@ function tokenize(query: string): QueryToken[] {
   };
   while (tokens.at(-1)?.kind !== 'end') {
     const gap = match(gapPattern)!;
+    if (isDuckdb && /\/\*(?:(?!\*\/).)*\/\*/s.test(gap))
+      throw new SqlError(
+        'SQL_UNSUPPORTED',
+        'a comment contains /*; nested comments are not available',
+      );
     offset += gap.length;
-    const kind = kinds.find((one) => match(patterns[one]) !== undefined)!;
+    const kind =
+      isDuckdb && query[offset] === '['
+        ? 'symbol'
+        : kinds.find((one) => match(patterns[one]) !== undefined)!;
     const text = match(patterns[kind])!;
     tokens.push({ kind, text, key: folded(text), gap, offset });
     offset += text.length;
@@ -78,6 +95,8 @@ export class TokenCursor {
   /** The index of the next token. */
   at = 0;
   readonly text: string;
+  readonly syntax: QuerySyntax;
+  readonly usedParams = new Set<string>();
   readonly #tokens: readonly QueryToken[];
   readonly #lineStarts: readonly number[];
   /** For the index of each opening parenthesis, that of the closing one. */
@@ -85,14 +104,29 @@ export class TokenCursor {
   #depth = 0;
   #steps = 0;
 
-  constructor(text: string) {
+  constructor(text: string, syntax: QuerySyntax) {
+    this.syntax = syntax;
     this.text = text;
-    this.#tokens = tokenize(text);
+    this.#tokens = tokenize(text, syntax.isDuckdb);
     this.#lineStarts = [0, ...[...text.matchAll(/\n/g)].map(({ index }) => index + 1)];
     const open: number[] = [];
     for (const [at, { key }] of this.#tokens.entries())
-      if (key === '(') open.push(at);
-      else if (key === ')') this.#closers.set(open.pop() ?? -1, at);
+      if (key === '(' || (key === '[' && syntax.isDuckdb)) open.push(at);
+      else if (key === ')' || (key === ']' && syntax.isDuckdb))
+        this.#closers.set(open.pop() ?? -1, at);
+  }
+
+  /** Whether the token is an opening parenthesis, followed by the start of a query. */
+  seesQuery(): boolean {
+    if (this.sees('(', 'select|with|values|from')) return true;
+    // These words can also name a column or a table.
+    return (
+      this.syntax.hasReshaping &&
+      this.sees('(', 'pivot|unpivot|summarize') &&
+      (/^(\(|select|from)$/.test(this.peek(2).key) ||
+        (isName(this.peek(2)) &&
+          !/^(i?like|glob|regexp|similar|left|inner|cross)$/.test(this.peek(2).key)))
+    );
   }
 
   peek(ahead = 0): QueryToken {

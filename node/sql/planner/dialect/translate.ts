@@ -9,6 +9,9 @@
  *     day + interval 3 month            day + to_months(3)
  *     group by all                      group by 1, 2
  *     qualify …, distinct on (…)        a query around the SELECT (`row-filters.ts`)
+ *     rollup, pivot, summarize          joins with a series (`grouping-sets.ts`, `reshape.ts`)
+ *
+ * In the DuckDB dialect, it also spells out DuckDB's precedence and its order of NULL.
  *
  * This pass knows the names of columns, but not their types. `types/` then gives the casts and
  * functions their meaning. A query is translated twice: without its files, to check it and to find the
@@ -16,14 +19,16 @@
  *
  * The parser is not the judge of SQLite's syntax. Where it fails, `parse.ts` asks SQLite's parser.
  */
+
 import type { Span } from 'sqlite3-parser';
+import { SqlError } from '../../../base/sql-error.ts';
 import type { ReadOptions } from '../../../reader/options.ts';
 import type { SqlTable } from '../../table.ts';
 import { commonReading } from './file-functions.ts';
 import { printFragment } from './fragment.ts';
 import type { DialectScope } from './scope.ts';
 import { readSelect } from './select.ts';
-import { TokenCursor } from './tokens.ts';
+import { type QuerySyntax, TokenCursor } from './tokens.ts';
 
 export type QueryTranslation = {
   readonly text: string;
@@ -34,8 +39,12 @@ export type QueryTranslation = {
 };
 
 /** @param files - Empty if they have not been read. @throws SyntaxMismatch, SqlError */
-export function translateQuery(query: string, files: readonly SqlTable[]): QueryTranslation {
-  const cursor = new TokenCursor(query);
+export function translateQuery(
+  query: string,
+  files: readonly SqlTable[],
+  syntax: QuerySyntax,
+): QueryTranslation {
+  const cursor = new TokenCursor(query, syntax);
   const scope: DialectScope = {
     cursor,
     files,
@@ -45,10 +54,17 @@ export function translateQuery(query: string, files: readonly SqlTable[]): Query
     sources: [],
     aliases: new Map(),
     hasNullsLast: false,
+    unnested: null,
   };
   const { sql } = readSelect(scope);
   while (cursor.sees(';')) cursor.next();
   if (cursor.peek().kind !== 'end') cursor.mismatch();
+  const unused = [...(syntax.params?.keys() ?? [])].find((name) => !cursor.usedParams.has(name));
+  if (unused !== undefined)
+    throw new SqlError(
+      'SQL_UNKNOWN_NAME',
+      `the query has no parameter ${JSON.stringify(`$${unused}`)}; in a shell, put the query in single quotes, or write \\$`,
+    );
   const reading = commonReading(scope);
   if (!sql.isChanged) return { text: query, reading };
   const { text, origins } = printFragment(sql);

@@ -1,7 +1,10 @@
 /** Decides up to which size a query that cannot be split is better run unchanged, in one item. */
+
 import type { AstNode, Expr } from 'sqlite3-parser';
 import { itemBytesMax } from '../../../../protocol/params.ts';
+import { plannerFeatures } from '../../features.ts';
 import type { LoweredQuery } from '../lower.ts';
+import { joinBits, joinType } from '../names.ts';
 import { findNode } from '../syntax.ts';
 import { QueryBinder } from './binder.ts';
 import { uncollated } from './block.ts';
@@ -32,6 +35,17 @@ export function oneItemBytesMax(query: LoweredQuery): number {
           : [];
     return conditions.some((one) => one && findNode(one, hasComputedKey));
   };
+  // SQLite builds no index on a subquery that a right or full join preserves.
+  const isUnindexed = (node: AstNode): boolean =>
+    node.type === 'JoinedSelectTable' &&
+    (joinType(node) & joinBits.right) !== 0 &&
+    query.names.sources.get(node.table)?.file === undefined;
+  if (
+    binder.unsupported === null &&
+    plannerFeatures(query.versions).corrections &&
+    findNode(query.select, isUnindexed)
+  )
+    return quadraticBytesMax / 16;
   return binder.unsupported === null && findNode(query.select, isQuadratic)
     ? quadraticBytesMax
     : itemBytesMax;

@@ -111,7 +111,7 @@ export function stageOf(planning: Planning, fragment: Fragment, output: StageOut
 }
 
 function fileTable(
-  { tables, read, versions }: Planning,
+  { tables, read, versions, showsIso }: Planning,
   file: number,
   { columns }: TermTable,
   { names }: StatementPrinter,
@@ -128,7 +128,7 @@ function fileTable(
   const width = (used.at(-1)?.[0] ?? 0) + 1;
   return plannedTable(
     { ...table, columns: named.slice(0, width) },
-    { versions, read: new Map(used), hasAllNames: false },
+    { versions, read: new Map(used), hasAllNames: false, showsIso },
   );
 }
 

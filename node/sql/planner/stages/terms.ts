@@ -1,7 +1,8 @@
 /** Expressions whose columns each have an identity, so that they can move between statements. */
+
 import type { Expr, Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
-import { functionName } from '../allowed-functions.ts';
+import { functionName, givesJson } from '../allowed-functions.ts';
 import { isCall } from '../syntax.ts';
 import { type ExchangedTable, statementTooLong } from './stage.ts';
 
@@ -193,9 +194,7 @@ export function calledName({ node }: Term): string {
 
 /** Reads a computed term back from a column. SQLite marks JSON in a way that a column loses. */
 export function standIn(term: Term, column: Term): Term {
-  const isArrow = term.node?.type === 'BinaryExpr' && term.node.op === 'ArrowRight';
-  if (isArrow || /^json(_(group_)?(array|object))?$/.test(calledName(term)))
-    return sql`json(${column})`;
+  if (term.node !== undefined && givesJson(term.node)) return sql`json(${column})`;
   return term.isCollated ? collated(column, term.collation) : column;
 }
 

@@ -42,7 +42,7 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
   if (name === 'count') return computed('integer', site.print(args.map(({ text }) => text)));
   if (name === 'nullif' && first && second && args.length === 2) return nullIf(first, second, site);
   if (name === 'format' && /^[^%]*\{[^%]*$/.test(first?.literal?.slice(0, 200) ?? ''))
-    site.warn(site.span, 'format() does not replace {}; write %s, %d or %.2f');
+    site.differs(site.span, 'format() does not replace {}; write %s, %d or %.2f');
   if (/^(min|max|greatest|least)$/.test(name))
     for (const value of args) site.demand(value, 'order');
   if (/^(min|max|greatest|least|coalesce|ifnull)$/.test(name))
@@ -123,7 +123,7 @@ function nullIf(first: TypedExpr, second: TypedExpr, site: CallSite): TypedExpr 
 function mathCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
   const [first, second] = args;
   if (name === 'round' && Number(second?.text) < 0)
-    site.warn(site.span, 'round() ignores negative places; write round(x / 100.0) * 100');
+    site.differs(site.span, 'round() ignores negative places; write round(x / 100.0) * 100');
   if (first && isDecimal(first)) {
     const term =
       first.formula && !site.isDistinct ? formulaText(first.formula, 'decimal_term') : first.text;
@@ -134,6 +134,16 @@ function mathCall(name: string, args: readonly TypedExpr[], site: CallSite): Typ
       );
     if (name === 'round' && args.length <= 2)
       return computed('exact', `decimal_round(${first.text}, ${second ? asPlain(second) : 0})`);
+  }
+  if (name === 'round' && site.rules.hasCorrections && first && args.length <= 2) {
+    const given = second ? asPlain(second) : '0';
+    const places = /^\d+$/.test(given) ? given : `max(cast(${given} as integer), 0)`;
+    return computed(
+      'real',
+      first.exactText
+        ? `to_plain(decimal_round(${first.exactText}, ${places}))`
+        : `real_round(${first.text}, ${places})`,
+    );
   }
   const isInteger = name === 'sign' || (first?.kind === 'integer' && /^(sum|abs)$/.test(name));
   return computed(isInteger ? 'integer' : 'real', site.print(args.map(asPlain)), {
@@ -208,7 +218,7 @@ export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSit
     (isDecimal(value) || value.kind === 'real') &&
     !/^(decimal_)?(round|floor|ceil|trunc|unixepoch)/i.test(value.text.replace('(', ''))
   )
-    site.warn(
+    site.differs(
       site.span,
       'CAST to an integer drops the fraction; write x::bigint to round, or trunc(x)::bigint',
     );

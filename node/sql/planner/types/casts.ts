@@ -44,18 +44,22 @@ function textCast(value: TypedExpr, site: TypeSite): TypedExpr {
   if (value.scale !== undefined)
     return computed('text', `padded_digits(${value.text}, ${value.scale})`);
   site.demand(value, 'spelling');
-  if (value.kind === 'text') return { ...value, text: `(${value.text})` };
+  if (value.kind === 'text')
+    return { ...value, text: `(${value.text})`, element: undefined, nesting: undefined };
   return computed('text', `cast(${asString(value)} as text)`);
 }
 
 /** The translation of the syntax has put `strict` or `try` before the name of the type. */
-export function checkedCast(
-  { name: written, size }: Type,
-  value: TypedExpr,
-  site: TypeSite,
-): TypedExpr {
-  const name = /\w+(?=\W*$)/.exec(folded(written).slice(-64))?.[0] ?? '';
-  const isLenient = Number(written.startsWith('try'));
+export function castTarget({ name }: Type): { readonly name: string; readonly lenience: number } {
+  return {
+    name: /\w+(?=\W*$)/.exec(folded(name).slice(-64))?.[0] ?? '',
+    lenience: Number(name.startsWith('try')),
+  };
+}
+
+export function checkedCast(target: Type, value: TypedExpr, site: TypeSite): TypedExpr {
+  const { size } = target;
+  const { name, lenience: isLenient } = castTarget(target);
   if (/^(n?varchar|char(acter)?|bpchar|text|string)$/.test(name)) return textCast(value, site);
   if (name === 'interval') return intervalOperand(value, site);
   if (/^jsonb?$/.test(name) && !isLenient) return computed('unknown', `(${asString(value)})`);

@@ -26,13 +26,11 @@ export type ComparisonSite = TypeContext & {
 };
 
 /** Rewrites values that are compared with one another, such as the three of BETWEEN. */
-export function comparable(values: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
+export function comparable(given: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
+  const values = site.rules.hasCorrections ? withJsonStrings(given) : given;
   const has = (...kinds: TypedExpr['kind'][]): boolean =>
     values.some(({ kind }) => kinds.includes(kind));
-  const literals = values.flatMap(({ literal }) => literal ?? []);
-  for (const value of values.filter(({ origins }) => origins.length > 0))
-    if (site.isOrdered) site.demand(value, 'order');
-    else for (const literal of literals) site.mention(value, literal);
+  const literals = noteComparison(values, site);
   const marker = site.isOrdered ? undefined : literals.find((one) => missingWord.test(one));
   // Among dates and booleans, markers are NULL. A test for a marker finds them all the same.
   const withMarker = (text: string, at: number): string => {
@@ -57,6 +55,24 @@ export function comparable(values: readonly TypedExpr[], site: ComparisonSite): 
       return moments(values, site);
   }
   return values.map(({ text }) => text);
+}
+
+/** Notes what a comparison asks of its columns, and returns its string literals. */
+export function noteComparison(
+  values: readonly TypedExpr[],
+  site: ComparisonSite,
+): readonly string[] {
+  const literals = values.flatMap(({ literal }) => literal ?? []);
+  for (const value of values.filter(({ origins }) => origins.length > 0))
+    if (site.isOrdered) site.demand(value, 'order');
+    else for (const literal of literals) site.mention(value, literal);
+  return literals;
+}
+
+/** Beside strings, a field of JSON is a string, even if the JSON has a number or a boolean. */
+function withJsonStrings(values: readonly TypedExpr[]): readonly TypedExpr[] {
+  if (values.some(isNumber) || !values.some(({ kind }) => kind === 'text')) return values;
+  return values.map((value) => (value.fieldText ? { ...value, text: value.fieldText } : value));
 }
 
 function moments(values: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
@@ -132,7 +148,19 @@ function numbers(given: readonly TypedExpr[], site: ComparisonSite): readonly st
   const numeric = given.filter(isNumber);
   const areColumns = numeric.every(({ isColumn }) => isColumn);
   const isTruth = numeric.every(({ text }) => /^(true|false)$/i.test(text));
+  const areCodes =
+    site.rules.hasCorrections && !site.isOrdered && numeric.every(({ bound }) => bound! < 1e15);
   const values = given.map((value) => {
+    // A column of postal codes is text, but `zip = 4109` can only mean 04109.
+    if (
+      areCodes &&
+      value.kind === 'text' &&
+      value.isColumn &&
+      !value.origins.some(site.rules.isDeclared)
+    ) {
+      site.demand(value, 'arithmetic');
+      return computed('unknown', `ifnull(cast_real(${value.text}, 1), ${value.text})`);
+    }
     if (value.literal !== undefined)
       return literalNumber(value, value.literal.trim(), numeric, site);
     site.demand(value, isTruth ? 'boolean' : areColumns && !site.isOrdered ? 'cast' : 'number');

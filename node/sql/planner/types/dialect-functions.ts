@@ -1,4 +1,5 @@
 /** The functions that a query may call beside those of SQLite. */
+
 import { isAggregateName } from '../allowed-functions.ts';
 import {
   holisticDefinitions,
@@ -11,14 +12,19 @@ import { typeCall } from './calls.ts';
 import { momentCast } from './casts.ts';
 import { dateDefinitions, formattedMoment } from './dates.ts';
 import { asNumber, type DialectCall, type FunctionDefinition, fromTemplate } from './definition.ts';
+import { collectedList, jsonOf, listDefinitions, measuredList } from './lists.ts';
+import { ofType, strictText, strictType, typeTitle } from './strict.ts';
 import { stringDefinitions } from './strings.ts';
 import {
+  asPlain,
+  asString,
   commonType,
   computed,
   isDecimal,
   isMoment,
   isNumber,
   mayBeInteger,
+  stringLiteral,
   type TypedExpr,
   typeError,
 } from './typed.ts';
@@ -82,13 +88,58 @@ function entries(
   );
 }
 
-export const dialectFunctions: ReadonlyMap<string, DialectFunction> = new Map([
+/** Those of SQL version 2. */
+export const basicFunctions: ReadonlyMap<string, DialectFunction> = new Map([
   ...entries('mergeable', [...mergeableDefinitions, ['mean', 'x', synonymOf('avg')]]),
   ...entries('holistic', [
     ...holisticDefinitions,
     ['listagg', 'text, separator?', synonymOf('string_agg')],
   ]),
   ...entries('scalar', [...dateDefinitions, ...stringDefinitions, ...numberDefinitions]),
+]);
+
+/** The parts of a cell that SUMMARIZE works with. */
+const summaryDefinitions: readonly FunctionDefinition[] = [
+  ['summary_type', 'x', ({ args }) => computed('text', stringLiteral(typeTitle(args[0])))],
+  [
+    'summary_number',
+    'x',
+    ({ args: [value] }) =>
+      computed('real', isNumber(value) && !value.isTruth ? asPlain(value) : 'null'),
+  ],
+  [
+    'summary_text',
+    'x',
+    (call) => {
+      const value = { ...call.args[0], origins: [] };
+      return computed(
+        'text',
+        /date|time|boolean/.test(strictType(value))
+          ? strictText(value, call)
+          : `cast(${asString(value)} as text)`,
+      );
+    },
+  ],
+];
+
+export const dialectFunctions: ReadonlyMap<string, DialectFunction> = new Map([
+  ...basicFunctions,
+  ...entries('mergeable', [
+    [
+      'approx_count_distinct',
+      'x',
+      (call) => computed('integer', call.aggregate('count', `distinct ${call.args[0].text}`)),
+    ],
+  ]),
+  ...entries('holistic', [['list array_agg', 'x', collectedList]]),
+  ...entries('scalar', [
+    ...listDefinitions,
+    ...summaryDefinitions,
+    ['md5', 'text', fromTemplate('text', 'md5($0)')],
+    ['to_json', 'x', (call) => ofType('json', jsonOf(call.args[0], call))],
+    // With grouping sets, the translation has replaced it. The sum keeps it from being read as a position.
+    ['grouping grouping_id', 'key, …', () => computed('integer', '(0 + 0)')],
+  ]),
 ]);
 
 /** Functions of SQLite that have more forms in DuckDB. Each gives undefined for SQLite's forms. */
@@ -104,7 +155,9 @@ const extended: ReadonlyMap<string, (call: DialectCall) => TypedExpr | undefined
 export function lowerCall(call: DialectCall): TypedExpr {
   const { name, args } = call;
   return (
-    (dialectFunctions.get(name)?.lower ?? extended.get(name))?.(call) ?? typeCall(name, args, call)
+    measuredList(call) ??
+    (dialectFunctions.get(name)?.lower ?? extended.get(name))?.(call) ??
+    typeCall(name, args, call)
   );
 }
 

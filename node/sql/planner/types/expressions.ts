@@ -1,4 +1,5 @@
 /** Infers the type of an expression, and rewrites it for the engine. */
+
 import type {
   AstNode,
   BinaryExpr,
@@ -27,7 +28,9 @@ import { comparable } from './compare.ts';
 import { dateArithmetic, scaledInterval } from './dates.ts';
 import { refuseAt } from './definition.ts';
 import { isWrittenAggregate, lowerCall } from './dialect-functions.ts';
-import { formulaOf, formulaSteps, formulaText } from './formulas.ts';
+import { formulaOf, formulaSteps, formulaText, withoutOverflow } from './formulas.ts';
+import { listValue } from './lists.ts';
+import { unified } from './strict.ts';
 import {
   asCondition,
   asPlain,
@@ -57,6 +60,8 @@ export type QueryTyper = TypeContext & {
   readonly typeOf: (expr: Expr) => TypedExpr;
   readonly column: (name: Id | QualifiedExpr) => TypedExpr;
   readonly subquery: (source: Select | InTableExpr) => ValueRow;
+  /** The edits for a subquery that is used as a value. */
+  readonly scalar: (select: Select) => readonly SqlEdit[];
   /** The edits for a part of a query that is not an expression, such as a window. */
   readonly clause: (node: AstNode) => readonly SqlEdit[];
   /** Whether the planners may have to find keys of GROUP BY among the parts of this expression. */
@@ -73,7 +78,14 @@ const truthOperations =
 export function typeExpr(expr: Expr, typer: QueryTyper): TypedExpr {
   const operands: TypedExpr[] = [];
   const typeOf = (operand: Expr): TypedExpr => operands[operands.push(typer.typeOf(operand)) - 1]!;
-  const value = rewritten(expr, { ...typer, typeOf });
+  const { strict } = typer.rules;
+  const value =
+    strict?.expression(expr, { ...typer, typeOf }) ?? rewritten(expr, { ...typer, typeOf });
+  if (strict && value.kind === 'unknown')
+    refuseAt(
+      { ...typer, span: expr.span },
+      'this expression is not available in the DuckDB dialect',
+    );
   const has = (flag: 'isVariable' | 'isInferred'): boolean =>
     [value, ...operands].some((one) => one[flag]);
   const readsRows =
@@ -82,7 +94,9 @@ export function typeExpr(expr: Expr, typer: QueryTyper): TypedExpr {
   return {
     ...value,
     isVariable: readsRows || has('isVariable'),
-    isInferred: isDecimal(value) && expr.type !== 'CastExpr' && has('isInferred'),
+    isInferred: strict
+      ? value.isInferred
+      : isDecimal(value) && expr.type !== 'CastExpr' && has('isInferred'),
     isTruth:
       value.isTruth ||
       truthOperations.test('op' in expr && expr.type !== 'LikeExpr' ? expr.op : expr.type),
@@ -136,7 +150,10 @@ function rewritten(expr: Expr, typer: QueryTyper): TypedExpr {
       return computed('integer', print(typer.clause(expr.select)));
     case 'SubqueryExpr': {
       const value = typer.subquery(expr.select).values[0]!;
-      return computed(value.kind, print(typer.clause(expr.select)), value);
+      return computed(value.kind, print(typer.scalar(expr.select)), {
+        ...value,
+        fieldText: undefined,
+      });
     }
     default:
       return otherExpr(expr, typer);
@@ -145,7 +162,7 @@ function rewritten(expr: Expr, typer: QueryTyper): TypedExpr {
 
 function numberLiteral(digits: string, text: string): TypedExpr {
   if (/x/i.test(digits) || (/^-?\d+$/.test(digits) && fits64Bits(digits)))
-    return computed('integer', text);
+    return computed('integer', text, { bound: Math.abs(Number(digits)) });
   return /e[+-]?\d{3}/i.test(digits)
     ? computed('real', text)
     : computed('constant', text, { exactText: stringLiteral(digits) });
@@ -191,7 +208,7 @@ function compared(
   if (rows.some(({ values }) => values.length !== length)) return [];
   const site = { ...typer, span: operands[0].span, isOrdered };
   const columns = Array.from({ length }, (_, at) =>
-    comparable(
+    (typer.rules.strict?.comparable ?? comparable)(
       rows.map(({ values }) => values[at]!),
       site,
     ),
@@ -218,6 +235,9 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
   const [first, ...others] = (row?.type === 'ParenthesizedExpr' ? row.exprs : args).map(
     typer.typeOf,
   );
+  if (first === undefined && name === 'list_value') return listValue([], site);
+  if (typer.rules.strict && first === undefined && /^(percent_rank|cume_dist)$/.test(name))
+    return computed('real', print([]));
   if (first === undefined || expr.type !== 'FunctionCallExpr') return typeCall(name, [], site);
   const { filterOver: tail, orderBy, distinctness } = expr;
   if (others.length >= args.length && distinctness !== 'Distinct')
@@ -230,7 +250,7 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
     );
   }
   const terms = orderBy?.type === 'SortListFunctionCallOrder' ? orderBy.columns : [];
-  return lowerCall({
+  return (typer.rules.strict?.call ?? lowerCall)({
     ...site,
     name,
     args: [first, ...others],
@@ -250,6 +270,15 @@ function unary({ op, expr, span }: UnaryExpr, typer: QueryTyper): TypedExpr {
   if (op === 'Negative' && given.kind === 'interval') return scaledInterval(given, '-1');
   const value = numberOperand(given, span, typer);
   if (op === 'BitwiseNot') return computed('integer', print(asPlain(value)));
+  if (typer.rules.hasCorrections && value.kind === 'integer')
+    return computed(
+      'integer',
+      ...withoutOverflow(
+        'Subtract',
+        [computed('integer', '0', { bound: 0 }), value],
+        print(value.text),
+      ),
+    );
   const negated = formulaText(formulaOf('Subtract', [computed('integer', '0'), value], false));
   if (value.kind === 'exact') return computed('exact', negated);
   const exactText = value.exactText && negated;
@@ -263,16 +292,20 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
   if (op === 'And' || op === 'Or')
     return computed('integer', print(given.map((value) => asCondition(value, typer))));
   if (op === 'Concat') return concatenation(given[0]!, given[1]!, print(given.map(asString)));
-  if (op.startsWith('Arrow'))
-    return computed('unknown', print(given.map(asPlain)), { isJson: true });
+  if (op.startsWith('Arrow')) {
+    const [json, path] = given.map(asPlain);
+    const fieldText =
+      op === 'ArrowRight' ? undefined : `nested_text(nested_respelled((${json}) -> (${path})))`;
+    return computed('unknown', print([json!, path!]), { isJson: true, fieldText });
+  }
   if ([left, right].some((one) => one.type === 'BinaryExpr' && one.op === 'Concat'))
-    typer.warn(span, "|| is applied before arithmetic; write parentheses, as in 'Q' || (n + 1)");
+    typer.differs(span, "|| is applied before arithmetic; write parentheses, as in 'Q' || (n + 1)");
   const temporal = dateArithmetic(op, given[0]!, given[1]!, { ...typer, span });
   if (temporal !== undefined) return temporal;
   const values = given.map((value) => numberOperand(value, span, typer));
   if (given.some(({ isVariable }) => isVariable)) {
     if (op === 'Divide' && values.every(mayBeInteger))
-      typer.warn(
+      typer.differs(
         span,
         'integer division drops the remainder, so 1 / 2 is 0; write 1.0 * a / b to keep it, or a // b if you mean to drop it',
       );
@@ -285,11 +318,14 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
           (value.kind === 'real' && value.isColumn),
       )
     )
-      typer.warn(span, '% drops the fractions of its operands; write mod(a, b) to keep them');
+      typer.differs(span, '% drops the fractions of its operands; write mod(a, b) to keep them');
   }
-  const plain = print(values.map(asPlain));
+  const written = print(values.map(asPlain));
+  const mayOverflow =
+    typer.rules.hasCorrections && op in formulaSteps && values.every(mayBeInteger);
+  const [plain, rest] = mayOverflow ? withoutOverflow(op, values, written) : [written];
   if (values.every(({ kind }) => kind === 'integer') || /Bitwise|Shift/.test(op))
-    return computed('integer', plain);
+    return computed('integer', plain, rest);
   if (!(op in formulaSteps) || !values.every(isExactNumber))
     return computed('real', plain, { hasIntegers: values.every(mayBeInteger) });
   const formula = formulaOf(op, values, true);
@@ -308,8 +344,10 @@ function concatenation({ isTime, order }: TypedExpr, right: TypedExpr, text: str
 function caseExpr({ base, whenThenPairs, elseExpr, span }: CaseExpr, typer: QueryTyper): TypedExpr {
   const tests = whenThenPairs.map(({ when }) => when);
   const results = [...whenThenPairs.map((pair) => pair.then), elseExpr ?? []].flat();
-  const values = results.map(typer.typeOf);
-  const type = commonType(values);
+  const given = results.map(typer.typeOf);
+  const { values, type } = typer.rules.strict
+    ? unified(given, { ...typer, span })
+    : { values: given, type: commonType(given) };
   const edits = [
     ...(base === undefined
       ? replacing(

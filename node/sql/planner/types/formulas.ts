@@ -1,5 +1,5 @@
 /** Writes decimal arithmetic as calls of programs/runtime/sql/source/formulas.c. */
-import { asDecimal, type DecimalFormula, type TypedExpr } from './typed.ts';
+import { asDecimal, asPlain, type DecimalFormula, type TypedExpr } from './typed.ts';
 
 const operandStep = '1';
 export const formulaSteps: Readonly<Record<string, string>> = {
@@ -32,4 +32,17 @@ export function formulaOf(
 
 export function formulaText({ steps, operands }: DecimalFormula, name = 'decimal_formula'): string {
   return `${name}(${steps}, ${operands.join(', ')})`;
+}
+
+/** A sum, difference or product that fails if two integers overflow, where SQLite would give a real. */
+export function withoutOverflow(
+  op: string,
+  values: readonly TypedExpr[],
+  plain: string,
+): readonly [text: string, rest: Partial<TypedExpr>] {
+  const [a, b] = values.map(({ bound = Number.NaN }) => bound);
+  const bound = op === 'Multiply' ? a! * b! : a! + b!;
+  return bound < 2 ** 62
+    ? [plain, { bound }]
+    : [`checked_${op.toLowerCase()}(${values.map(asPlain).join(', ')})`, {}];
 }

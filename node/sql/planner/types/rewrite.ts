@@ -21,7 +21,9 @@ import type {
   OneSelect,
   Select,
   SelectFrom,
+  SelectValues,
   SortedColumn,
+  Span,
   Window,
 } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
@@ -29,6 +31,7 @@ import { SqlError } from '../../../base/sql-error.ts';
 import { type ColumnDemand, nullsFirstAdvice } from '../../../reader/check-column.ts';
 import {
   depthMax,
+  fileName,
   type SqlField,
   type SqlNames,
   type SqlOrigin,
@@ -51,8 +54,12 @@ import {
 import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
+import { refuseAt } from './definition.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
+import { elementOf, listOperand } from './lists.ts';
 import { leadingNulls } from './null-order.ts';
+import type { TypeRules } from './rules.ts';
+import { unified } from './strict.ts';
 import {
   asCondition,
   asPlain,
@@ -64,9 +71,16 @@ import {
   isNumber,
   isTagged,
   type TypedExpr,
+  type TypeSite,
   typeError,
 } from './typed.ts';
-import { shadowedAliases, ungroupedColumn } from './ungrouped.ts';
+import {
+  hasOneRow,
+  looseColumn,
+  plainItem,
+  shadowedAliases,
+  ungroupedColumn,
+} from './ungrouped.ts';
 
 /** What a query demands of a column, and the strings that it tests the column for. */
 export type ColumnUsage = { readonly demands: Set<ColumnDemand>; readonly literals: Set<string> };
@@ -78,18 +92,27 @@ const stepCountMax = 20_000_000;
 export function rewriteTypes(
   query: { readonly text: string; readonly select: Select },
   names: SqlNames,
+  rules: TypeRules,
 ): {
   readonly text: string;
   readonly usages: ReadonlyMap<SqlOrigin, ColumnUsage>;
   readonly warnings: readonly string[];
+  readonly differences: readonly string[];
+  readonly types: readonly TypedExpr[];
 } {
-  const rewriter = new TypeRewriter(query.text, query.select, names);
+  const rewriter = new TypeRewriter(query.text, query.select, names, rules);
   const text = rewriter.print(
     { offset: 0, length: query.text.length },
     rewriter.clause(query.select),
   );
   rewriter.checkJoins(query.select);
-  return { text, usages: rewriter.usages, warnings: [...rewriter.warnings.values()] };
+  return {
+    text,
+    usages: rewriter.usages,
+    warnings: [...rewriter.warnings.values()],
+    differences: rewriter.differences,
+    types: rewriter.subquery(query.select).values,
+  };
 }
 
 /** A reference to a value that is computed elsewhere. */
@@ -102,6 +125,8 @@ function referenceTo(value: TypedExpr, text: string): TypedExpr {
     fixed: undefined,
     fields: undefined,
     formula: undefined,
+    bound: undefined,
+    fieldText: value.fieldText && `cast(${text} as text)`,
     isVariable: true,
   };
 }
@@ -116,6 +141,8 @@ class TypeRewriter implements QueryTyper {
   readonly usages = new Map<SqlOrigin, ColumnUsage>();
   /** Each kind of warning, with the first place that it applies to. */
   readonly warnings = new Map<string, string>();
+  readonly differences: string[] = [];
+  readonly rules: TypeRules;
   readonly #grouped: Select[] = [];
   readonly #text: string;
   readonly #names: SqlNames;
@@ -129,7 +156,8 @@ class TypeRewriter implements QueryTyper {
   /** Of expressions, also through the columns of subqueries. */
   #depth = 0;
 
-  constructor(text: string, select: Select, names: SqlNames) {
+  constructor(text: string, select: Select, names: SqlNames, rules: TypeRules) {
+    this.rules = rules;
     this.#shadowed = shadowedAliases(select, names);
     findNode(select, (node) => {
       if (
@@ -145,7 +173,12 @@ class TypeRewriter implements QueryTyper {
       this.usages.set(origin, { demands: new Set(['plain']), literals: new Set() });
   }
 
-  readonly demand: QueryTyper['demand'] = ({ origins }, demand) => {
+  readonly demand: QueryTyper['demand'] = ({ origins, element, nesting }, demand) => {
+    if (this.rules.strict && demand === 'order' && (element || nesting))
+      throw new SqlError(
+        'SQL_UNSUPPORTED',
+        'lists, structs and JSON cannot be sorted; sort by an element or a field',
+      );
     this.#spend(origins.length);
     for (const origin of origins) this.usages.get(origin)?.demands.add(demand);
   };
@@ -157,6 +190,36 @@ class TypeRewriter implements QueryTyper {
 
   readonly warn: QueryTyper['warn'] = (span, warning) => {
     if (!this.warnings.has(warning)) this.warnings.set(warning, withPosition(span, warning));
+  };
+
+  readonly differs: QueryTyper['differs'] = (span, warning) => {
+    if (!this.rules.hasCorrections) this.warn(span, warning);
+    else if (!this.rules.isDialectNamed && !this.differences.some((one) => one.startsWith(warning)))
+      this.differences.push(withPosition(span, warning));
+  };
+
+  /** SQLite takes the first row, where DuckDB fails if there are more. */
+  readonly scalar: QueryTyper['scalar'] = (select) => {
+    const edits = this.clause(select);
+    if (!this.rules.hasCorrections || hasOneRow(select)) return edits;
+    if (!this.rules.strict) {
+      // Without a named dialect, the comparison with DuckDB finds out whether it has several rows.
+      const advice =
+        'a subquery that is used as a value gives an arbitrary row if it has several; aggregate it, or add LIMIT 1';
+      if (!select.orderBy)
+        (this.rules.isDialectNamed ? this.warn : this.differs)(select.span, advice);
+      return edits;
+    }
+    const only = (text: string): string => `only_value(min(${text}), count(*))`;
+    // Stages can run a correlated aggregate once for each key, but not a nested query.
+    const item = plainItem(select, this.#names);
+    if (item === undefined)
+      return [
+        { span: select.span, text: selectFrom(this.print(select.span, edits), [only('c0')]) },
+      ];
+    return edits.map((edit) =>
+      edit.span === item.span ? { ...edit, text: only(this.typeOf(item).text) } : edit,
+    );
   };
 
   readonly mayHaveKeys: QueryTyper['mayHaveKeys'] = (range) =>
@@ -231,6 +294,15 @@ class TypeRewriter implements QueryTyper {
       case 'Select':
         if (!this.#edits.has(node)) this.#edits.set(node, this.#selectEdits(node));
         return this.#edits.get(node)!;
+      case 'TableCallSelectTable':
+        if (fileName(node.tblName) === 'unnest')
+          listOperand(this.typeOf(node.args![0]!), this.#site(node));
+        else if (this.rules.strict)
+          refuseAt(
+            this.#site(node.tblName),
+            `${fileName(node.tblName)}() is not available in the DuckDB dialect; write unnest() for a list`,
+          );
+        return childrenOf(node).flatMap(this.clause);
       case 'OnJoinConstraint':
         return this.#condition(node.expr);
       case 'FunctionTail':
@@ -258,11 +330,8 @@ class TypeRewriter implements QueryTyper {
           `only one table has a computed timestamp in the column ${quoted(sides[0].name)}: join them with ON instead of USING or NATURAL, or cast both with ::date`,
         );
       if (left === right) continue;
-      const texts = comparable(values, {
-        demand: this.demand,
-        mention: this.mention,
-        warn: this.warn,
-        span,
+      const texts = (this.rules.strict?.comparable ?? comparable)(values, {
+        ...this.#site({ span }),
         isOrdered: false,
       });
       const areStrings = values.every(({ kind }) => /moment|iso|text|unknown/.test(kind));
@@ -274,6 +343,11 @@ class TypeRewriter implements QueryTyper {
           `the tables have different types in the column ${quoted(sides[0].name)}: join them with ON instead of USING or NATURAL`,
         );
     }
+  }
+
+  #site({ span }: { readonly span: Span }): TypeSite {
+    const { demand, mention, warn, differs, rules } = this;
+    return { demand, mention, warn, differs, rules, span };
   }
 
   #spend(steps: number): void {
@@ -298,16 +372,10 @@ class TypeRewriter implements QueryTyper {
     const types = [...keys, ...distances].map(this.typeOf);
     if (!types.some((type) => isMoment(type) || type.kind === 'interval'))
       return this.#clauses(frame, ...keys);
-    const siteOf = ({ span }: Expr) => ({
-      demand: this.demand,
-      mention: this.mention,
-      warn: this.warn,
-      span,
-    });
     const lengthOf = (expr: Expr): string => {
-      const [months, days, micros] = fieldsOf(intervalOperand(this.typeOf(expr), siteOf(expr))).map(
-        Number,
-      );
+      const [months, days, micros] = fieldsOf(
+        intervalOperand(this.typeOf(expr), this.#site(expr)),
+      ).map(Number);
       if (months !== 0 || keys.length !== 1 || !(days! + micros! >= 0))
         typeError(
           expr.span,
@@ -316,7 +384,10 @@ class TypeRewriter implements QueryTyper {
       return `${days! * dayMicros + micros!}`;
     };
     return [
-      ...keys.map((expr) => ({ span: expr.span, text: microsOf(this.typeOf(expr), siteOf(expr)) })),
+      ...keys.map((expr) => ({
+        span: expr.span,
+        text: microsOf(this.typeOf(expr), this.#site(expr)),
+      })),
       ...distances.map((expr) => ({ span: expr.span, text: lengthOf(expr) })),
     ];
   }
@@ -332,8 +403,15 @@ class TypeRewriter implements QueryTyper {
     return exprs.map((expr) => ({ span: expr.span, text: this.typeOf(expr).text }));
   }
 
-  #fieldType({ column, source, sides, expr }: SqlField & Pick<SqlOutput, 'expr'>): TypedExpr {
+  #fieldType({
+    column,
+    source,
+    sides,
+    expr,
+    elementOf: list,
+  }: SqlField & Pick<SqlOutput, 'expr'>): TypedExpr {
     if (expr !== undefined) return this.typeOf(expr);
+    if (list !== undefined) return elementOf(this.typeOf(list), '');
     if (column !== undefined)
       return { ...columnType(column), text: '', origins: [column], isColumn: true };
     if (sides !== undefined) return commonType(sides.map((side) => this.#fieldType(side)));
@@ -346,9 +424,9 @@ class TypeRewriter implements QueryTyper {
     // The cells of VALUES are plain values, and only dates need to be known as such.
     return outputs.map((_, at) => {
       this.#spend(core.values.length);
-      const type = commonType(
-        core.values.flatMap(({ values }) => values[at] ?? []).map(this.typeOf),
-      );
+      const cells = core.values.flatMap(({ values }) => values[at] ?? []).map(this.typeOf);
+      if (this.rules.strict) return unified(cells, this.#site(core)).type;
+      const type = commonType(cells);
       return type.kind === 'iso' ? { ...type, isTimestamp: false } : computed('unknown', '');
     });
   }
@@ -363,21 +441,30 @@ class TypeRewriter implements QueryTyper {
     const first = this.#coreTypes(select.select);
     const isCompound = select.compounds !== undefined;
     const widened = (type: TypedExpr): TypedExpr =>
-      isCompound && /null|text/.test(type.kind) ? { ...type, kind: 'unknown' } : type;
+      isCompound && !this.rules.strict && /null|text/.test(type.kind)
+        ? { ...type, kind: 'unknown' }
+        : type;
     const result = { types: first.map(widened), isRead: false };
     this.#results.set(select, result);
     const parts = coresOf(select).map((core) => this.#coreTypes(core));
     if (isCompound && !result.isRead)
-      result.types = first.map((_, at) => commonType(parts.flatMap((part) => part[at] ?? [])));
+      result.types = first.map((_, at) =>
+        (this.rules.strict?.unitedType ?? commonType)(
+          parts.flatMap((part) => part[at] ?? []),
+          this.#site(select),
+        ),
+      );
     return result.types;
   }
 
   #selectEdits(select: Select): readonly SqlEdit[] {
     const types = this.#resultOf(select);
-    this.#checkParts(select);
+    if (!this.rules.strict) this.#checkParts(select);
+    if (this.rules.hasCorrections) this.#checkGrouped(select);
     const { origins, shift } = leadingNulls(select, this.#names);
-    for (const origin of origins) this.usages.get(origin)?.demands.add('lowest');
-    if (shift) this.warn(shift.span, `lag and lead return some NULLs, ${nullsFirstAdvice}`);
+    if (!this.rules.hasCorrections)
+      for (const origin of origins) this.usages.get(origin)?.demands.add('lowest');
+    if (shift) this.differs(shift.span, `lag and lead return some NULLs, ${nullsFirstAdvice}`);
     const cores = coresOf(select).flatMap((core) => this.#coreEdits(core, types));
     const terms = (select.orderBy ?? []).flatMap((term) => {
       const type = types[this.#names.places.get(term.expr) ?? -1];
@@ -419,7 +506,10 @@ class TypeRewriter implements QueryTyper {
   }
 
   #coreEdits(core: OneSelect, types: readonly TypedExpr[]): readonly SqlEdit[] {
-    const ungrouped = core.type === 'SelectFrom' && ungroupedColumn(core, this.#names);
+    const ungrouped =
+      !this.rules.hasCorrections &&
+      core.type === 'SelectFrom' &&
+      ungroupedColumn(core, this.#names);
     if (ungrouped)
       this.warn(
         ungrouped.span,
@@ -428,21 +518,51 @@ class TypeRewriter implements QueryTyper {
     const outputs = this.#names.results.get(core)!;
     const own = this.#coreTypes(core);
     const target = (at: number): TypedExpr => types[at] ?? own[at]!;
-    const outer = own.map((type, at) => converted(referenceTo(type, `c${at}`), target(at)));
+    const convert = (value: TypedExpr, type: TypedExpr): string =>
+      (this.rules.strict?.toType ?? converted)(value, type, this.#site(core));
+    const outer = own.map((type, at) => convert(referenceTo(type, `c${at}`), target(at)));
     // The columns of * and VALUES can only be converted by a query around them.
     const isWrapped = outputs.some(({ expr }, at) => expr === undefined && outer[at] !== `c${at}`);
     const columns = outputs.flatMap(({ expr, alias, name }, at): SqlEdit[] => {
       if (expr === undefined) return [];
-      const text = isWrapped ? own[at]!.text : converted(own[at]!, target(at));
+      const text = isWrapped ? own[at]!.text : convert(own[at]!, target(at));
       if (text !== own[at]!.text) this.#converted.set(expr, target(at));
       const isRenamed = alias === undefined && text !== textOf(this.#text, expr.span);
       return [{ span: expr.span, text: isRenamed ? `${text} as ${quoted(name)}` : text }];
     });
     const edits =
-      core.type === 'SelectValues' ? this.clause(core) : [...columns, ...this.#sourceEdits(core)];
+      core.type === 'SelectValues'
+        ? this.#valueEdits(core, own)
+        : [...columns, ...this.#sourceEdits(core)];
     if (!isWrapped) return edits;
     const list = outer.map((text, at) => `${text} as ${quoted(outputs[at]!.name)}`);
     return [{ span: core.span, text: selectFrom(this.print(core.span, edits), list) }];
+  }
+
+  #valueEdits(core: SelectValues, types: readonly TypedExpr[]): readonly SqlEdit[] {
+    if (!this.rules.strict) return this.clause(core);
+    return types.flatMap((_, at) => {
+      const cells = core.values.flatMap(({ values }) => values[at] ?? []);
+      return unified(cells.map(this.typeOf), this.#site(core)).values.map(({ text }, row) => ({
+        span: cells[row]!.span,
+        text,
+      }));
+    });
+  }
+
+  #checkGrouped(select: Select): void {
+    const { strict } = this.rules;
+    const loose = looseColumn(select, this.#names, this.#shadowed, !strict);
+    if (loose && strict)
+      refuseAt(
+        this.#site(loose),
+        'a column is neither in GROUP BY nor in an aggregate; group by it too, or write any_value()',
+      );
+    if (loose)
+      this.warn(
+        loose.span,
+        'a column is not in GROUP BY, so its value comes from an arbitrary row of each group; group by it too, or aggregate it',
+      );
   }
 
   #sourceEdits({ from, whereClause, groupBy, having, windowClause = [] }: SelectFrom): SqlEdit[] {

@@ -1,4 +1,5 @@
 /** An expression with its static type, and the conversions between the representations of types. */
+
 import type { Span } from 'sqlite3-parser';
 import type { ColumnDemand } from '../../../reader/check-column.ts';
 import type { TypedColumn } from '../../../reader/column-type.ts';
@@ -6,6 +7,7 @@ import { type DateOrder, dateOrders } from '../../../reader/options.ts';
 import type { SqlType } from '../../table.ts';
 import type { SqlOrigin } from '../names.ts';
 import { errorAt } from '../syntax.ts';
+import type { TypeRules } from './rules.ts';
 
 /**
  * A type together with its representation in SQLite. Booleans of SQLite are `integer`, and an
@@ -66,7 +68,20 @@ export type TypedExpr = {
   /** The months, days and microseconds that an interval is made of. */
   readonly fields?: readonly string[] | undefined;
   readonly formula?: DecimalFormula | undefined;
+  /** For text that is a list: the type of its elements. For other JSON: its own type. */
+  readonly element?: StrictType | undefined;
+  readonly nesting?: 'json' | 'nested' | undefined;
+  /** For `->>`: the field as a string. */
+  readonly fieldText?: string | undefined;
+  /** For an integer made of literals: a bound on its magnitude. */
+  readonly bound?: number | undefined;
 };
+
+/** `nested` is a struct, or a list inside a list. Only the SQLite dialect has values of an `unknown` type. */
+export type StrictType =
+  | ('null' | 'unknown' | 'boolean' | 'integer' | 'decimal' | 'double' | 'text')
+  | ('date' | 'time' | 'timestamp' | 'interval')
+  | ('json' | 'nested' | 'list');
 
 /** Collects what the query asks of the columns of its files. */
 export type TypeContext = {
@@ -74,6 +89,9 @@ export type TypeContext = {
   /** Notes that a value is tested for equality with a string. */
   readonly mention: (value: TypedExpr, literal: string) => void;
   readonly warn: (span: Span, warning: string) => void;
+  /** Like `warn`, for a meaning of SQLite that a user of DuckDB would not expect. */
+  readonly differs: (span: Span, warning: string) => void;
+  readonly rules: TypeRules;
 };
 
 export type TypeSite = TypeContext & { readonly span: Span };
@@ -118,6 +136,9 @@ export function columnType({
       kind: notation === 'digits' ? 'integer' : notation === 'letters' ? 'flag' : type,
       isTruth: notation === 'digits',
     };
+  if (type === 'text' && notation === 'nested') return { kind: type, nesting: notation };
+  if (type === 'text' && notation?.endsWith('[]'))
+    return { kind: type, element: notation.slice(0, -2) as StrictType };
   if (type === 'integer' || type === 'real' || type === 'text') return { kind: type };
   return {
     kind: 'moment',
@@ -175,6 +196,8 @@ export function withTruth(value: TypedExpr): TypedExpr {
 
 export function asCondition(value: TypedExpr, context: TypeContext): string {
   context.demand(value, 'boolean');
+  if (context.rules.strict && !isNumber(value) && value.kind !== 'boolean')
+    return `word_truth(${asPlain(value)}, 0)`;
   return asPlain(withTruth(value));
 }
 
@@ -200,6 +223,7 @@ export function numberOperand(value: TypedExpr, span: Span, context: TypeContext
 export function commonType(values: readonly TypedExpr[]): TypedExpr {
   const { isTime, order } = values.find(isMoment) ?? {};
   const present = values.filter(({ kind }) => kind !== 'null');
+  const elements = present.map(({ element }) => element);
   const isTimestamp =
     present.some((one) => one.isTimestamp) &&
     present.every((one) => (isMoment(one) && !one.isTime) || isDateLiteral(one));
@@ -217,7 +241,13 @@ export function commonType(values: readonly TypedExpr[]): TypedExpr {
       (one) => mayBeInteger(one) && (one.isVariable || Number(one.text) !== 0),
     ),
     isInferred: values.some(({ isInferred }) => isInferred),
+    nesting: onlyOne(present.map(({ nesting }) => nesting)),
+    element: onlyOne(elements.filter((element) => element !== 'null')) ?? onlyOne(elements),
   };
+}
+
+function onlyOne<T>(values: readonly T[]): T | undefined {
+  return new Set(values).size === 1 ? values[0] : undefined;
 }
 
 function isDateLiteral({ literal = '' }: TypedExpr): boolean {

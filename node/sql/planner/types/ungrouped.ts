@@ -1,8 +1,19 @@
 /** Finds the columns of a grouped query that SQLite would read from an arbitrary row. */
+
 import type { AstNode, Expr, Select, SelectFrom } from 'sqlite3-parser';
 import { functionName, isAggregate } from '../allowed-functions.ts';
+import { identitiesOf } from '../identities.ts';
 import { positionOf, type SqlField, type SqlNames } from '../names.ts';
-import { childrenOf, findNode, folded, isCall, type SqlCall } from '../syntax.ts';
+import {
+  childrenOf,
+  coresOf,
+  findNode,
+  folded,
+  integerOf,
+  isCall,
+  isExpr,
+  type SqlCall,
+} from '../syntax.ts';
 import { dialectFunctions } from './dialect-functions.ts';
 
 function isAggregateCall(node: AstNode): boolean {
@@ -83,15 +94,94 @@ export function ungroupedColumn(core: SelectFrom, names: SqlNames): AstNode | un
   const positions = new Set(core.groupBy?.map(positionOf));
   if (outputs.some((one, at) => !one.expr && !grouped.has(one) && !positions.has(at + 1)))
     return core.columns.find(({ type }) => type !== 'ExprResultColumn');
-  // A column of an enclosing query is constant here.
-  const own = new Set<SqlField | undefined>();
-  if (core.from)
-    findNode(core.from, (node) => {
-      for (const field of names.sources.get(node)?.fields ?? []) own.add(field);
-      return false;
-    });
+  const own = ownFields(core, names);
   return nodes.find((node) => {
     const field = names.fields.get(node);
     return own.has(field) && !grouped.has(field);
   });
+}
+
+/** A column of an enclosing query is not among them: it is constant here. */
+function ownFields({ from }: SelectFrom, names: SqlNames): ReadonlySet<SqlField | undefined> {
+  const own = new Set<SqlField | undefined>();
+  if (from)
+    findNode(from, (node) => {
+      for (const field of names.sources.get(node)?.fields ?? []) own.add(field);
+      return false;
+    });
+  return own;
+}
+
+/**
+ * Like `ungroupedColumn`, but in all clauses after grouping, and a key covers only its whole expression.
+ * @param followsExtreme - Whether a single min or max defines the row, as it does in SQLite.
+ */
+export function looseColumn(
+  select: Select,
+  names: SqlNames,
+  shadowed: ReadonlyMap<AstNode, Expr>,
+  followsExtreme: boolean,
+): AstNode | undefined {
+  const { identity, meaning } = identitiesOf(names);
+  for (const core of coresOf(select)) {
+    if (core.type !== 'SelectFrom') continue;
+    const outputs = names.results.get(core)!;
+    const order = select.compounds ? [] : (select.orderBy ?? []);
+    const clauses = [core.columns, core.having ?? [], core.windowClause ?? [], order].flat();
+    const aggregates = clauses.flatMap(perGroup).filter(isGroupAggregate);
+    const extremes = new Set(
+      aggregates.filter((call) => /^(min|max)$/.test(functionName(call))).map(identity),
+    );
+    if ((!core.groupBy && aggregates.length === 0) || (followsExtreme && extremes.size === 1))
+      continue;
+    const keys = new Set<unknown>();
+    for (const term of core.groupBy ?? []) {
+      const output = outputs[(positionOf(term) ?? 0) - 1];
+      const key = meaning(output?.expr ?? term);
+      keys
+        .add(output)
+        .add(identity(key))
+        .add(names.fields.get(key.type === 'CollateExpr' ? key.expr : key));
+    }
+    if (outputs.some((one) => !one.expr && !keys.has(one))) return core;
+    const own = ownFields(core, names);
+    const isOwn = (field: SqlField | undefined): boolean =>
+      own.has(field) || field?.sides?.some(isOwn) === true;
+    const loose = (node: AstNode): readonly AstNode[] => {
+      if (
+        isGroupAggregate(node) ||
+        shadowed.has(node) ||
+        (isExpr(node) && keys.has(identity(node)))
+      )
+        return [];
+      const field = names.fields.get(node);
+      return isOwn(field) && !keys.has(field) ? [node] : childrenOf(node).flatMap(loose);
+    };
+    const [first] = clauses.flatMap(loose);
+    if (first !== undefined) return first;
+  }
+  return undefined;
+}
+
+/** Whether a query has at most one row, whatever its tables hold. */
+export function hasOneRow({ select: core, compounds, limit }: Select): boolean {
+  if (limit && integerOf(limit.expr) === 1) return true;
+  if (compounds || core.type !== 'SelectFrom') return false;
+  return !core.from || (!core.groupBy && core.columns.flatMap(perGroup).some(isGroupAggregate));
+}
+
+/** The only item of a SELECT that just filters and joins, if an aggregate can take its place. */
+export function plainItem(
+  { select: core, compounds, limit, orderBy }: Select,
+  names: SqlNames,
+): Expr | undefined {
+  if (
+    core.type !== 'SelectFrom' ||
+    (compounds ?? limit ?? orderBy ?? core.groupBy ?? core.distinctness)
+  )
+    return undefined;
+  const [{ expr, alias } = {}] = names.results.get(core)!;
+  const own = ownFields(core, names);
+  const isPlain = expr && !alias && !findNode(expr, ({ type }) => type === 'FunctionTail');
+  return isPlain && findNode(expr, (node) => own.has(names.fields.get(node))) ? expr : undefined;
 }

@@ -81,8 +81,46 @@ static Cell validMoment(const Cell *given) {
   return isPossible && momentKey(key, &text, 'y') ? text : (Cell){0};
 }
 
+/* Like `validMoment`, but drops an offset instead of applying it. The third argument allows a time alone. */
+static Cell localMoment(const Cell *given) {
+  Cell text = validMoment((Cell[]){given[0], given[2]});
+  if (infiniteSign(given) || indexOfWord(given, "epoch ") == 0) failAt(given, "is not a date of the years 1 to 9999");
+  if (text.type == NONE) return misfit(given);
+  u32 at = 0;
+  while (at < text.length && text.bytes[at] != ':') at++;
+  while (at < text.length && (isDigit(text.bytes[at]) || text.bytes[at] == ':' || text.bytes[at] == '.')) at++;
+  if (at < text.length && text.bytes[at] == ' ') failAt(given, "is not in ISO 8601; read it with strptime()");
+  return sliceCell(text.bytes, text.bytes + at);
+}
+
+/* Unlike the reader, a cast in DuckDB knows only English words. */
+static Cell wordTruth(const Cell *given) {
+  int index = indexOfWord(given, "false true f t no yes n y 0 1 ");
+  return index < 0 ? misfit(given) : integerCell(index & 1);
+}
+
+/* Drops the underscores between digits. With a second argument of 1, it also reads 0x1f and 0b11. */
+static Cell plainDigits(const Cell *given) {
+  Bytes *out = resultBuffer();
+  Cell text = trimmed(*given);
+  const u8 *start = text.bytes, *end = start + text.length;
+  for (const u8 *at = start; at < end; at++)
+    if (*at != '_' || at == start || at + 1 == end || !isDigit(at[-1]) || !isDigit(at[1])) putByte(out, *at);
+  u32 bits = out->length < 3 || *start != '0' ? 0 : (start[1] | 32) == 'x' ? 4 : (start[1] | 32) == 'b';
+  if (!bits || !given[1].integer) return bufferCell(out);
+  i64 number = 0;
+  for (u32 at = 2; at < out->length; at++) {
+    int digit = indexOfWord(&(Cell){TEXT, 1, .bytes = out->at + at}, "0 1 2 3 4 5 6 7 8 9 a b c d e f ");
+    if (digit >> bits || number >> (63 - bits)) return text;
+    number = number << bits | digit;
+  }
+  return integerCell(number);
+}
+
 const Scalar castScalars[] = {
     {"cast_real", "ai", castReal},         {"cast_integer", "aiii", castInteger},
     {"cast_decimal", "aiii", castDecimal}, {"padded_digits", "ai", paddedDigits},
-    {"valid_moment", "si", validMoment},   {0},
+    {"valid_moment", "si", validMoment},   {"local_moment", "sii", localMoment},
+    {"word_truth", "si", wordTruth},       {"plain_digits", "si", plainDigits},
+    {0},
 };

@@ -114,7 +114,7 @@ static i64 inMonth(Civil civil, i64 months) {
 }
 
 /* Adds months, days and microseconds, in this order. */
-static Cell shifted(const Cell *given) {
+Cell shiftMoment(const Cell *given) {
   if (__builtin_fabs((double)given[1].integer) > 1e6 || __builtin_fabs((double)given[2].integer) > 1e7 ||
       __builtin_fabs((double)given[3].integer) > 1e18)
     failForRange();
@@ -206,10 +206,10 @@ static Cell isoText(const Cell *given, bool hasDate, bool hasTime) {
 
 static Cell isoDate(const Cell *given) { return isoText(given, true, false); }
 static Cell isoTime(const Cell *given) { return isoText(given, false, true); }
-static Cell isoTimestamp(const Cell *given) { return isoText(given, true, true); }
+Cell isoTimestamp(const Cell *given) { return isoText(given, true, true); }
 
 const Scalar dateScalars[] = {
-    {"moment_part", "ai", part},        {"moment_micros", "a", instant},      {"moment_shift", "aiii", shifted},
+    {"moment_part", "ai", part},        {"moment_micros", "a", instant},      {"moment_shift", "aiii", shiftMoment},
     {"moment_bucket", "aii", bucket},   {"moment_floor", "ai", truncated},    {"moment_diff", "aai", boundaries},
     {"moment_elapsed", "aai", elapsed}, {"moment_make", "iiiiir", assembled}, {"iso_date", "i", isoDate},
     {"iso_time", "i", isoTime},         {"iso_timestamp", "i", isoTimestamp}, {0},

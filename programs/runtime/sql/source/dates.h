@@ -25,3 +25,7 @@ i64 partOf(const Civil *civil, int part);
 void putPadded(Bytes *out, u64 number, int digits);
 /* Writes HH:MM:SS, and a fraction if there is one. */
 void putClock(Bytes *out, u64 micros);
+
+/* Takes an instant, months, days and microseconds. */
+Cell shiftMoment(const Cell *given);
+Cell isoTimestamp(const Cell *instant);

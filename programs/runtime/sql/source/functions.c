@@ -145,12 +145,14 @@ static const Scalar conversions[] = {
 };
 
 void installFunctions(sqlite3 *db) {
-  const Scalar *lists[] = {conversions,     castScalars,  dateScalars,       dateFormatScalars,
-                           intervalScalars, regexScalars, statisticsScalars, stringScalars};
+  const Scalar *lists[] = {conversions,  castScalars,       dateScalars,   dateFormatScalars, intervalScalars,
+                           regexScalars, statisticsScalars, stringScalars, arithmeticScalars, realTextScalars,
+                           jsonScalars,  listScalars,       hashScalars};
   for (u32 at = 0; at < sizeof lists / sizeof *lists; at++)
     for (const Scalar *scalar = lists[at]; scalar->name; scalar++)
       install(scalar->name, lengthOf(scalar->arguments), call, scalar);
   installOrdered();
   installFormulas();
+  installUnnest();
   if (sqlite3_create_collation(db, "typed", SQLITE_UTF8, 0, compareKeys)) failForMemory();
 }

@@ -11,7 +11,8 @@ typedef struct {
 
 /* Each list ends with an empty entry. */
 extern const Scalar castScalars[], dateScalars[], dateFormatScalars[], intervalScalars[], regexScalars[],
-    statisticsScalars[], stringScalars[];
+    statisticsScalars[], stringScalars[], arithmeticScalars[], realTextScalars[], jsonScalars[], listScalars[],
+    hashScalars[];
 
 /* An empty buffer for the result of a function. */
 Bytes *resultBuffer(void);
@@ -20,6 +21,6 @@ INLINE Cell sliceCell(const u8 *start, const u8 *end) { return (Cell){TEXT, end 
 
 /* Adds a function with any number of arguments, which sees NULL. */
 void installVariadic(const char *name, Step function, int data);
-void installOrdered(void), installFormulas(void);
+void installOrdered(void), installFormulas(void), installUnnest(void);
 
 void installFunctions(sqlite3 *db);

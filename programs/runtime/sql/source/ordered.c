@@ -14,6 +14,14 @@ static void extreme(sqlite3_context *context, int count, sqlite3_value **values)
   returnCell(context, &best);
 }
 
+/* `only_value(value, rows)` is the value of a scalar subquery. */
+static void onlyValue(sqlite3_context *context, int count, sqlite3_value **values) {
+  if (sqlite3_value_int64(values[1]) > 1)
+    fail("a subquery that is used as a value returns more than one row; aggregate it, or add ORDER BY and LIMIT 1");
+  Cell value = cellOf(*values);
+  returnCell(context, &value);
+}
+
 static void putBigEndian(Bytes *out, u64 number, int bytes) {
   *(Eight *)roomFor(out, 8) = __builtin_bswap64(number << (64 - 8 * bytes));
   out->length += bytes;
@@ -168,6 +176,7 @@ static void finish(sqlite3_context *context) {
 void installOrdered(void) {
   installVariadic("greatest", extreme, 1);
   installVariadic("least", extreme, -1);
+  installVariadic("only_value", onlyValue, 0);
   installVariadic("sort_key", pack, false);
   installVariadic("pack_value", pack, true);
   installVariadic("unpack_value", unpack, 0);

@@ -104,6 +104,7 @@ static void readTable(void *to) {
   table->notations = text(",\"notations\":");
   table->nulls = list(",\"nulls\":", &table->nullCount, sizeof(Cell), readConstant);
   table->kept = list(",\"kept\":", &table->keptCount, sizeof(KeptMarker), readKept);
+  table->showsIso = takesText(",\"iso\":true");
   expect("}");
   require(lengthOf(table->types) == table->columnCount && lengthOf(table->notations) == table->columnCount);
   chooseStorage(table);
@@ -200,7 +201,7 @@ static void readStage(void) {
 void readPlan(const u8 *parameters, u32 length) {
   at = parameters;
   end = at + length;
-  plan.tables = list("{\"version\":2,\"tables\":", &plan.tableCount, sizeof(Table), readTable);
+  plan.tables = list("{\"version\":3,\"tables\":", &plan.tableCount, sizeof(Table), readTable);
   require(plan.tableCount > 0);
   Table *input = plan.tables;
   input->filters = list(",\"filters\":", &input->filterCount, sizeof(Filter), readFilter);

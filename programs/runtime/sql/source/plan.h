@@ -44,6 +44,8 @@ typedef struct {
   const u8 *rows, *end;
   /* The rows of an earlier stage are packed. Their types are affinities, and their notations collations. */
   bool hasEscapes, isPacked;
+  /* Whether moments are shown in ISO 8601, and booleans as true and false, however the file spells them. */
+  bool showsIso;
   Filter *filters;
   u32 filterCount;
   Index *indexes;

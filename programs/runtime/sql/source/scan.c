@@ -67,20 +67,25 @@ static Cell numberCell(Bytes *buffer, const Cell *text, char type, char notation
 }
 
 /* NULL if the text is not of the type. */
-static Cell typedCell(Bytes *buffer, Cell text, char type, char notation) {
+static Cell typedCell(Bytes *buffer, Cell text, char type, char notation, bool showsIso) {
   u8 key[KEY_BYTES_MAX + PADDING];
   if (type == 'D' || type == 'S' || type == 'C') {
     // Most dates are their own key.
     if (text.length == DATE_BYTES && text.bytes[4] == '-' && text.bytes[7] == '-' && *text.bytes > '0' &&
-        isDigit(text.bytes[3]) && isDigit(text.bytes[9]))
+        isDigit(text.bytes[3]) && isDigit(text.bytes[9]) && !(showsIso && type == 'S'))
       return text;
     u32 length = momentKey(key, &text, notation);
+    if (showsIso && type == 'S' && length == DATE_BYTES) {
+      memcpy(key + length, " 00:00:00", 9);
+      text = (Cell){TEXT, length + 9, .bytes = key};
+    } else if (showsIso && length) return (Cell){TEXT, length, .bytes = memcpy(roomFor(buffer, length), key, length)};
     return length ? spelledCell(buffer, key, length, text) : (Cell){0};
   }
   if (type != 'B') return numberCell(buffer, &text, type, notation);
   int truth = truthOf(&text);
   if (truth < 0) return (Cell){0};
   *key = '0' + truth;
+  if (showsIso) text = (Cell){TEXT, 5 - truth, .bytes = (const u8 *)(truth ? "true" : "false")};
   return notation == '1' ? integerCell(truth) : spelledCell(buffer, key, 1, text);
 }
 
@@ -94,7 +99,7 @@ Cell convertedCell(Scan *scan, u32 column) {
     if (!compareBytes(table->nulls + at, &written)) return (Cell){0};
   if (table->shortcuts[column] == 'T') return text;
   char type = table->types[column];
-  Cell cell = typedCell(scan->texts + 2 * column + 1, text, type, table->notations[column]);
+  Cell cell = typedCell(scan->texts + 2 * column + 1, text, type, table->notations[column], table->showsIso);
   // Markers for missing values have no digits, except for 0000-00-00.
   for (u32 at = 0; cell.type == NONE && at < text.length; at++) {
     if (text.bytes[at] < '1' || text.bytes[at] > '9') continue;

@@ -11,7 +11,7 @@ typedef void (*Step)(sqlite3_context *, int, sqlite3_value **);
 typedef void (*Finish)(sqlite3_context *);
 
 enum { SQLITE_INTEGER = 1, SQLITE_FLOAT, SQLITE_TEXT, SQLITE_BLOB, SQLITE_NULL };
-enum { SQLITE_NOMEM = 7, SQLITE_CANTOPEN = 14, SQLITE_ROW = 100, SQLITE_DONE };
+enum { SQLITE_NOMEM = 7, SQLITE_CANTOPEN = 14, SQLITE_CONSTRAINT = 19, SQLITE_ROW = 100, SQLITE_DONE };
 enum { SQLITE_UTF8 = 1, SQLITE_DETERMINISTIC = 2048, SQLITE_INDEX_CONSTRAINT_EQ = 2 };
 #define SQLITE_STATIC ((Release)0)
 #define SQLITE_TRANSIENT ((Release)-1)

@@ -119,10 +119,43 @@ INLINE Cell mapped(const Cell *text, u32 (*map)(u32)) {
 static Cell lowerCase(const Cell *given) { return mapped(given, lowerCode); }
 static Cell upperCase(const Cell *given) { return mapped(given, upperCode); }
 
+/* LIKE that respects case. The third argument is the escape character, or empty. */
+static Cell matchesLike(const Cell *given) {
+  const u8 *at = given->bytes, *pattern = given[1].bytes, *sign = given[2].bytes, *retry = 0, *afterWildcard = 0;
+  if (given[2].length > 1) fail("the ESCAPE of LIKE is one ASCII character");
+  while (pattern < endOf(given + 1) || at < endOf(given)) {
+    if (pattern < endOf(given + 1)) {
+      bool isEscaped = given[2].length && *pattern == *sign;
+      if (isEscaped && ++pattern == endOf(given + 1)) fail("a LIKE pattern ends with its escape character");
+      u32 code = takeCode(&pattern, endOf(given + 1));
+      if (code == '%' && !isEscaped) {
+        if (pattern == endOf(given + 1)) break;
+        retry = at, afterWildcard = pattern;
+        continue;
+      }
+      if (at < endOf(given) && (takeCode(&at, endOf(given)) == code || (code == '_' && !isEscaped))) continue;
+    }
+    if (!retry || retry == endOf(given)) return integerCell(false);
+    takeCode(&retry, endOf(given));
+    at = retry, pattern = afterWildcard;
+  }
+  return integerCell(true);
+}
+
+/* DuckDB reverses grapheme clusters, which `reversed` knows only for these scripts. */
+static Cell checkedReverse(const Cell *given) {
+  for (const u8 *at = given->bytes; at < endOf(given);) {
+    u32 code = takeCode(&at, endOf(given));
+    if (code == '\r' || (code >= 0x483 && code - 0x4e00 >= 0x5200))
+      failAt(given, "cannot be reversed: reverse() takes Latin, Greek, Cyrillic and Chinese characters");
+  }
+  return reversed(given);
+}
+
 const Scalar stringScalars[] = {
     {"text_left", "si", left},        {"text_right", "si", right},      {"starts_with", "ss", startsWith},
     {"ends_with", "ss", endsWith},    {"split_part", "ssi", splitPart}, {"lpad", "sis", padLeft},
     {"rpad", "sis", padRight},        {"repeat", "si", repeated},       {"reverse", "s", reversed},
     {"translate", "sss", translated}, {"lcase", "s", lowerCase},        {"ucase", "s", upperCase},
-    {0},
+    {"text_like", "sss", matchesLike}, {"checked_reverse", "s", checkedReverse}, {0},
 };

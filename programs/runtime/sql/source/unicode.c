@@ -57,10 +57,19 @@ u32 lowerCode(u32 code) {
   return isAmong(capitals + at, code) ? code + capitals[at].shift : code;
 }
 
+/* Letters that are the lower case of no capital, such as the final sigma, with their capitals. */
+static const unsigned short variants[][2] = {
+    {0xb5, 0x39c}, {0x131, 0x49}, {0x17f, 0x53}, {0x1c5, 0x1c4}, {0x1c8, 0x1c7}, {0x1cb, 0x1ca},
+    {0x1f2, 0x1f1}, {0x345, 0x399}, {0x3c2, 0x3a3}, {0x3d0, 0x392}, {0x3d1, 0x398}, {0x3d5, 0x3a6},
+    {0x3d6, 0x3a0}, {0x3f0, 0x39a}, {0x3f1, 0x3a1}, {0x3f5, 0x395}, {0x1c80, 0x412}, {0x1c81, 0x414},
+    {0x1c82, 0x41e}, {0x1c83, 0x421}, {0x1c84, 0x422}, {0x1c85, 0x422}, {0x1c86, 0x42a}, {0x1c87, 0x462},
+    {0x1c88, 0xa64a}, {0x1e9b, 0x1e60}, {0x1fbe, 0x399},
+};
+
 u32 upperCode(u32 code) {
   if (code < 128) return code - 'a' < 26 ? code - 32 : code;
-  // The final sigma is the lower case of no capital.
-  if (code == 0x3c2) return 0x3a3;
+  for (u32 at = 0; at < sizeof variants / sizeof *variants; at++)
+    if (variants[at][0] == code) return variants[at][1];
   for (const Capitals *run = capitals; run < capitals + RUN_COUNT; run++)
     if (isAmong(run, code - run->shift)) return code - run->shift;
   return code;

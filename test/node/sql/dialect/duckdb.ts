@@ -8,7 +8,7 @@ import { runRandom, scanned } from '../stages/local.ts';
 import { dialectQuery } from './grammar.ts';
 
 /** `m` is a decimal as a CSV file has it, which is a double for DuckDB. `p` is a declared one. */
-function sampleTable(seed: number): Table {
+export function sampleTable(seed: number): Table {
   const below = drawing(seed);
   const pick = <T>(...list: T[]): T => list[below(list.length)]!;
   const stamp = (): string =>

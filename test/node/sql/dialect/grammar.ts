@@ -1,7 +1,7 @@
 /** Generates queries in DuckDB's dialect over the table of `duckdb.ts`. */
 
 /** `<rule>` stands for one of that rule's lines, and `{a¦b}` for one of its choices. The first line ends the recursion. */
-const rules: Readonly<Record<string, string>> = {
+export const rules: Readonly<Record<string, string>> = {
   small: '{0¦1¦2¦3¦7¦(-1)¦(-2)¦k}',
   unit: '{century¦decade¦year¦quarter¦month¦week¦day¦hour¦minute¦second¦millisecond}',
   int: `{n¦k¦id¦t.n¦7}
@@ -119,13 +119,11 @@ const rules: Readonly<Record<string, string>> = {
     (select id, <text> from t order by id limit 4) union {all¦distinct} (select k, <text> from t) order by all
     with u as (select g, <grouped> as z from t group by all) select * exclude (v) from t join u using (g) order by id`,
 };
-const choices = new Map(Object.entries(rules).map(([name, lines]) => [name, lines.split(/\n */)]));
-
 /** @param below - Draws an integer from 0 to below its argument. */
-export function dialectQuery(below: (count: number) => number): string {
+export function dialectQuery(below: (count: number) => number, grammar = rules): string {
   const pick = (list: readonly string[]): string => list[below(list.length)]!;
   const expand = (rule: string, depth: number): string => {
-    const lines = choices.get(rule)!;
+    const lines = grammar[rule]!.split(/\n */);
     return (depth > 2 + below(4) ? lines[0]! : pick(lines))
       .replace(/\{(.*?)\}/g, (_, list) => pick(list.split('¦')))
       .replace(/<(\w+)>/g, (_, name) =>

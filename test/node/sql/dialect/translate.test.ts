@@ -22,7 +22,9 @@ test("generated queries in SQLite's dialect stay as they are", () => {
   const linked = linkedTables(drawing(0));
   for (let seed = 0; seed < 60; seed++) {
     const { query } = decoded(generatedPlan(linked, seed));
-    expect(translateQuery(query, []).text).toBe(query);
+    expect(
+      translateQuery(query, [], { hasReshaping: true, isDuckdb: false, params: new Map() }).text,
+    ).toBe(query);
   }
 });
 

@@ -7,8 +7,8 @@ import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 
-/** These options change no cell, and the row order has its own check. Any other is a caution. */
-const harmlessOptions = ['oneItem', 'allColumns'];
+/** These options change no cell, and the row order has its own check. The report shows the last two. */
+const harmlessOptions = ['oneItem', 'allColumns', 'dialect', 'params'];
 
 const unplanned =
   'The job does not match the plan of any query that this verifier can show, so its result may answer a different question.';
@@ -27,10 +27,11 @@ export function queryCautions(
     ([name]) => !harmlessOptions.includes(name),
   );
   const reading = `The submitter chose how the files were read, which can change the result: ${oneLine(JSON.stringify(Object.fromEntries(options)))}. Check that these options are right for the data.`;
+  const { warnings, differences } = lowerQuery(query, tables, sql.options, sql);
   return [
     ...(readerFeatures(sql).typedColumns ? [] : [untyped]),
     ...(options.length > 0 ? [reading] : []),
-    ...lowerQuery(query, tables, sql.options, sql).warnings.map(commandCaution),
+    ...[...warnings, ...differences].map(commandCaution),
   ];
 }
 

@@ -1,8 +1,9 @@
 /** The rows of a report that say what a query was, and which tables and columns it read. */
 
 import { oneLine } from '../../../../base/text.ts';
-import { readerFeatures } from '../../../../sql/features.ts';
+import { plannerFeatures, readerFeatures } from '../../../../sql/features.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
+import { pickSettings } from '../../../../sql/settings.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import {
   type CopyComparison,
@@ -19,10 +20,17 @@ export function queryRows(
 ): readonly (Fact | Dependency)[] {
   const { engine, query, statements, options } = sql;
   // The planner sets `oneItem`, which does not change how a file is read.
-  const reading = JSON.stringify({ ...Object(options), oneItem: undefined });
+  const { dialect, params } = plannerFeatures(sql).settings ? pickSettings(options) : {};
+  const shown = plannerFeatures(sql).settings && { dialect: undefined, params: undefined };
+  const reading = JSON.stringify({ ...Object(options), oneItem: undefined, ...shown });
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
+    ...(dialect ? [{ name: 'dialect', text: dialect }] : []),
+    ...Object.entries(params ?? {}).map(([name, value]) => ({
+      name: 'parameter',
+      text: oneLine(`$${name} = ${JSON.stringify(value)}`),
+    })),
     ...(readerFeatures(sql).typedColumns ? notationRows(tables) : []),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
@@ -34,7 +42,7 @@ function notationRows(tables: readonly SqlTable[]): readonly Fact[] {
     .flatMap(({ columns }) => columns)
     .filter(
       ({ type, notation }) =>
-        notation !== undefined && notation !== 'declared' && type !== 'boolean',
+        notation !== undefined && notation !== 'declared' && type !== 'boolean' && type !== 'text',
     )
     .map(
       ({ name, notation }) =>

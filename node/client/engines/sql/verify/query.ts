@@ -12,10 +12,12 @@
  * Both kinds get their cautions from `cautions.ts`, and check the matching files in `table-checks.ts`.
  * The two `*-input.ts` files are loaded on demand, because they bring the readers of all file formats.
  */
+
 import type { Audit } from '../../../../../protocol/receipt/job/audit.ts';
 import { cannotTell, findingOf } from '../../../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../../../base/text.ts';
 import { tableOf } from '../../../../sql/format.ts';
+import { parseQuery } from '../../../../sql/planner/parse.ts';
 import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../../../sql/question.ts';
 import { knownStageEngine } from '../../../../sql/stages/engine-program.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
@@ -100,6 +102,7 @@ async function describeQuery(
   const { input, copy } = await withExportHint(found, given, request);
   const linkedFiles = await linkedFileRows(work.program, copies.linked);
   const warnings = [...queryCautions(sql), ...(checks?.cautions ?? [])];
+  const readsTables = sql.query === null || parseQuery(sql.query, sql).tables.length > 0;
   const rows = (audit: Audit): readonly (Fact | Dependency)[] => {
     const { question } = audit;
     if (question === null) return [];
@@ -112,8 +115,7 @@ async function describeQuery(
       ...queryRows(sql),
       ...linkedTableRows(sql, linked),
       ...linkedFiles,
-      inputRow(question, input, warned),
-      ...columnsRow(sql, columns),
+      ...(readsTables ? [inputRow(question, input, warned), ...columnsRow(sql, columns)] : []),
       dateRow(question),
     ];
   };

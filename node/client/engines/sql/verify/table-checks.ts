@@ -195,8 +195,9 @@ function planCautions(
   ];
 }
 
-/** The known faults of a single job. @see docs/reference/sql.md */
-function singleJobCautions({ select }: LoweredQuery): readonly string[] {
+/** The known faults of a single job before SQL version 3. @see docs/reference/sql.md */
+function singleJobCautions({ select, versions }: LoweredQuery): readonly string[] {
+  if (plannerFeatures(versions).corrections) return [];
   const isGrouped = select.select.type === 'SelectFrom' && select.select.groupBy !== undefined;
   const writesJson = /^jsonb?_(array|object|quote|set|insert|replace)$/i;
   return [

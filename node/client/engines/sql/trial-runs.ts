@@ -1,0 +1,91 @@
+/** Runs a query on this computer, with a fallback to stages, and to compare the two dialects. */
+
+import { fuelCallMax } from '../../../../protocol/params.ts';
+import { dialectWarning } from '../../../sql/agreement.ts';
+import {
+  privateJob,
+  type QueryTables,
+  type SingleRun,
+  type StagedPlan,
+  stagedPlan,
+} from '../../../sql/choose-run.ts';
+import { plannerFeatures } from '../../../sql/features.ts';
+import type { LoadedTable } from '../../../sql/load-tables.ts';
+import type { Scratch } from '../../jobs/host.ts';
+import type { JobSession } from '../../jobs/plan.ts';
+import { type LocalSession, runLocally } from './local.ts';
+import { isOutOfFuel, mapItem, QueryFailure } from './sandbox.ts';
+
+type LoadedQuery = QueryTables<LoadedTable>;
+
+/** A quarter of an item's limit, so that a comparison gives up within seconds. */
+const comparedFuel = fuelCallMax / 4n;
+
+/** Runs a query as a network would. A single item that lacks fuel is replaced by stages. @throws SqlError */
+export async function localResult(
+  run: SingleRun | StagedPlan,
+  query: LoadedQuery,
+  session: LocalSession,
+): Promise<Uint8Array> {
+  try {
+    return (await runLocally(run, query, session)).result;
+  } catch (error) {
+    if (run.kind === 'stages' || !canFallBack(run, query) || !isOutOfFuel(error)) throw error;
+    return (await runLocally({ ...stagedPlan(query), lacksFuel: true }, query, session)).result;
+  }
+}
+
+/** Stages cannot divide fewer rows than this any better. */
+const dividedBytesMin = 4_096;
+
+function canFallBack({ onlyItem }: SingleRun, query: LoadedQuery): boolean {
+  return plannerFeatures(query).stages && onlyItem !== null && onlyItem.length >= dividedBytesMin;
+}
+
+/** Whether the only item of a job needs more fuel than an item can get. */
+export async function lacksFuel(
+  run: SingleRun,
+  query: LoadedQuery,
+  session: JobSession,
+): Promise<boolean> {
+  if (!canFallBack(run, query)) return false;
+  const programPath = await session.files.write(run.program);
+  try {
+    const { measured } = await mapItem(
+      { ...session, programPath },
+      run.plan.parameters,
+      run.onlyItem!,
+    );
+    return measured.class === 'out-of-fuel';
+  } finally {
+    await session.files.remove(programPath);
+  }
+}
+
+/** @param openScratch - Is called for each run, if there is any. */
+export function comparedDialects(
+  query: LoadedQuery,
+  session: Pick<LocalSession, 'executor' | 'files' | 'signal'>,
+  openScratch: () => Promise<Scratch>,
+): Promise<readonly string[]> {
+  return dialectWarning(query, async (one) => {
+    const run = (await privateJob(one)) ?? stagedPlan(one);
+    const scratch = await openScratch();
+    try {
+      return (
+        await runLocally(run, one, {
+          ...session,
+          scratch,
+          width: 2,
+          emit: () => {},
+          fuel: comparedFuel,
+        })
+      ).result;
+    } catch (error) {
+      if (error instanceof QueryFailure && error.call.class === 'out-of-fuel') return null;
+      throw error;
+    } finally {
+      await scratch.close();
+    }
+  });
+}
