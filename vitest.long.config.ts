@@ -13,6 +13,8 @@ const patterns = {
   internet: 'integration/internet',
   windows: 'integration/windows',
   tpch: 'integration/tpch',
+  tpcds: 'integration/tpcds',
+  dialects: '**/dialects',
   sql: '**/{sql/**/*,reader/*,sql,sql-*}',
   python: '**/{python/*,python-*}',
   programs: '**/{programs/*,program/*,authoring/*,engines/*,programs*,programming,exec*,output*}',

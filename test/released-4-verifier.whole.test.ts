@@ -1,4 +1,4 @@
-// Goal: the verifier of release 0.3.0 accepts today's queries, and never refutes those of later versions.
+// Goal: the verifier of release 0.3.0 accepts queries of its versions, and never refutes those of later versions.
 // Method: the sources of that release are taken from git, and verify receipts that honest seats signed.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -30,26 +30,27 @@ describe.skipIf(!hasCommit('a4aa3fdc'))('the verifier of 0.3.0', () => {
     expect((await reportOf(singleJobWith(released), { input })).verdict).toBe('verified');
   });
 
-  describe.each(['planner', 'reader'] as const)('with a later %s', (part) => {
-    const later = { ...currentVersions, [part]: currentVersions[part] + 1 };
-
-    test('gives CANNOT TELL for a query in stages', async () => {
-      expect(await reportOf(stagedWith(later))).toMatchObject({
-        verdict: 'cannot-tell',
-        code: 'AUDIT_UNKNOWN_ENGINE',
+  describe.each([currentVersions, { ...released, planner: 3 }, { ...released, reader: 3 }])(
+    'with %j',
+    (later) => {
+      test('gives CANNOT TELL for a query in stages', async () => {
+        expect(await reportOf(stagedWith(later))).toMatchObject({
+          verdict: 'cannot-tell',
+          code: 'AUDIT_UNKNOWN_ENGINE',
+        });
       });
-    });
 
-    test('twin: it refutes that query if the engine keeps its bytes', async () => {
-      expect((await reportOf(stagedWith(later, released))).verdict).toBe('refuted');
-    });
-
-    test('shows no query for one job, and gives CANNOT TELL for its input', async () => {
-      expect(await reportOf(singleJobWith(later))).toMatchObject({
-        verdict: 'verified',
-        sql: null,
+      test('twin: it refutes that query if the engine keeps its bytes', async () => {
+        expect((await reportOf(stagedWith(later, released))).verdict).toBe('refuted');
       });
-      expect((await reportOf(singleJobWith(later), { input })).verdict).toBe('cannot-tell');
-    });
-  });
+
+      test('shows no query for one job, and gives CANNOT TELL for its input', async () => {
+        expect(await reportOf(singleJobWith(later))).toMatchObject({
+          verdict: 'verified',
+          sql: null,
+        });
+        expect((await reportOf(singleJobWith(later), { input })).verdict).toBe('cannot-tell');
+      });
+    },
+  );
 });

@@ -20,6 +20,8 @@ jobs:
           - internet
           - windows
           - tpch
+          - tpcds
+          - dialects
           - sql
           - python
           - programs

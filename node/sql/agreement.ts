@@ -114,7 +114,7 @@ function outline({ select, names }: LoweredQuery, { tables }: ReadQuery): string
     );
   };
   return JSON.stringify(select, (key, node: AstNode | undefined) => {
-    if (key === 'span' || node === undefined) return undefined;
+    if (key === 'span' || node == null) return undefined;
     if (node.type === 'SortedColumn')
       return [node.expr, node.order, isNeverNull(node) ? null : node.nulls];
     if (node.type === 'ExprResultColumn') return [node.expr];
@@ -125,12 +125,9 @@ function outline({ select, names }: LoweredQuery, { tables }: ReadQuery): string
 /** Reals may differ in their last digits, because one dialect can compute with decimals instead. */
 function isSameCell(a: SqlValue | undefined, b: SqlValue | undefined): boolean {
   if (a === b) return true;
-  const areNumbers = [a, b].every((one) => typeof one === 'number' || typeof one === 'bigint');
-  return (
-    areNumbers &&
-    (typeof a === 'number' || typeof b === 'number') &&
-    (Number(a) === Number(b) || Math.abs(Number(a) / Number(b) - 1) < 1e-12)
-  );
+  if (typeof a === 'number' && typeof b === 'number') return Math.abs(a / b - 1) < 1e-14;
+  const [real, other] = typeof a === 'number' ? [a, b] : [b, a];
+  return Number.isInteger(real) && BigInt(real!) === other;
 }
 
 function differingColumn(ours: SqlResult, theirs: SqlResult): string | undefined {

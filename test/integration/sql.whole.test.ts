@@ -627,3 +627,62 @@ test
       expect(out).toContain(part);
   }
 });
+
+test('a receipt has the dialect and the parameters, and a reader can require them', async () => {
+  put('halves.csv', 'city,n\nLeipzig,7\nKumasi,9\n');
+  const file = put('halves.sql', "select n / 2 as half from 'halves.csv' where city = $city");
+  const words = ['sql', '--file', file, '--param', 'city=Leipzig'];
+  expect(await anwansi(words)).toMatchObject({
+    out: 'half\n3\n',
+    err: expect.stringContaining('DuckDB gives another result'),
+  });
+  const saved = { environment: { ANWANSI_DIALECT: 'duckdb' } };
+  for (const more of [['--local'], ['--receipt', 'halves.receipt']])
+    expect(await anwansi([...words, ...more], saved)).toMatchObject({
+      out: 'half\n3.5\n',
+      err: expect.not.stringContaining('warning'),
+    });
+  const exitWith = async (more: string) =>
+    (
+      await anwansi(
+        `verify halves.receipt --trust dev --input halves.csv --program ${file} ${more}`.split(' '),
+        saved,
+      )
+    ).exitCode;
+  expect(await exitWith('--dialect duckdb --param city=Leipzig')).toBe(0);
+  for (const other of [
+    '--param city=Leipzig',
+    '--dialect duckdb',
+    '--dialect duckdb --param city=Kumasi',
+  ])
+    expect(await exitWith(other), other).not.toBe(0);
+});
+
+test('a query without a table, and one of SQL version 2, have receipts that verify', async () => {
+  put('mean.csv', 'x\n1.1\n1.2\n');
+  expect(await rowsOf('select round(14.95, 1)', '--receipt', 'none.receipt')).toEqual([[15]]);
+  expect(
+    await rowsOf(
+      "select round(avg(x), 1) from 'mean.csv'",
+      '--sql-version',
+      '2',
+      '--receipt',
+      'old.receipt',
+    ),
+  ).toEqual([[1.1]]);
+  for (const words of ['none.receipt', 'old.receipt --input mean.csv'])
+    expect(await anwansi(`verify ${words} --trust dev --require inputs`.split(' '))).toMatchObject({
+      exitCode: 0,
+    });
+});
+
+test.runIf(isLong)('a query that lacks the fuel for one item runs in stages', async () => {
+  put('keys.csv', `id\n${Array.from({ length: 20_000 }, (_, at) => at).join('\n')}`);
+  const query =
+    "with k as (select id, count(*) from 'keys.csv' group by 1) select a.id from k a full join k b on a.id = b.id where ifnull(a.id + b.id, 0) = 14";
+  for (const more of [[], ['--local']])
+    expect(await anwansi(['sql', query, '--dialect', 'duckdb', ...more])).toMatchObject({
+      out: 'id\n7\n',
+      err: expect.stringContaining('so it ran in stages'),
+    });
+});

@@ -125,3 +125,18 @@ export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
   checkLimits(requested);
   return requested;
 }
+
+/** The values of `--param`. @throws CliError USAGE */
+export function paramsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
+  const params = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, name, value] = /^\$?([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (name === undefined || params.has(name))
+      throw usageError(
+        `--param ${pair}: expected NAME=VALUE, once for each name`,
+        'For $city, write --param city=Leipzig.',
+      );
+    params.set(name, value!);
+  }
+  return Object.fromEntries(params);
+}

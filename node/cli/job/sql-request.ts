@@ -13,6 +13,7 @@ import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
+import { paramsOf } from '../frame/options.ts';
 import { readOptionsOf } from '../frame/read-options.ts';
 import { engineContext, runJobCommand } from './job-command.ts';
 import type { JobNetworks } from './job-options.ts';
@@ -98,18 +99,4 @@ function requestOf(values: SqlValues, context: Context): QueryRequest {
     networkTables: values.table.filter((text) => !isPair(text)),
     filesOf: (tables) => sourcesOf(tables, ofFiles, context),
   };
-}
-
-function paramsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
-  const params = new Map<string, string>();
-  for (const pair of pairs) {
-    const [, name, value] = /^\$?([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (name === undefined || params.has(name))
-      throw usageError(
-        `--param ${pair}: expected NAME=VALUE, once for each name`,
-        'For $city, write --param city=Leipzig.',
-      );
-    params.set(name, value!);
-  }
-  return Object.fromEntries(params);
 }

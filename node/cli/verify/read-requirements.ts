@@ -1,14 +1,17 @@
 /** Turns the flags of `anwansi verify` and `anwansi-verify` into the requirements of a request. */
+
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import { readBounded } from '../../base/files.ts';
 import { savedText } from '../../base/saved-text.ts';
 import type { Requirements, VerifyCondition } from '../../client/verify/request.ts';
 import { ClientError } from '../../program/error.ts';
 import { usageError } from '../frame/error.ts';
-import { durationMs } from '../frame/options.ts';
+import { durationMs, paramsOf } from '../frame/options.ts';
 
 export type RequirementFlags = {
   readonly program?: string | undefined;
+  readonly dialect?: string | undefined;
+  readonly param?: readonly string[] | undefined;
   readonly submitter?: string | undefined;
   readonly maxAge?: string | undefined;
   readonly require?: readonly string[] | undefined;
@@ -16,7 +19,7 @@ export type RequirementFlags = {
 
 /** If the result has a query, `--program` named it, and there is no program to compare. */
 export async function readRequirements(
-  { program = '', submitter, maxAge, require = [] }: RequirementFlags,
+  { program = '', dialect, param = [], submitter, maxAge, require = [] }: RequirementFlags,
   resolvePath: (path: string) => string,
 ): Promise<Requirements> {
   const maxAgeMs = maxAge === undefined ? undefined : durationMs(maxAge);
@@ -24,6 +27,8 @@ export async function readRequirements(
     throw usageError(`--max-age ${maxAge} is not a duration`, 'Write it like 30min, 12h or 7d.');
   return {
     query: /\.sql$/i.test(program) ? await readQuery(resolvePath(program)) : undefined,
+    dialect: dialect as Requirements['dialect'],
+    params: paramsOf(param),
     submitter,
     maxAgeMs,
     // The verifier refuses unknown names.

@@ -122,6 +122,17 @@ export const verify = defineCommand({
       placeholder: 'FILE',
       describe: 'With --table, the output of `table export`. Default: fetch the rows from a node.',
     },
+    dialect: {
+      kind: 'text',
+      placeholder: 'NAME',
+      choices: ['sqlite', 'duckdb'],
+      describe: 'With --program FILE.sql, require this dialect. Default: sqlite.',
+    },
+    param: {
+      kind: 'repeated',
+      placeholder: 'NAME=VALUE',
+      describe: 'With --program FILE.sql, require this value of a parameter.',
+    },
     submitter: {
       kind: 'text',
       placeholder: 'KEY|NAME',
@@ -154,9 +165,9 @@ export const verify = defineCommand({
         'Save the verified result to this file, or to this folder if the job produced files.',
     },
   },
-  // Only tables are fetched from a node.
+  // Only tables are fetched from a node, and a saved dialect is for the user's own queries.
   ignoresSaved: ({ table, reexecute }) =>
-    (table ?? reexecute) === undefined ? ['api', 'tokenFile'] : [],
+    (table ?? reexecute) === undefined ? ['dialect', 'api', 'tokenFile'] : ['dialect'],
   misnamed: { '--each': 'Give the same files with --input.' },
   run: async (context, values) => {
     const { receipt: name, renew, confirm, out = null, source = null } = values;

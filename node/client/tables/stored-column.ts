@@ -263,13 +263,13 @@ async function momentConverter(column: SourceColumn): Promise<CellConverter> {
   };
 }
 
-/** Warns about the first cell that an inferred type stores in another spelling. */
+/** Warns about the first cell that an inferred type stores in another spelling, or as a boolean. */
 function reportingChanges(column: SourceColumn, convert: CellConverter): CellConverter {
   let isReported = column.given.type !== undefined;
   const zone = column.evidence.examples.offset ? ' in UTC' : '';
   return (cell, line) => {
     const value = convert(cell, line);
-    if (!isReported && value !== null && value !== '' && `${value}` !== cell) {
+    if (!isReported && value !== null && value !== '' && value !== cell) {
       isReported = true;
       warnAbout(
         column,

@@ -53,6 +53,8 @@ const optionNames = [
   'output',
   'next',
   'query',
+  'dialect',
+  'params',
   'submitter',
   'maxAgeMs',
   'require',

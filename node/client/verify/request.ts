@@ -17,6 +17,7 @@ import type { SqlVersions } from '../../sql/features.ts';
 import type { GivenFile } from '../../sql/match-files.ts';
 import type { StagedClaim } from '../../sql/planner/stages/claim.ts';
 import type { SqlResult } from '../../sql/result.ts';
+import type { QuerySettings } from '../../sql/settings.ts';
 import type { ProvedJob } from '../../sql/stages/check.ts';
 import type { SavedVersion } from '../tables/input.ts';
 
@@ -98,6 +99,9 @@ export type VerifyCondition = 'success' | 'inputs' | 'no-warnings';
 export type Requirements = {
   /** The text of the query that must have run. In a chain, it applies to the first job. */
   readonly query?: string | undefined;
+  /** With `query`: its dialect, by default `sqlite`, and the values of all its parameters. */
+  readonly dialect?: QuerySettings['dialect'];
+  readonly params?: QuerySettings['params'];
   /** The submitter or table owner: a public key in hexadecimal, or a name from your trust file. */
   readonly submitter?: string | undefined;
   /** The greatest age of the job, transition or state, by your clock. */

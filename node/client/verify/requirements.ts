@@ -4,6 +4,7 @@ import { unreachable } from '../../../protocol/assert.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { oneLine, spanText } from '../../base/text.ts';
+import { plannerFeatures } from '../../sql/features.ts';
 import type { VerifyReport } from './any-report.ts';
 import type { JobReport } from './chain.ts';
 import { VerifyError } from './error.ts';
@@ -22,6 +23,14 @@ export function validateRequirements(given: Requirements): void {
   for (const name of ['query', 'submitter'] as const)
     if (given[name] !== undefined && (typeof given[name] !== 'string' || given[name].trim() === ''))
       throw new VerifyError(null, `the required ${name} is empty, or not a string`);
+  if (
+    given.query === undefined &&
+    (given.dialect !== undefined || Object.keys(given.params ?? {}).length > 0)
+  )
+    throw new VerifyError(
+      null,
+      'a dialect or a parameter can be required only together with a query',
+    );
   if (maxAgeMs !== undefined && !(Number.isFinite(maxAgeMs) && maxAgeMs > 0))
     throw new VerifyError(null, 'the option maxAgeMs takes a positive number');
   if (!Array.isArray(require) || !require.every((name) => Object.hasOwn(conditions, name)))
@@ -38,7 +47,7 @@ export function requirementFindings(
 ): readonly ReportFinding[] {
   const { query, submitter, maxAgeMs, require = [] } = request.requirements ?? {};
   const outcomes: CheckOutcome<true>[] = [];
-  if (query !== undefined) outcomes.push(checkQuery(report, query));
+  if (query !== undefined) outcomes.push(checkQuery(report, query, request.requirements!));
   if (submitter !== undefined) outcomes.push(checkSubmitter(report, submitter));
   if (maxAgeMs !== undefined) outcomes.push(checkAge(timeOf(report), request.host.nowMs, maxAgeMs));
   for (const name of new Set(require)) outcomes.push(conditions[name](report, request));
@@ -54,10 +63,29 @@ function trimmedQuery(text: string): string {
   return text.replace(/^[ \t\r\n]+|(?<![ \t\r\n;])[ \t\r\n;]+$/g, '');
 }
 
-function checkQuery(report: VerifyReport, wanted: string): CheckOutcome<true> {
+function settingsText({ dialect = 'sqlite', params = {} }: Requirements): string {
+  const values = Object.keys(params)
+    .sort()
+    .map((name) => `, $${name} = ${JSON.stringify(params[name])}`);
+  return `the dialect ${dialect}${values.join('')}`;
+}
+
+function checkQuery(
+  report: VerifyReport,
+  wanted: string,
+  settings: Requirements,
+): CheckOutcome<true> {
   const ran = firstJob(report)?.sql?.query;
   if (typeof ran !== 'string')
     return cannotTell('AUDIT_OTHER_QUERY', 'the file does not prove that a query ran');
+  // The earlier versions ignore these options, so a receipt could claim any.
+  const sql = firstJob(report)!.sql!;
+  const used = settingsText(plannerFeatures(sql).settings ? Object(sql.options) : {});
+  if (used !== settingsText(settings))
+    return cannotTell(
+      'AUDIT_OTHER_QUERY',
+      oneLine(`the query ran with ${used}, and you require ${settingsText(settings)}`),
+    );
   const asSubmitted = wanted.replace(/^\ufeff/, '').replaceAll('\r\n', '\n');
   return [wanted, asSubmitted].map(trimmedQuery).includes(trimmedQuery(ran))
     ? holds('the query is the same as yours', true)

@@ -15,8 +15,7 @@ import { parseSelect, parseStatement, type SqlQuery } from './parse.ts';
 import { findNode, isCall } from './syntax.ts';
 import { dialectFunctions } from './types/dialect-functions.ts';
 import { rewriteTypes } from './types/rewrite.ts';
-import type { TypeRules } from './types/rules.ts';
-import { columnType, type TypedExpr } from './types/typed.ts';
+import { columnType, type TypedExpr, type TypeRules } from './types/typed.ts';
 
 export type LoweredQuery = {
   /** A result column whose expression was rewritten has its original name as an alias. */
@@ -24,6 +23,8 @@ export type LoweredQuery = {
   readonly select: Select;
   readonly names: SqlNames;
   readonly uses: readonly UsedColumn[];
+  /** A verifier does not compare the dialects, so it still checks for NULLs that sort first. */
+  readonly auditedUses: readonly UsedColumn[];
   /** For each table, the columns that the query reads, each with the markers that it keeps. */
   readonly read: readonly ReadonlyMap<number, readonly string[]>[];
   readonly warnings: readonly string[];
@@ -60,9 +61,11 @@ export function lowerQuery(
     hasCorrections: features.corrections,
     isDialectNamed: dialect !== undefined,
     isDeclared: ({ name }) => Object.keys(types).some((key) => nameKey(key) === nameKey(name)),
-    strict: dialect === 'duckdb' ? duckdbRules : undefined,
+    isStrict: dialect === 'duckdb',
   };
-  const typed = features.types ? rewriteTypes(statement, written, rules) : undefined;
+  const typed = features.types
+    ? rewriteTypes(statement, written, rules, rules.isStrict ? duckdbRules : undefined)
+    : undefined;
   const { text } = typed ?? statement;
   const select = text === statement.text ? statement.select : parseSelect(text);
   const names = text === statement.text ? written : resolveNames(text, select, tables);
@@ -84,7 +87,10 @@ export function lowerQuery(
     text,
     select,
     names,
-    uses,
+    uses: features.settings
+      ? uses.map((use) => ({ ...use, demands: use.demands.filter((one) => one !== 'lowest') }))
+      : uses,
+    auditedUses: uses,
     read,
     warnings: typed?.warnings ?? [],
     differences: typed?.differences ?? [],

@@ -21,7 +21,6 @@ import type {
   Span,
 } from 'sqlite3-parser';
 import { SqlError } from '../../base/sql-error.ts';
-import { cutText, nearestWord } from '../../base/text.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
 import type { SqlTable } from '../table.ts';
 import {
@@ -47,6 +46,7 @@ import {
   type SqlEdit,
   textOf,
 } from './syntax.ts';
+import { unknownColumn, unknownTable } from './unknown-names.ts';
 
 /** From the weakest to the strongest. */
 const columnUses = ['plain', 'order', 'arithmetic'] as const;
@@ -600,37 +600,6 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
   if (qualifier !== null && searched.length === 0) throw unknownTable(from, qualifier, node.span);
   const hint = names.text[node.span.offset] === '"' ? '; write a string in single quotes' : '';
   throw unknownColumn(searched, written, node.span, hint);
-}
-
-function unknownColumn(
-  sources: readonly FromSource[],
-  written: string,
-  span: Span,
-  hint = '',
-): SqlError {
-  const shownMax = 30;
-  const all = sources.flatMap((source) => source.all.map(({ name }) => cutText(name, 64)));
-  const known = [...new Set(all)];
-  const nearest = nearestWord(cutText(written, 64), known);
-  const shown = (name: string): string => (/^[a-z_]\w*$/i.test(name) ? name : quoted(name));
-  const more = known.length > shownMax ? ` and ${known.length - shownMax} more` : '';
-  const list = `; the columns are ${known.slice(0, shownMax).map(shown).join(', ')}${more}`;
-  const advice = nearest !== null ? `; did you mean ${shown(nearest)}?` : hint + list;
-  return errorAt(
-    'SQL_UNKNOWN_NAME',
-    span,
-    `there is no column ${shown(written)}${known.length ? advice : hint}`,
-  );
-}
-
-function unknownTable(scope: NameScope, qualifier: string, span: Span): SqlError {
-  const known = (scope.sources ?? []).flatMap(({ qualifiers }) => qualifiers.slice(-1));
-  const advice = known.length > 0 ? `, only ${known.join(', ')}` : '';
-  return errorAt(
-    'SQL_UNKNOWN_NAME',
-    span,
-    `FROM has no table ${qualifier}${advice}; for a field of a nested column, write column ->> 'field'`,
-  );
 }
 
 const arithmetic = ['Add', 'Subtract', 'Multiply', 'Divide', 'Modulus'];

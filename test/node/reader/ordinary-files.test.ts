@@ -1,7 +1,9 @@
 // Goal: an exported file gives the right answer, or a message with its cell and the option to use.
 // Method: small files go through a query. Each refusal is repeated with the option that it names.
+
 import { describe, expect, test } from 'vitest';
 import type { ReadOptions } from '../../../node/reader/options.ts';
+import { numberedVersions } from '../../../node/sql/features.ts';
 import { queryFiles, type TableContent } from '../sql/query-files.ts';
 
 const ask = (query: string, t: TableContent, options?: ReadOptions) =>
@@ -217,7 +219,7 @@ describe('what a file leaves open is refused until an option settles it', () => 
     ['k,x\na,"1,234"\n', 'cast(x as real)', /--decimal/, { decimal: ',' }, '1.234'],
     ['y;x\n1,2;1.250\n', 'sum(x)', /--decimal/, { decimal: ',' }, '1250'],
     ['x\n1 200\n900\n', 'max(x)', /--type x=integer/, { types: { x: 'integer' } }, '1200'],
-    ['zip\n04109\n', 'zip = 4109', /--type zip=integer/, { types: { zip: 'integer' } }, '1'],
+    ['zip\n04109\n', 'zip >= 4109', /--type zip=integer/, { types: { zip: 'integer' } }, '1'],
     ['{"x":"9"}', 'x > 10', /^line 1 .* as a number/, { types: { x: 'decimal' } }, '0'],
     ['x\n1\n-999\n#DIV/0!\n', 'avg(x)', /^line 4 /, { nulls: ['-999', '#DIV/0!'] }, '1.0'],
     [
@@ -298,32 +300,40 @@ test('a database dump and empty rows are read on request', async () => {
   expect((await ask('count(*)', 'x\n1\n\n2\n', { nulls: [''] })).text).toBe('3');
 });
 
-describe.each(['k,x\n1,\n2,5\n', '{"k":1}\n{"k":2,"x":5}'])('NULLs before LIMIT in %j', (file) => {
-  test.each([
-    ['k from t order by x', true],
-    ['* from t order by 2', true],
-    ['round(2 * (x - 1)) as y from t order by y', true],
-    ['k - lag(k) over (order by k) from t order by 1', true],
-    ['k from t group by k order by avg(x)', true],
-    ['k, round(sum(x)) as s from t group by k order by s', true],
-    ['k from t group by k order by stddev_pop(x)', true],
-    ['k from t group by k order by quantile_cont(x, 0.9)', true],
-    ['k from t group by k order by median(x)', true],
-    ['k from t group by k order by mean(x)', true],
-    ['k from t group by k order by total(x)', false],
-    ['k from t group by k order by count(x)', false],
-    ['k from t group by k order by avg(k)', false],
-    ['k from t order by k, x', false],
-    ['k from t order by x desc', false],
-    ['k from t order by x nulls first', false],
-    ['k from t order by x is null, x', false],
-    ['k from t order by coalesce(x, 9)', false],
-    ['k from t where x > 0 order by x', false],
-  ])('select %s warns: %s', async (query, warns) => {
-    const { notes } = await ask(`${query} limit 1`, file);
-    expect(/NULLS LAST/.test(`${notes}`)).toBe(warns);
-  });
-});
+describe.each(['k,x\n1,\n2,5\n', '{"k":1}\n{"k":2,"x":5}'])(
+  'in version 2, NULLs before LIMIT in %j',
+  (file) => {
+    test.each([
+      ['k from t order by x', true],
+      ['* from t order by 2', true],
+      ['round(2 * (x - 1)) as y from t order by y', true],
+      ['k - lag(k) over (order by k) from t order by 1', true],
+      ['k from t group by k order by avg(x)', true],
+      ['k, round(sum(x)) as s from t group by k order by s', true],
+      ['k from t group by k order by stddev_pop(x)', true],
+      ['k from t group by k order by quantile_cont(x, 0.9)', true],
+      ['k from t group by k order by median(x)', true],
+      ['k from t group by k order by mean(x)', true],
+      ['k from t group by k order by total(x)', false],
+      ['k from t group by k order by count(x)', false],
+      ['k from t group by k order by avg(k)', false],
+      ['k from t order by k, x', false],
+      ['k from t order by x desc', false],
+      ['k from t order by x nulls first', false],
+      ['k from t order by x is null, x', false],
+      ['k from t order by coalesce(x, 9)', false],
+      ['k from t where x > 0 order by x', false],
+    ])('select %s warns: %s', async (query, warns) => {
+      const { notes } = await queryFiles(
+        `select ${query} limit 1`,
+        { t: file },
+        {},
+        numberedVersions(2),
+      );
+      expect(/NULLS LAST/.test(`${notes}`)).toBe(warns);
+    });
+  },
+);
 
 test('a title that looks like a quantity causes no warning', async () => {
   const notes = async (file: string) => `${(await ask('s from t order by s', file)).notes}`;

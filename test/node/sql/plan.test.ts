@@ -1,10 +1,12 @@
 // Goal: the planner gives a reason for each rejection, splits only queries that can be split, and never
 // changes its output.
 // Method: lists of queries with their expected outcomes; a pinned hash of the plans of many queries.
+
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { SqlError } from '../../../node/base/sql-error.ts';
 import { allowedFunctions } from '../../../node/sql/planner/allowed-functions.ts';
+import { duckdbFunctions } from '../../../node/sql/planner/duckdb/functions.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/planner/plan.ts';
 import { dialectFunctions } from '../../../node/sql/planner/types/dialect-functions.ts';
@@ -131,9 +133,14 @@ test('the reference lists the allowed functions', () => {
   const rows = page.split('## Functions')[1]!.split('\n\n')[1]!;
   expect([...rows.matchAll(/`(\w+)`/g)].map(([, name]) => name)).toEqual(allowedFunctions);
   const added = page.split('### Functions of DuckDB')[1]!.split('\n\n')[1]!;
-  expect([...added.matchAll(/`(\w+)`/g)].map(([, name]) => name)).toEqual([
-    ...dialectFunctions.keys(),
-  ]);
+  const namesIn = (text: string) => [...text.matchAll(/`(\w+)`/g)].map(([, name]) => name).sort();
+  expect(namesIn(added)).toEqual(
+    [...dialectFunctions.keys()].filter((name) => name[0] !== '#').sort(),
+  );
+  const refused = [...allowedFunctions, ...namesIn(added)].filter(
+    (name) => !duckdbFunctions.has(name!),
+  );
+  expect(namesIn(/^The DuckDB dialect refuses these.*/m.exec(page)![0])).toEqual(refused.sort());
 });
 
 test('plans of version 1 are frozen', () => {

@@ -1,12 +1,13 @@
 /** Runs a query from files to its result in this process, through the reader, the planner and the engine. */
+
 import { type OpenedProgram, openProgram } from '../../../node/executor/program.ts';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
-import type { ReadOptions } from '../../../node/reader/options.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { currentVersions } from '../../../node/sql/features.ts';
 import { formatResult } from '../../../node/sql/format.ts';
 import { sqlJob } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import type { QueryReading } from '../../../node/sql/table-reader.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';
 
@@ -35,10 +36,10 @@ function halves(item: Uint8Array): Uint8Array[] {
 export async function queryFiles(
   query: string,
   tables: Readonly<Record<string, TableContent>>,
-  options: ReadOptions = {},
+  options: QueryReading = {},
   versions = currentVersions,
 ) {
-  const parsed = parseQuery(query);
+  const parsed = parseQuery(query, { ...versions, options });
   const sources = parsed.tables.map((name) => ({ name, files: filesOf(name, tables[name]!) }));
   const { program, input, explanation } = await sqlJob(
     await sqlEngine(versions),

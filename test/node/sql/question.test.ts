@@ -34,9 +34,9 @@ test('an honest job shows its query and its tables', () => {
   expect(sqlQuestionOf(program, parameters)).toEqual({
     ...{
       engine: 'SQLite 3.55.0',
-      version: 2,
-      planner: 2,
-      reader: 2,
+      version: 3,
+      planner: 3,
+      reader: 3,
       query,
       input: { ...input, nulls: [] },
       linked,
@@ -52,7 +52,7 @@ test.for([
   ['x > 5', 'x > 6'],
   ['gather(name)', 'gather(1)'],
   ['"states":"s"', '"states":"a"'],
-  ['"version":2', '"version":1'],
+  ['"version":3', '"version":1'],
   ['"options"', ' "options"'],
   ['"query":', '"query":"select 1","query":'],
 ] as const)('no query is shown with %s changed to %s', ([before, after]) => {

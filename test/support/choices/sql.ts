@@ -86,6 +86,42 @@ export const choices: Choice[] = [
     says: /where id > 1/,
     reports: changing(total, { query: `${total.query} where id > 1` }),
   },
+  ...[total, profit].flatMap((scene): Choice[] => [
+    {
+      name: `the dialect (${scene.form})`,
+      fields: ['--dialect'],
+      expect: 'shown',
+      says: /^duckdb$/m,
+      reports: changing(scene, { options: { dialect: 'duckdb' } }),
+    },
+    {
+      name: `the value of a parameter (${scene.form})`,
+      fields: ['--param'],
+      expect: 'shown',
+      says: /\$id = "2"/,
+      reports: changing(
+        { ...scene, query: `${scene.query} where id = $id`, options: { params: { id: '1' } } },
+        { options: { params: { id: '2' } } },
+      ),
+    },
+  ]),
+  {
+    name: 'another value than the one that was bound',
+    fields: [],
+    expect: 'refused',
+    says: /does not match the plan/,
+    reports: changing(
+      { ...total, query: `${total.query} where id = $id`, options: { params: { id: '1' } } },
+      { edit: (text) => text.replace('"id":"1"', '"id":"2"') },
+    ),
+  },
+  {
+    name: 'SQL version 2',
+    fields: ['--sql-version'],
+    expect: 'shown',
+    says: /^2, without the corrections/m,
+    reports: changing(total, { version: 2 }),
+  },
   ...tableChoices('sorted'),
   ...tableChoices('bundle'),
   {
@@ -239,7 +275,7 @@ export const choices: Choice[] = [
   },
   {
     name: 'running without a job',
-    fields: ['--local', '--explain'],
+    fields: ['--local', '--explain', '--head'],
     harmless: 'there is no receipt',
   },
 ];

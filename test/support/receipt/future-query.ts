@@ -1,7 +1,8 @@
 /** Honest receipts of a query, as a release with other SQL versions would issue them. */
 
+import { openProgram } from '../../../node/executor/program.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
-import { currentVersions, type SqlVersions } from '../../../node/sql/features.ts';
+import { numberedVersions, type SqlVersions } from '../../../node/sql/features.ts';
 import { writeParameters } from '../../../node/sql/planner/parameters.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../node/sql/planner/plan.ts';
@@ -17,14 +18,25 @@ import { jobReceipts, mapStage, plannedQuery, runPlanned, stagedReceipt } from '
 const rules = 4;
 export const tableFile = 'k,v\n1,20\n2,22\n';
 const query = 'select sum(v) from t';
-const plan = await plannedQuery(query, { t: tableFile });
-const claimed = readClaim(plan.claim, currentVersions)!;
+
+/** The query as the known release of this engine plans it. */
+async function prepared({ version }: SqlVersions) {
+  const versions = numberedVersions(version);
+  const plan = await plannedQuery(query, { t: tableFile }, () => 0, {}, versions);
+  return {
+    versions,
+    plan,
+    claimed: readClaim(plan.claim, versions)!,
+    engine: openProgram(stageProgram(await sqlEngine(versions))),
+  };
+}
 
 /** @param stated - The versions in the claim. @param built - Those of the engine that ran. */
 export async function stagedWith(stated: SqlVersions, built = stated): Promise<Uint8Array> {
+  const { plan, claimed, engine } = await prepared(built);
   const claim = writeClaim(claimed, stated);
   const program = stageProgram(await sqlEngine(built));
-  return stagedReceipt(claim, runPlanned({ ...plan, claim }), {
+  return stagedReceipt(claim, runPlanned({ ...plan, claim }, {}, engine), {
     world: devWorld(4, rules),
     program: { program },
   });
@@ -32,7 +44,8 @@ export async function stagedWith(stated: SqlVersions, built = stated): Promise<U
 
 /** @param stated - The versions in the parameters. @param built - Those of the engine that ran. */
 export async function singleJobWith(stated: SqlVersions, built = stated): Promise<Uint8Array> {
-  const settings = { input: claimed.tables[0]!, linked: [], options: {} };
+  const { versions, plan, claimed, engine } = await prepared(built);
+  const settings = { versions, input: claimed.tables[0]!, linked: [], options: {} };
   const planned = new TextDecoder().decode(planQuery(parseQuery(query), settings).parameters);
   const parameters = writeParameters(JSON.parse(planned), stated);
   const [item] = plan.rows.get('t')!;
@@ -40,7 +53,7 @@ export async function singleJobWith(stated: SqlVersions, built = stated): Promis
     parameters,
     root: listRoot([blobCid(item!)]),
     items: 1,
-    values: [mapStage(parameters, item!)],
+    values: [mapStage(parameters, item!, undefined, engine)],
   };
   return jobReceipts([job], {
     world: devWorld(4, rules),

@@ -5,7 +5,7 @@ import type { VerifyReport } from '../../../node/client/verify/verify.ts';
 import { mapItem, openProgram } from '../../../node/executor/program.ts';
 import { threadExecutor } from '../../../node/executor/thread.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
-import { currentVersions } from '../../../node/sql/features.ts';
+import { currentVersions, numberedVersions, type SqlVersion } from '../../../node/sql/features.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../node/sql/planner/plan.ts';
@@ -27,6 +27,8 @@ export type Submission = {
   readonly query: string;
   readonly tables: Texts;
   readonly options?: QueryReading;
+  /** That of a single job. */
+  readonly version?: SqlVersion;
   /** Changes the parameters of a single job. */
   readonly edit?: (parameters: string) => string;
 };
@@ -39,9 +41,15 @@ export async function queryReceipt(submission: Submission): Promise<Uint8Array> 
     ...table,
     rows: joinBytes(plan.rows.get(table.name)!),
   }));
-  const planned = planQuery(parseQuery(query), { input: input!, linked, options });
+  const versions = numberedVersions(submission.version ?? currentVersions.version);
+  const planned = planQuery(parseQuery(query, { ...versions, options }), {
+    input: input!,
+    linked,
+    options,
+    versions,
+  });
   const parameters = utf8(edit(new TextDecoder().decode(planned.parameters)));
-  const program = withTables(await sqlEngine(), linked);
+  const program = withTables(await sqlEngine(versions), linked);
   const cids = [blobCid(input!.rows)];
   const values = [returned(mapItem(openProgram(program), parameters, input!.rows, fuelCallMax))];
   const job = { parameters, root: listRoot(cids), items: 1, values };

@@ -41,8 +41,13 @@ export const stageEngine = stageProgram(await sqlEngine());
 const engine = openProgram(stageEngine);
 
 /** @throws the engine's message if it traps */
-export function mapStage(parameters: Uint8Array, item: Uint8Array, fuel = fuelCallMax): Uint8Array {
-  return returned(mapItem(engine, parameters, item, fuel));
+export function mapStage(
+  parameters: Uint8Array,
+  item: Uint8Array,
+  fuel = fuelCallMax,
+  program = engine,
+): Uint8Array {
+  return returned(mapItem(program, parameters, item, fuel));
 }
 
 export type PlannedQuery = StagePlan & { readonly rows: ReadonlyMap<string, Uint8Array[]> };
@@ -53,13 +58,14 @@ export async function plannedQuery(
   files: Readonly<Record<string, string>>,
   choose: Choose = () => 0,
   options: QueryReading = {},
+  versions = currentVersions,
 ): Promise<PlannedQuery> {
-  const query = parseQuery(text);
+  const query = parseQuery(text, { ...versions, options });
   const rows = new Map<string, Uint8Array[]>();
   const tables: SqlTable[] = [];
   for (const name of query.tables) {
     const items: Uint8Array[] = [];
-    const request = { query, ...currentVersions, options };
+    const request = { query, ...versions, options };
     const { reader } = await readTable(
       request,
       [memoryFile(name, utf8(files[name]!))],
@@ -69,7 +75,7 @@ export async function plannedQuery(
     rows.set(name, items);
     tables.push({ name, ...reader.table() });
   }
-  return { ...stagePlanner(query, tables, options, currentVersions).plan(choose), rows };
+  return { ...stagePlanner(query, tables, options, versions).plan(choose), rows };
 }
 
 /** The ways in which a submitter can deviate. Later stages are packed from whatever comes out. */
@@ -102,7 +108,11 @@ function honestItems(stage: Stage, valuesOf: (isBroadcast: boolean) => Uint8Arra
 }
 
 /** Runs each stage as one job of one lane. @throws the engine's message if it traps */
-export function runPlanned(plan: PlannedQuery, deviation: Deviation = {}): ProvedJob[][] {
+export function runPlanned(
+  plan: PlannedQuery,
+  deviation: Deviation = {},
+  program = engine,
+): ProvedJob[][] {
   const written = new Map<Hex, Uint8Array[]>();
   return plan.stages.map((stage) => {
     const valuesOf = (isBroadcast: boolean): Uint8Array[] =>
@@ -118,10 +128,10 @@ export function runPlanned(plan: PlannedQuery, deviation: Deviation = {}): Prove
       ...(deviation.items?.(real, stage) ?? real),
       ...(stage.kind === 'last' ? [] : [fillerItem]),
     ];
-    const values = items.map((item) => mapStage(parameters, item));
+    const values = items.map((item) => mapStage(parameters, item, fuelCallMax, program));
     written.set(stage.id, values);
     const fold = (a: Uint8Array, b: Uint8Array): Uint8Array =>
-      returned(combine(engine, a, b, fuelCallMax));
+      returned(combine(program, a, b, fuelCallMax));
     return [
       {
         parameters,

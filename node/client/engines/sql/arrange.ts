@@ -63,7 +63,7 @@ export async function arrangeQuery(
   });
   if (run.kind === 'job') return oneJob(warned(run), plan, session);
   if (!(await node.keepsOutputs({ signal }))) {
-    const linked = await singleJob(request);
+    const linked = single === null ? await singleJob(request) : null;
     if (linked !== null) return oneJob(warned(linked), plan, session);
     throw new SqlError(
       'SQL_TOO_LARGE',

@@ -252,7 +252,8 @@ function readParameter(cursor: TokenCursor): SqlFragment {
   const value = gap === '' ? cursor.syntax.params!.get(name) : undefined;
   if (value === undefined)
     cursor.refuse(`the parameter $${name} has no value; add --param ${name}=VALUE`, sign);
-  cursor.usedParams.add(name);
+  cursor.usedParams.push(name);
+  cursor.spend(`${value}`.length);
   const isString = typeof value === 'string' && !(isCount && /^\d+$/.test(value));
   return { ...sequence(` (${isString ? stringLiteral(value) : value})`), offset: sign.offset };
 }
@@ -261,8 +262,9 @@ function readParameter(cursor: TokenCursor): SqlFragment {
 export function readKey(scope: DialectScope): SqlFragment {
   const { cursor } = scope;
   const start = cursor.peek();
+  const { length } = cursor.usedParams;
   const key = readExpression(scope);
-  if (/^[\s(+-]*\$/.test(cursor.textFrom(start)) && termsOf(key).length === 0)
+  if (cursor.usedParams.length > length && termsOf(key).length === 0)
     cursor.refuse('a parameter is a value, and cannot name the column to sort or group by', start);
   return key;
 }

@@ -58,6 +58,7 @@ export function readGroupingSets(
         cursor.peek(-1),
         'SQL_TOO_LARGE',
       );
+    cursor.spend(left.flat().length * right.length + right.flat().length * left.length);
     return left.flatMap((keys) => right.map((more) => [...keys, ...more]));
   };
   const readSets = (): KeySets => {
@@ -74,6 +75,7 @@ export function readGroupingSets(
 }
 
 function seesSets(cursor: TokenCursor): boolean {
+  if (cursor.syntax.isDuckdb && cursor.sees('group', 'by', '(', ')')) return true;
   for (let ahead = 2; !/^(|\)|select)$/.test(cursor.peek(ahead).key); ahead = cursor.after(ahead))
     if (
       /^((rollup|cube) \(|grouping sets)$/.test(
@@ -91,13 +93,19 @@ function ownerOf(
   return sources.findIndex((source) => isCalled(source, table) && source.keys.has(folded(name)));
 }
 
+function hasOuterTables({ outer }: DialectScope): boolean {
+  return outer !== undefined && (outer.sources.length > 0 || hasOuterTables(outer));
+}
+
 /** The same for expressions that differ only in spaces, letter case, parentheses and qualifiers. */
 function spelling(scope: DialectScope, fragment: SqlFragment): string {
   const { column, parts } = fragment;
-  scope.cursor.spend(parts.length);
+  scope.cursor.spend(parts.length + (fragment.size >> 6));
   if (column !== undefined) {
+    // After an outer join, the column of USING differs from those of both tables.
+    const isMerged = scope.sources.some(({ merged }) => merged.has(folded(column.name)));
     const owner = ownerOf(scope, column);
-    return `${owner < 0 ? column.table : owner}.${quoted(folded(column.name))}`;
+    return `${owner < 0 || isMerged ? column.table : owner}.${quoted(folded(column.name))}`;
   }
   const words = parts
     .map((part) => {
@@ -176,6 +184,9 @@ class SetGroups {
         return ` "#value${[...this.#aggregates.set(own, part).keys()].indexOf(own)}"`;
       if (/^grouping(_id)?$/.test(keyAt(part, 0)) && keyAt(part, 1) === '(')
         return this.#grouping(part);
+      // The keys have other names here, so a subquery could mistake an outer column for one.
+      if (part.role === 'subquery' && hasOuterTables(this.#scope))
+        cursor.refuse('move this subquery out of the SELECT that has the grouping sets', part);
       if (part.column && ownerOf(this.#scope, part.column) >= 0)
         cursor.refuse(`${part.column.name} is neither in GROUP BY nor in an aggregate`, part);
       return undefined;
@@ -186,6 +197,7 @@ class SetGroups {
     const keys = innerFragments(call).map((key) => spelling(this.#scope, key));
     if (keys.length === 0 || keys.length > 53 || !keys.every((key) => this.#keys.has(key)))
       this.#scope.cursor.refuse('grouping() takes keys of GROUP BY', call);
+    this.#scope.cursor.spend(keys.length * this.#sets.flat().length);
     const branches = this.#sets.map(
       (set, at) =>
         `when ${at} then ${keys.reduce((bits, key) => 2 * bits + Number(!set.includes(key)), 0)}`,
@@ -205,6 +217,7 @@ class SetGroups {
     const select = (set: string, keys: readonly FragmentPart[]): SqlFragment =>
       emit` select ${withCommas([`${set} as "#set"`, ...keys.map((key, at) => [key, ` as "#key${at}"`]), ...values])}${values.length > 0 ? '' : ', count(*)'} ${core.from}`;
     const number = elementIn('#sets');
+    cursor.spend((this.#keys.size * this.#sets.flat().length) >> 3);
     const keys = [...this.#keys].map(([own, key]) => {
       const sets = this.#sets.flatMap((set, at) => (set.includes(own) ? [at] : []));
       return emit` case when ${number} in (${sets.join(', ')}) then ${key} end`;

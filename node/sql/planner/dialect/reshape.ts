@@ -8,6 +8,7 @@ import {
   type FragmentPart,
   innerFragments,
   inParentheses,
+  keyAt,
   readItems,
   replaceFragments,
   type SqlFragment,
@@ -155,9 +156,17 @@ function pivot(
     measures.map(({ expr, name, isAliased }) => {
       cursor.spend(expr.size + key.size);
       const terms = termsOf(expr);
-      if (terms.length !== 1 || terms[0]!.role !== 'aggregate')
-        cursor.refuse('each value of PIVOT needs exactly one aggregate', expr);
-      const filter = emit` filter (where (${key}) is (${value.expr}))`;
+      if (
+        terms.length !== 1 ||
+        terms[0]!.role !== 'aggregate' ||
+        terms[0]!.parts.some((_, at) => keyAt(terms[0]!, at) === 'filter')
+      )
+        cursor.refuse('each value of PIVOT needs exactly one aggregate, without FILTER', expr);
+      // DuckDB compares the key and the value as strings.
+      const [left, right] = [key, value.expr].map((one) =>
+        cursor.syntax.isDuckdb ? emit`cast(${one} as strict text)` : one,
+      );
+      const filter = emit` filter (where (${left}) is (${right}))`;
       return {
         expr: replaceFragments(expr, (part) =>
           part.role === 'aggregate' ? [part, filter] : undefined,
@@ -232,7 +241,7 @@ function summary(scope: DialectScope, table: SourceTable): TranslatedSelect {
   const { columns } = table;
   if (columns === null) return openTable(scope, table);
   const part = (name: string): SqlFragment =>
-    byColumn(columns.map((column) => `summary_${name}(${quoted(column)})`));
+    byColumn(columns.map((column) => `"#${name}"(${quoted(column)})`));
   const cells = emit`select ${columnNumber} as place, ${part('type')} as kind, ${part('text')} as s, ${part('number')} as n from ${table.sql}${repeatRows(columns.length, '#columns')}`;
   // Quantiles need all numbers of a column in one item, so they are computed without the strings.
   const quantiles = [25, 50, 75]

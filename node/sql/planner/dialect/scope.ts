@@ -13,6 +13,7 @@ export type KnownColumns = readonly string[] | null;
 export type TranslatedSelect = { readonly sql: SqlFragment; readonly columns: KnownColumns };
 
 export type SourceTable = {
+  alias?: string;
   sql: FragmentPart;
   columns: KnownColumns;
   qualifiers: readonly string[];
@@ -36,8 +37,12 @@ export type DialectScope = {
   /** Collects the options of each mention of a file that may be delimited text. */
   readonly readings: { readonly options: ReadOptions; readonly offset: number }[];
   readonly readSelect: (scope: DialectScope) => TranslatedSelect;
-  readonly outer?: DialectScope;
+  readonly outer?: DialectScope | undefined;
   readonly common: ReadonlyMap<string, KnownColumns>;
+  /** The names in the translation of WITH tables that would hide another table from SQLite. */
+  readonly renamed: ReadonlyMap<string, string | undefined>;
+  /** Collects the names of all tables in FROM, in lower case. */
+  readonly mentions: string[];
   readonly sources: VisibleTable[];
   readonly aliases: Map<string, SqlFragment>;
   /** Whether NULL sorts last by default, as in DuckDB. */
@@ -78,7 +83,9 @@ export function withoutAliases(
     if (meant === undefined) return fragment;
     if (isAfterGrouping) scope.cursor.spend(meant.size);
     const hides = isAfterGrouping && termsOf(meant).some((term) => term.role === 'aggregate');
-    return hides || !mayBeColumn(scope, column.name) ? emit` (${meant})` : fragment;
+    // In DuckDB, an alias comes before the names of an enclosing query.
+    const visible = scope.cursor.syntax.isDuckdb ? { ...scope, outer: undefined } : scope;
+    return hides || !mayBeColumn(visible, column.name) ? emit` (${meant})` : fragment;
   }
   const parts = fragment.parts.map((part) =>
     typeof part !== 'string' && 'parts' in part

@@ -65,6 +65,8 @@ function readListed(scope: DialectScope, { columns }: SelectList): FragmentPart 
     prefix === undefined ? readAlias(cursor) : { name: prefix, sql: ` as ${quoted(prefix)}` };
   const name = alias?.name ?? (written.column ? declaredName(scope, written.column.name) : text);
   columns.push({ expr, name, isAliased: alias !== undefined });
+  if (alias && cursor.syntax.isDuckdb && aliases.has(folded(name)))
+    cursor.refuse(`the alias ${quoted(name)} is given twice; choose another`, start);
   if (alias && !aliases.has(folded(name))) aliases.set(folded(name), expr);
   return [expr, alias?.sql ?? (expr.isChanged ? ` as ${quoted(name)}` : undefined)];
 }

@@ -8,6 +8,7 @@ import {
   commaList,
   emit,
   type FragmentPart,
+  innerFragments,
   keyAt,
   type SqlFragment,
   sequence,
@@ -61,13 +62,23 @@ function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPar
   if (!cursor.sees('with')) return { scope: outer };
   cursor.spend(outer.common.size);
   const common = new Map(outer.common);
-  const scope = { ...outer, common };
+  const renamed = new Map(outer.renamed);
+  const scope = { ...outer, common, renamed };
+  const mentioned = scope.mentions.length;
   const words = [cursor.next(), cursor.take('recursive')];
   const tables = commaList(cursor, () => {
     const name = cursor.name();
     const key = folded(unquoted(name));
     const list = cursor.sees('(') ? readNames(cursor) : undefined;
-    common.set(key, list?.names ?? null);
+    // SQLite sees a table in all of its WITH. DuckDB sees it only afterwards, and in itself with RECURSIVE.
+    const declare = (): void => {
+      cursor.spend(scope.mentions.length);
+      const hides = cursor.syntax.isDuckdb && scope.mentions.includes(key, mentioned);
+      renamed.set(key, hides ? quoted(`${key} #${name.offset}`) : undefined);
+      common.set(key, list?.names ?? null);
+    };
+    const seesItself = !cursor.syntax.isDuckdb || words[1] !== undefined;
+    if (seesItself) declare();
     const head = [
       cursor.expect('as'),
       cursor.take('not'),
@@ -75,6 +86,7 @@ function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPar
       cursor.expect('('),
     ];
     const { sql, columns } = readSelect(scope);
+    if (!seesItself) declare();
     let names = list?.sql;
     if (list === undefined) common.set(key, columns && distinctNames(columns));
     else if (columns === null && scope.files.length === 0) {
@@ -85,7 +97,7 @@ function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPar
       common.set(key, completeNames(cursor, list.names, columns));
       names = `(${common.get(key)!.map(quoted).join(', ')})`;
     }
-    return [name, names, head, sql, cursor.expect(')')];
+    return [renamed.get(key) ?? name, names, head, sql, cursor.expect(')')];
   });
   return { scope, sql: [words, tables] };
 }
@@ -116,9 +128,10 @@ function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
   const columns = list.isOpen ? null : list.columns.map(({ name }) => name);
   const order =
     isFirst && !cursor.sees(setOperators)
-      ? readOrderBy(scope, columns)
+      ? readOrderBy(scope, columns, list)
       : { sql: undefined, terms: [] };
   if (order.sql && cursor.sees(`order|${setOperators}`)) cursor.mismatch();
+  if (cursor.syntax.isDuckdb || core.sets) dropHiddenAliases(scope, core);
   const { core: plain, terms } = withoutSets(scope, core, order.terms);
   if (core.qualify !== undefined || core.distinctOn.length > 0)
     return { sql: filterRows(scope, plain, terms), columns };
@@ -130,6 +143,19 @@ function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
           withCommas(terms.map(({ expr, direction }) => [expr, direction])),
         ];
   return { sql: sequence(plain.head, plain.list.sql, clausesOf(plain), orderBy), columns };
+}
+
+/** After grouping, a column that is a key comes before an alias of its name. */
+function dropHiddenAliases(
+  { aliases, sources }: DialectScope,
+  { groupBy, list }: SelectCore,
+): void {
+  for (const { column } of [
+    ...innerFragments(sequence(groupBy)),
+    ...list.columns.map(({ expr }) => expr),
+  ])
+    if (column && sources.some(({ keys }) => keys.has(folded(column.name))))
+      aliases.delete(folded(column.name));
 }
 
 function readValues(scope: DialectScope): TranslatedSelect {
@@ -282,6 +308,7 @@ function groupByAll({ cursor, sources }: DialectScope, { columns, isOpen }: Sele
 function readOrderBy(
   scope: DialectScope,
   columns: KnownColumns,
+  listed?: SelectList,
 ): { sql: FragmentPart; terms: readonly OrderTerm[] } {
   const { cursor } = scope;
   const words = cursor.take('order', 'by');
@@ -301,6 +328,13 @@ function readOrderBy(
     const expr = readKey(scope);
     // A name that several tables have means the column of the result.
     const key = expr.column?.isQualified === false ? folded(expr.column.name) : '';
+    cursor.spend(cursor.syntax.isDuckdb ? keys.length : 0);
+    // In DuckDB, an alias comes before an earlier column of the same name.
+    const aliased = cursor.syntax.isDuckdb
+      ? keys.findIndex((one, at) => one === key && listed?.columns[at]!.isAliased)
+      : -1;
+    if (aliased > 0 && aliased > keys.indexOf(key))
+      return add(sequence(` ${aliased + 1}`), readDirection(scope));
     if (scope.aliases.has(key) && scope.sources.some(({ isLateral }) => isLateral))
       return add({ ...sequence(` ${quoted(key)}`), column: expr.column }, readDirection(scope));
     const isShared =

@@ -93,6 +93,11 @@ export function readSources(scope: DialectScope, isOperand = false): FragmentPar
       merged = names.map(folded);
     }
     const added = sources.slice(start);
+    if (sources.some(({ isLateral, keys }) => isLateral && merged.some((key) => keys.has(key))))
+      cursor.refuse(
+        'join the elements of a list with ON, instead of USING or NATURAL',
+        cursor.peek(-1),
+      );
     cursor.spend(merged.length * added.length);
     for (const key of merged) added.find(({ keys }) => keys.has(key))?.merged.add(key);
     refuseExtensions(cursor);
@@ -105,7 +110,7 @@ function refuseExtensions(cursor: TokenCursor): void {
   const { key } = cursor.peek();
   if (cursor.sees('semi|anti|asof|positional', 'join|left')) {
     cursor.spend(cursor.text.length);
-    if (!folded(cursor.text).includes(`${key}.`))
+    if (cursor.syntax.isDuckdb || !folded(cursor.text).includes(`${key}.`))
       cursor.refuse(constructAdvice[key as 'semi' | 'anti' | 'asof' | 'positional']);
   }
   if (cursor.sees('pivot|unpivot', '('))
@@ -155,7 +160,7 @@ function readSource(scope: DialectScope): FragmentPart {
   });
   if (scope.sources.length > 64)
     cursor.refuse('a query joins at most 64 tables', { offset }, 'SQL_TOO_LARGE');
-  return [sql, alias?.sql, cursor.take('not', 'indexed')];
+  return [sql, alias?.sql ?? table.alias, cursor.take('not', 'indexed')];
 }
 
 function seesListTable(cursor: TokenCursor): boolean {
@@ -212,6 +217,15 @@ export function readTable(scope: DialectScope): SourceTable {
     const name = tokens.map(unquoted).join('');
     if (cursor.sees('/|-')) cursor.mismatch("a file's name in single quotes");
     const common = scope.common.get(folded(name));
+    const own = scope.renamed.get(folded(name));
+    scope.mentions.push(folded(name));
+    if (own !== undefined)
+      return {
+        sql: ` ${own}`,
+        alias: ` as ${quoted(name)}`,
+        columns: common ?? null,
+        qualifiers: [name],
+      };
     if (common !== undefined) return { sql: tokens, columns: common, qualifiers: [name] };
     if (!/\.(parquet|jsonl?)$/i.test(name))
       scope.readings.push({ options: {}, offset: token.offset });

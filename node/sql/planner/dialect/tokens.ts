@@ -96,7 +96,7 @@ export class TokenCursor {
   at = 0;
   readonly text: string;
   readonly syntax: QuerySyntax;
-  readonly usedParams = new Set<string>();
+  readonly usedParams: string[] = [];
   readonly #tokens: readonly QueryToken[];
   readonly #lineStarts: readonly number[];
   /** For the index of each opening parenthesis, that of the closing one. */
@@ -108,6 +108,9 @@ export class TokenCursor {
     this.syntax = syntax;
     this.text = text;
     this.#tokens = tokenize(text, syntax.isDuckdb);
+    // In the translation, the quote of a parameter's value would close it.
+    if (syntax.params?.size && this.#tokens.some(({ text }) => /^(['"`]|\[[^\]]+)$/.test(text)))
+      throw new SqlError('SQL_SYNTAX', 'the query has a quote or bracket that is never closed');
     this.#lineStarts = [0, ...[...text.matchAll(/\n/g)].map(({ index }) => index + 1)];
     const open: number[] = [];
     for (const [at, { key }] of this.#tokens.entries())

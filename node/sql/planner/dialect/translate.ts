@@ -51,6 +51,8 @@ export function translateQuery(
     readSelect,
     readings: [],
     common: new Map(),
+    renamed: new Map(),
+    mentions: [],
     sources: [],
     aliases: new Map(),
     hasNullsLast: false,
@@ -59,7 +61,9 @@ export function translateQuery(
   const { sql } = readSelect(scope);
   while (cursor.sees(';')) cursor.next();
   if (cursor.peek().kind !== 'end') cursor.mismatch();
-  const unused = [...(syntax.params?.keys() ?? [])].find((name) => !cursor.usedParams.has(name));
+  const unused = [...(syntax.params?.keys() ?? [])].find(
+    (name) => !cursor.usedParams.includes(name),
+  );
   if (unused !== undefined)
     throw new SqlError(
       'SQL_UNKNOWN_NAME',

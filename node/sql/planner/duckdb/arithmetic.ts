@@ -27,7 +27,7 @@ const temporalOperations =
 
 /** The value of a numeric literal; NaN for other expressions. */
 export function constantOf({ text }: TypedExpr): number {
-  return Number(text.replace(/^[(\s]+|[)\s]+$/g, ''));
+  return text.length > 80 ? Number.NaN : Number(text.replace(/^[(\s]+|[)\s]+$/g, ''));
 }
 
 /** @param op - An operator of the parser, or `Quotient` for `//`. */
@@ -89,7 +89,10 @@ function integerOperation(op: string, left: TypedExpr, right: TypedExpr): TypedE
   const constant = constantOf(right);
   const infix = (sign: string): string => `((${left.text}) ${sign} (${right.text}))`;
   if (op in formulaSteps)
-    return computed('integer', ...withoutOverflow(op, [left, right], infix(signs[op]!)));
+    return computed(
+      'integer',
+      ...withoutOverflow(op, [left, right], ([a, b]) => `((${a}) ${signs[op]} (${b}))`),
+    );
   if (op in signs) return computed('integer', infix(signs[op]!));
   if (op === 'Quotient' || op === 'Modulus') {
     const [sign, name] = op === 'Quotient' ? ['/', 'divide'] : ['%', 'modulo'];
@@ -114,7 +117,7 @@ export function signed(
   if (op === 'Negative' && type === 'interval') return scaledInterval(value, '-1');
   if (!(op === 'BitwiseNot' ? /integer|null/ : /integer|decimal|double|null/).test(type))
     typeError(site.span, `this sign does not take the type ${type}: cast the value`);
-  if (op === 'Positive') return value;
+  if (op === 'Positive') return { ...value, text: `(+${value.text})` };
   if (op === 'BitwiseNot') return computed('integer', `(~(${value.text}))`);
   if (type === 'double') return computed('real', `(-(${value.text}))`);
   return arithmetic('Subtract', strictNumber('0', '0'), value, site);

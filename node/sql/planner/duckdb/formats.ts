@@ -1,4 +1,4 @@
-/** `printf` and `format` of the DuckDB dialect, as concatenations, so that a NULL argument gives NULL. */
+/** Writes DuckDB's `printf` and `format` as concatenations, so that a NULL argument gives NULL. */
 import { type DialectCall, literalArgument, refuseAt } from '../types/definition.ts';
 import { strictText, strictType } from '../types/strict.ts';
 import { asPlain, computed, stringLiteral, type TypedExpr } from '../types/typed.ts';

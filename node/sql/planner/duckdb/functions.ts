@@ -1,4 +1,5 @@
 /** The functions of the DuckDB dialect. A test compares each name in this file with DuckDB. */
+
 import {
   type DialectCall,
   type FunctionDefinition,
@@ -9,8 +10,16 @@ import {
 import { lowerCall } from '../types/dialect-functions.ts';
 import { jsonArray } from '../types/lists.ts';
 import { adapted, castTo, ofType, strictType, unified } from '../types/strict.ts';
-import { asPlain, computed, type StrictType, type TypedExpr, typeError } from '../types/typed.ts';
+import {
+  asPlain,
+  computed,
+  isDecimal,
+  type StrictType,
+  type TypedExpr,
+  typeError,
+} from '../types/typed.ts';
 import { arithmetic, constantOf, rounded, wholeNumber } from './arithmetic.ts';
+import { duckdbComparable } from './compare.ts';
 import { formatted } from './formats.ts';
 import { jsonField, jsonLength, jsonObject } from './json.ts';
 
@@ -66,7 +75,10 @@ function withOffset(call: DialectCall): TypedExpr {
   if (other === undefined) return likeFirst(call);
   // DuckDB casts the default to the type of the value, instead of finding a common type.
   const { values, type } = unified([value, other], call);
-  if (strictType(type) !== strictType(value))
+  if (
+    strictType(type) !== strictType(value) ||
+    (!value.isInferred && isDecimal(type) && (other.scale ?? 0) > (value.scale ?? 0))
+  )
     refuseAt(call, `the default of ${call.name}() needs the type of its value`);
   return likeFirst({ ...call, args: [values[0]!, offset!, values[1]!] });
 }
@@ -79,7 +91,7 @@ function anyValue(call: DialectCall): TypedExpr {
 
 function nullIfEqual(call: DialectCall): TypedExpr {
   const [value] = call.args;
-  const [left, right] = call.rules.strict!.comparable(call.args, { ...call, isOrdered: false });
+  const [left, right] = duckdbComparable(call.args, { ...call, isOrdered: false });
   const chosen =
     left === value.text
       ? call.print([left, right!])
@@ -274,7 +286,7 @@ function withParameters(
 }
 
 export function duckdbCall(given: DialectCall): TypedExpr {
-  if (given.name.startsWith('summary_')) return lowerCall(given);
+  if (given.name.startsWith('#')) return lowerCall(given);
   const [, parameters, lower = lowerCall] =
     duckdbFunctions.get(given.name) ??
     refuseAt(

@@ -6,50 +6,33 @@
  * (`functions.ts`) is allowed only for the types that are listed for it, and its operands are converted
  * first, so that SQLite's own conversions never apply. `../dialect/` has already spelled out precedence
  * and the order of NULL.
+ *
+ *     n / 2, s like 'a%'        real_divide(n, 2), text_like(s, 'a%', '')
+ *     'x' || (n > 5)            'x' || case n > 5 when 1 then 'true' when 0 then 'false' end
+ *
+ * Where SQLite's form is right, it is kept, so that `node/sql/agreement.ts` finds equal statements.
  */
-import { type ComparisonSite, comparable, noteComparison } from '../types/compare.ts';
 import { refuseAt } from '../types/definition.ts';
-import type { StrictRules } from '../types/rules.ts';
-import { adapted, castTo, strictType, unified, widestType } from '../types/strict.ts';
-import {
-  computed,
-  converted,
-  isDecimal,
-  type TypedExpr,
-  type TypeSite,
-  withTruth,
-} from '../types/typed.ts';
+import type { StrictRules } from '../types/expressions.ts';
+import { castTo, strictType, unified } from '../types/strict.ts';
+import { computed, converted, isDecimal, type TypedExpr, type TypeSite } from '../types/typed.ts';
+import { duckdbComparable } from './compare.ts';
 import { duckdbExpression } from './expressions.ts';
 import { duckdbCall } from './functions.ts';
-
-function compared(given: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
-  // Only a test for equality converts a string that is not a literal.
-  const others = given.filter((value) => strictType(value) !== 'text' && value.kind !== 'null');
-  const type = widestType(site.isOrdered || others.length === 0 ? given : others, site);
-  if (/json|nested|list|unknown/.test(type))
-    refuseAt(
-      site,
-      `values of the type ${type} cannot be compared; compare their elements, or use ->> for a field`,
-    );
-  if (type === 'text') {
-    noteComparison(given, site);
-    return given.map(({ text }) => text);
-  }
-  const values = given.map((one) => {
-    const value = adapted(one, type, site);
-    return strictType(value) === 'text' ? castTo(value, type, site) : withTruth(value);
-  });
-  return comparable(values, site);
-}
 
 /** A UNION converts any value to a string if another part has one. */
 function unitedType(values: readonly TypedExpr[], site: TypeSite): TypedExpr {
   const hasText = values.some((value) => strictType(value) === 'text');
+  // DuckDB would first unite the others, and only then make them strings.
+  if (hasText && new Set(['null', ...values.map(strictType)]).size > 3)
+    refuseAt(site, 'a column of this UNION mixes strings with several other types; cast its parts');
   return unified(hasText ? values.map((value) => castTo(value, 'text', site)) : values, site).type;
 }
 
 function toType(value: TypedExpr, type: TypedExpr, site: TypeSite): string {
   const wanted = strictType(type);
+  if (value.element && value.element !== 'null' && value.element !== type.element)
+    refuseAt(site, 'these lists have elements of different types');
   const cast = value.kind === 'null' ? value : castTo(value, wanted, site);
   // The first part of a recursive query also decides the places of a decimal.
   if (
@@ -65,7 +48,7 @@ function toType(value: TypedExpr, type: TypedExpr, site: TypeSite): string {
 export const duckdbRules: StrictRules = {
   expression: duckdbExpression,
   call: duckdbCall,
-  comparable: compared,
+  comparable: duckdbComparable,
   unitedType,
   toType,
 };

@@ -1,7 +1,9 @@
 /** Gives each column of a query its term, and finds what a SELECT uses of the queries around it. */
+
 import type { AstNode, Expr, OneSelect, Over, Select, SelectFrom, Window } from 'sqlite3-parser';
 import { SqlError } from '../../../base/sql-error.ts';
 import type { TypedColumn } from '../../../reader/column-type.ts';
+import { plannerFeatures } from '../../features.ts';
 import { isAggregate } from '../allowed-functions.ts';
 import type { LoweredQuery } from '../lower.ts';
 import type { SqlField, SqlNames, SqlOutput } from '../names.ts';
@@ -40,9 +42,12 @@ export class QueryBinder implements TermScope {
   readonly #owners = new Map<SqlField | Over, SelectFrom | undefined>();
   /** For the column `value` of each `json_each`, its column `type`. */
   readonly #jsonTypes = new Map<SqlField | undefined, SqlField>();
+  /** Whether IN with a subquery has a sign before it, which only a query that runs unchanged needs. */
+  readonly #hasSignedIn: boolean;
   readonly #used: ReadonlySet<SqlField>;
 
-  constructor({ text, select, names }: LoweredQuery) {
+  constructor({ text, select, names, versions }: LoweredQuery) {
+    this.#hasSignedIn = plannerFeatures(versions).corrections;
     this.text = text;
     this.names = names;
     const lists = [[...names.fields.values()], ...names.results.values(), ...names.joinedFields];
@@ -73,6 +78,13 @@ export class QueryBinder implements TermScope {
 
   readonly term = (given: Expr): Term => {
     const node = bare(given);
+    if (
+      this.#hasSignedIn &&
+      node.type === 'UnaryExpr' &&
+      node.op === 'Positive' &&
+      bare(node.expr).type === 'InSelectExpr'
+    )
+      return this.term(node.expr);
     const aliased = this.names.aliases.get(node);
     if (aliased !== undefined) return this.term(aliased);
     const field = this.names.fields.get(node);

@@ -6,6 +6,7 @@ import { plannerFeatures } from '../../features.ts';
 import type { LoweredQuery } from '../lower.ts';
 import { joinBits, joinType } from '../names.ts';
 import { findNode } from '../syntax.ts';
+import { hasOneRow } from '../types/ungrouped.ts';
 import { QueryBinder } from './binder.ts';
 import { uncollated } from './block.ts';
 
@@ -35,7 +36,8 @@ export function oneItemBytesMax(query: LoweredQuery): number {
           : [];
     return conditions.some((one) => one && findNode(one, hasComputedKey));
   };
-  // SQLite builds no index on a subquery that a right or full join preserves.
+  // SQLite builds no index on a subquery that a right or full join preserves. A query that shows the
+  // order of its files keeps it for as long as it has the fuel.
   const isUnindexed = (node: AstNode): boolean =>
     node.type === 'JoinedSelectTable' &&
     (joinType(node) & joinBits.right) !== 0 &&
@@ -43,6 +45,7 @@ export function oneItemBytesMax(query: LoweredQuery): number {
   if (
     binder.unsupported === null &&
     plannerFeatures(query.versions).corrections &&
+    (query.select.orderBy || hasOneRow(query.select)) &&
     findNode(query.select, isUnindexed)
   )
     return quadraticBytesMax / 16;

@@ -72,7 +72,18 @@ export function noteComparison(
 /** Beside strings, a field of JSON is a string, even if the JSON has a number or a boolean. */
 function withJsonStrings(values: readonly TypedExpr[]): readonly TypedExpr[] {
   if (values.some(isNumber) || !values.some(({ kind }) => kind === 'text')) return values;
-  return values.map((value) => (value.fieldText ? { ...value, text: value.fieldText } : value));
+  const isTruth = values.some(({ literal }) => literal === 'true' || literal === 'false');
+  return values.map((value) => {
+    if (value.fieldText === undefined) return value;
+    // A subquery has already turned the field's boolean into 1 or 0.
+    const isStored = isTruth && value.fieldText.startsWith('cast(');
+    return {
+      ...value,
+      text: isStored
+        ? `case ${value.text} when 1 then 'true' when 0 then 'false' else ${value.fieldText} end`
+        : value.fieldText,
+    };
+  });
 }
 
 function moments(values: readonly TypedExpr[], site: ComparisonSite): readonly string[] {

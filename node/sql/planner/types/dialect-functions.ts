@@ -100,15 +100,15 @@ export const basicFunctions: ReadonlyMap<string, DialectFunction> = new Map([
 
 /** The parts of a cell that SUMMARIZE works with. */
 const summaryDefinitions: readonly FunctionDefinition[] = [
-  ['summary_type', 'x', ({ args }) => computed('text', stringLiteral(typeTitle(args[0])))],
+  ['#type', 'x', ({ args }) => computed('text', stringLiteral(typeTitle(args[0])))],
   [
-    'summary_number',
+    '#number',
     'x',
     ({ args: [value] }) =>
       computed('real', isNumber(value) && !value.isTruth ? asPlain(value) : 'null'),
   ],
   [
-    'summary_text',
+    '#text',
     'x',
     (call) => {
       const value = { ...call.args[0], origins: [] };

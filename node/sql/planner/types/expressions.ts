@@ -24,9 +24,9 @@ import {
   type SqlRange,
 } from '../syntax.ts';
 import { typeCall, typeCast } from './calls.ts';
-import { comparable } from './compare.ts';
+import { type ComparisonSite, comparable } from './compare.ts';
 import { dateArithmetic, scaledInterval } from './dates.ts';
-import { refuseAt } from './definition.ts';
+import { type DialectCall, refuseAt } from './definition.ts';
 import { isWrittenAggregate, lowerCall } from './dialect-functions.ts';
 import { formulaOf, formulaSteps, formulaText, withoutOverflow } from './formulas.ts';
 import { listValue } from './lists.ts';
@@ -45,6 +45,7 @@ import {
   stringLiteral,
   type TypeContext,
   type TypedExpr,
+  type TypeSite,
 } from './typed.ts';
 
 /** One side of a comparison: a value, a row of values, or the columns of a subquery. */
@@ -54,8 +55,20 @@ export type ValueRow = {
   readonly edits: (texts: readonly string[]) => readonly SqlEdit[];
 };
 
+/** The places where a dialect with strict types replaces SQLite's meaning. */
+export type StrictRules = {
+  /** Undefined leaves the expression to the common code. */
+  readonly expression: (expr: Expr, typer: QueryTyper) => TypedExpr | undefined;
+  readonly call: (call: DialectCall) => TypedExpr;
+  readonly comparable: (values: readonly TypedExpr[], site: ComparisonSite) => readonly string[];
+  /** The type of a column of a UNION, and the conversion of one part to it. */
+  readonly unitedType: (values: readonly TypedExpr[], site: TypeSite) => TypedExpr;
+  readonly toType: (value: TypedExpr, type: TypedExpr, site: TypeSite) => string;
+};
+
 /** What expressions need from the query around them. */
 export type QueryTyper = TypeContext & {
+  readonly strict: StrictRules | undefined;
   readonly print: (range: SqlRange, edits: readonly SqlEdit[]) => string;
   readonly typeOf: (expr: Expr) => TypedExpr;
   readonly column: (name: Id | QualifiedExpr) => TypedExpr;
@@ -78,7 +91,7 @@ const truthOperations =
 export function typeExpr(expr: Expr, typer: QueryTyper): TypedExpr {
   const operands: TypedExpr[] = [];
   const typeOf = (operand: Expr): TypedExpr => operands[operands.push(typer.typeOf(operand)) - 1]!;
-  const { strict } = typer.rules;
+  const { strict } = typer;
   const value =
     strict?.expression(expr, { ...typer, typeOf }) ?? rewritten(expr, { ...typer, typeOf });
   if (strict && value.kind === 'unknown')
@@ -135,9 +148,16 @@ function rewritten(expr: Expr, typer: QueryTyper): TypedExpr {
     case 'InListExpr':
       return comparison([expr.lhs, ...(expr.rhs ?? [])], false);
     case 'InSelectExpr':
-      return comparison([expr.lhs, typer.subquery(expr.rhs)], false);
-    case 'InTableExpr':
-      return comparison([expr.lhs, typer.subquery(expr)], false);
+    case 'InTableExpr': {
+      const test = comparison(
+        [expr.lhs, typer.subquery(expr.type === 'InTableExpr' ? expr : expr.rhs)],
+        false,
+      );
+      // Without the sign, SQLite searches a table for each value, and forgets its affinity and collation.
+      return typer.rules.hasCorrections && !expr.not
+        ? computed('integer', `(+(${test.text}))`)
+        : test;
+    }
     case 'CaseExpr':
       return caseExpr(expr, typer);
     case 'CastExpr':
@@ -185,7 +205,13 @@ function otherExpr(expr: Expr, { demand, typeOf, print }: QueryTyper): TypedExpr
       written(values.map(asString)),
     );
   // A collation is for strings. It would replace the one that tagged values need.
-  return asPlain(first!) === first!.text ? { ...first!, text: written([first!.text]) } : first!;
+  return asPlain(first!) === first!.text
+    ? {
+        ...first!,
+        text: written([first!.text]),
+        fieldText: first!.fieldText && written([first!.fieldText]),
+      }
+    : first!;
 }
 
 function rowOf(expr: Expr, typer: QueryTyper): ValueRow {
@@ -208,7 +234,7 @@ function compared(
   if (rows.some(({ values }) => values.length !== length)) return [];
   const site = { ...typer, span: operands[0].span, isOrdered };
   const columns = Array.from({ length }, (_, at) =>
-    (typer.rules.strict?.comparable ?? comparable)(
+    (typer.strict?.comparable ?? comparable)(
       rows.map(({ values }) => values[at]!),
       site,
     ),
@@ -236,7 +262,7 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
     typer.typeOf,
   );
   if (first === undefined && name === 'list_value') return listValue([], site);
-  if (typer.rules.strict && first === undefined && /^(percent_rank|cume_dist)$/.test(name))
+  if (typer.strict && first === undefined && /^(percent_rank|cume_dist)$/.test(name))
     return computed('real', print([]));
   if (first === undefined || expr.type !== 'FunctionCallExpr') return typeCall(name, [], site);
   const { filterOver: tail, orderBy, distinctness } = expr;
@@ -250,7 +276,7 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
     );
   }
   const terms = orderBy?.type === 'SortListFunctionCallOrder' ? orderBy.columns : [];
-  return (typer.rules.strict?.call ?? lowerCall)({
+  return (typer.strict?.call ?? lowerCall)({
     ...site,
     name,
     args: [first, ...others],
@@ -276,7 +302,7 @@ function unary({ op, expr, span }: UnaryExpr, typer: QueryTyper): TypedExpr {
       ...withoutOverflow(
         'Subtract',
         [computed('integer', '0', { bound: 0 }), value],
-        print(value.text),
+        ([, operand]) => print(operand!),
       ),
     );
   const negated = formulaText(formulaOf('Subtract', [computed('integer', '0'), value], false));
@@ -323,7 +349,7 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
   const written = print(values.map(asPlain));
   const mayOverflow =
     typer.rules.hasCorrections && op in formulaSteps && values.every(mayBeInteger);
-  const [plain, rest] = mayOverflow ? withoutOverflow(op, values, written) : [written];
+  const [plain, rest] = mayOverflow ? withoutOverflow(op, values, print) : [written];
   if (values.every(({ kind }) => kind === 'integer') || /Bitwise|Shift/.test(op))
     return computed('integer', plain, rest);
   if (!(op in formulaSteps) || !values.every(isExactNumber))
@@ -345,7 +371,7 @@ function caseExpr({ base, whenThenPairs, elseExpr, span }: CaseExpr, typer: Quer
   const tests = whenThenPairs.map(({ when }) => when);
   const results = [...whenThenPairs.map((pair) => pair.then), elseExpr ?? []].flat();
   const given = results.map(typer.typeOf);
-  const { values, type } = typer.rules.strict
+  const { values, type } = typer.strict
     ? unified(given, { ...typer, span })
     : { values: given, type: commonType(given) };
   const edits = [

@@ -34,15 +34,26 @@ export function formulaText({ steps, operands }: DecimalFormula, name = 'decimal
   return `${name}(${steps}, ${operands.join(', ')})`;
 }
 
+/** A call takes more of the engine's stack than an operator, so longer chains check only their result. */
+const checkedDepthMax = 64;
+
 /** A sum, difference or product that fails if two integers overflow, where SQLite would give a real. */
 export function withoutOverflow(
   op: string,
   values: readonly TypedExpr[],
-  plain: string,
+  print: (operands: readonly string[]) => string,
 ): readonly [text: string, rest: Partial<TypedExpr>] {
   const [a, b] = values.map(({ bound = Number.NaN }) => bound);
   const bound = op === 'Multiply' ? a! * b! : a! + b!;
-  return bound < 2 ** 62
-    ? [plain, { bound }]
-    : [`checked_${op.toLowerCase()}(${values.map(asPlain).join(', ')})`, {}];
+  if (bound < 2 ** 62) return [print(values.map(asPlain)), { bound }];
+  const chains = values.map(({ unchecked, text }) =>
+    unchecked?.of === text ? unchecked : undefined,
+  );
+  const depth = 1 + Math.max(...chains.map((chain) => chain?.depth ?? 0));
+  const text = print(values.map((value, at) => chains[at]?.text ?? asPlain(value)));
+  const of =
+    depth > checkedDepthMax
+      ? `checked_range(${text})`
+      : `checked_${op.toLowerCase()}(${values.map(asPlain).join(', ')})`;
+  return [of, { unchecked: { text, depth, of } }];
 }

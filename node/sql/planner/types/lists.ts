@@ -47,19 +47,20 @@ function elementType(value: TypedExpr, site: TypeSite): StrictType {
   const type = strictType(value);
   if (type === 'interval' || type === 'json')
     refuseAt(site, `lists of the type ${type} are not available`);
+  if (type === 'decimal' && value.isInferred) return 'double';
   return type === 'list' ? 'nested' : type;
 }
 
 /** An element of a list, from the expression that reads it. */
-export function elementOf({ element = 'unknown', isInferred }: TypedExpr, text: string): TypedExpr {
-  return { ...ofType(element, text), isInferred };
+export function elementOf({ element = 'unknown' }: TypedExpr, text: string): TypedExpr {
+  return ofType(element, text);
 }
 
 /** In the SQLite dialect, a string that holds a JSON array is a list too. */
 export function listOperand(value: TypedExpr, site: TypeSite): TypedExpr {
   if (value.element !== undefined || value.kind === 'null')
     return { ...value, element: value.element ?? 'null' };
-  if (site.rules.strict || !/text|unknown/.test(value.kind))
+  if (site.rules.isStrict || !/text|unknown/.test(value.kind))
     typeError(site.span, `a list is expected, and this has the type ${strictType(value)}`);
   return { ...value, element: 'unknown' };
 }
@@ -76,18 +77,13 @@ function overList(
       refuseAt(call, `${call.name}() does not take a list of the type ${list.element}`);
     const { text } = fromTemplate('text', template)(call);
     if (result === 'element') return elementOf(list, text);
-    return result === 'list'
-      ? { ...listOf(list.element, text), isInferred: list.isInferred }
-      : ofType(result, text);
+    return result === 'list' ? listOf(list.element, text) : ofType(result, text);
   };
 }
 
 export function listValue(args: readonly TypedExpr[], site: TypeSite): TypedExpr {
   const { values, type } = unified(args, site);
-  return {
-    ...listOf(elementType(type, site), jsonArray(values, site)),
-    isInferred: type.isInferred,
-  };
+  return listOf(elementType(type, site), jsonArray(values, site));
 }
 
 function concatenated(lists: readonly TypedExpr[], call: DialectCall): TypedExpr {
@@ -99,7 +95,7 @@ function concatenated(lists: readonly TypedExpr[], call: DialectCall): TypedExpr
     (all, list) => `list_concat(${all}, ifnull(${list.text}, '[]'))`,
     "'[]'",
   );
-  return { ...listOf(type.element ?? 'null', text), isInferred: type.isInferred };
+  return listOf(type.element ?? 'null', text);
 }
 
 /** The place of the second argument in the first, or 0. */
@@ -123,12 +119,16 @@ const listLength = overList('integer', 'list_length($0)');
 export function measuredList(call: DialectCall): TypedExpr | undefined {
   const { element, nesting } = call.args[0];
   if (call.name !== 'len' && call.name !== 'contains') return undefined;
-  if (nesting === 'nested')
-    typeError(
-      call.span,
-      `${call.name}() needs a string, or a list of one type: use json_array_length() or json_each`,
-    );
-  return element && (call.name === 'len' ? listLength : listContains)(call);
+  const measure = call.name === 'len' ? listLength : listContains;
+  if (nesting !== 'nested') return element && measure(call);
+  // Only some cells of such a column may be arrays.
+  const ofList = measure(call);
+  const part = (template: string): string => fromTemplate('text', template)(call).text;
+  const ofString = part(call.name === 'len' ? 'length($0)' : 'instr($0, $1) > 0');
+  return {
+    ...ofList,
+    text: `iif(${part("($0) like '[%' and json_valid($0)")}, ${ofList.text}, ${ofString})`,
+  };
 }
 
 /** A subscript also takes a string, as the list of its characters. */
@@ -209,12 +209,12 @@ export const listDefinitions: readonly FunctionDefinition[] = [
     'list',
     overList('element', `list_element(list_arranged($0, ${sorts | reverses}), 1)`, simple),
   ],
-  ['list_sum', 'list', overList('element', 'list_summed($0, 0)', numeric)],
+  ['list_sum', 'list', overList('element', 'list_summed($0, 0)', /integer|double|null|unknown/)],
   ['list_avg', 'list', overList('double', 'list_summed($0, 1)', numeric)],
   [
     'array_to_string',
     'list, separator',
-    overList('text', 'list_joined($0, $1)', /^(?!nested|double|decimal)/),
+    overList('text', "list_joined($0, ifnull($1, ','))", /^(?!nested|double|decimal)/),
   ],
 ];
 
@@ -222,8 +222,5 @@ export const listDefinitions: readonly FunctionDefinition[] = [
 export function collectedList(call: DialectCall): TypedExpr {
   const [value] = call.args;
   const items = call.print([jsonItem(value, call)], 'group_concat');
-  return {
-    ...listOf(elementType(value, call), `('[' || ${items} || ']')`),
-    isInferred: value.isInferred,
-  };
+  return listOf(elementType(value, call), `('[' || ${items} || ']')`);
 }

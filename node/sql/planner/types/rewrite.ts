@@ -55,10 +55,9 @@ import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
 import { refuseAt } from './definition.ts';
-import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
+import { type QueryTyper, type StrictRules, typeExpr, type ValueRow } from './expressions.ts';
 import { elementOf, listOperand } from './lists.ts';
 import { leadingNulls } from './null-order.ts';
-import type { TypeRules } from './rules.ts';
 import { unified } from './strict.ts';
 import {
   asCondition,
@@ -67,10 +66,12 @@ import {
   commonType,
   computed,
   converted,
+  isDecimal,
   isMoment,
   isNumber,
   isTagged,
   type TypedExpr,
+  type TypeRules,
   type TypeSite,
   typeError,
 } from './typed.ts';
@@ -93,6 +94,7 @@ export function rewriteTypes(
   query: { readonly text: string; readonly select: Select },
   names: SqlNames,
   rules: TypeRules,
+  strict: StrictRules | undefined,
 ): {
   readonly text: string;
   readonly usages: ReadonlyMap<SqlOrigin, ColumnUsage>;
@@ -100,7 +102,7 @@ export function rewriteTypes(
   readonly differences: readonly string[];
   readonly types: readonly TypedExpr[];
 } {
-  const rewriter = new TypeRewriter(query.text, query.select, names, rules);
+  const rewriter = new TypeRewriter(query.text, query.select, names, rules, strict);
   const text = rewriter.print(
     { offset: 0, length: query.text.length },
     rewriter.clause(query.select),
@@ -126,6 +128,7 @@ function referenceTo(value: TypedExpr, text: string): TypedExpr {
     fields: undefined,
     formula: undefined,
     bound: undefined,
+    unchecked: undefined,
     fieldText: value.fieldText && `cast(${text} as text)`,
     isVariable: true,
   };
@@ -143,6 +146,7 @@ class TypeRewriter implements QueryTyper {
   readonly warnings = new Map<string, string>();
   readonly differences: string[] = [];
   readonly rules: TypeRules;
+  readonly strict: StrictRules | undefined;
   readonly #grouped: Select[] = [];
   readonly #text: string;
   readonly #names: SqlNames;
@@ -156,7 +160,14 @@ class TypeRewriter implements QueryTyper {
   /** Of expressions, also through the columns of subqueries. */
   #depth = 0;
 
-  constructor(text: string, select: Select, names: SqlNames, rules: TypeRules) {
+  constructor(
+    text: string,
+    select: Select,
+    names: SqlNames,
+    rules: TypeRules,
+    strict: StrictRules | undefined,
+  ) {
+    this.strict = strict;
     this.rules = rules;
     this.#shadowed = shadowedAliases(select, names);
     findNode(select, (node) => {
@@ -174,7 +185,7 @@ class TypeRewriter implements QueryTyper {
   }
 
   readonly demand: QueryTyper['demand'] = ({ origins, element, nesting }, demand) => {
-    if (this.rules.strict && demand === 'order' && (element || nesting))
+    if (this.strict && demand === 'order' && (element || nesting))
       throw new SqlError(
         'SQL_UNSUPPORTED',
         'lists, structs and JSON cannot be sorted; sort by an element or a field',
@@ -202,12 +213,11 @@ class TypeRewriter implements QueryTyper {
   readonly scalar: QueryTyper['scalar'] = (select) => {
     const edits = this.clause(select);
     if (!this.rules.hasCorrections || hasOneRow(select)) return edits;
-    if (!this.rules.strict) {
+    if (!this.strict) {
       // Without a named dialect, the comparison with DuckDB finds out whether it has several rows.
       const advice =
         'a subquery that is used as a value gives an arbitrary row if it has several; aggregate it, or add LIMIT 1';
-      if (!select.orderBy)
-        (this.rules.isDialectNamed ? this.warn : this.differs)(select.span, advice);
+      if (!select.orderBy && this.rules.isDialectNamed) this.warn(select.span, advice);
       return edits;
     }
     const only = (text: string): string => `only_value(min(${text}), count(*))`;
@@ -297,7 +307,7 @@ class TypeRewriter implements QueryTyper {
       case 'TableCallSelectTable':
         if (fileName(node.tblName) === 'unnest')
           listOperand(this.typeOf(node.args![0]!), this.#site(node));
-        else if (this.rules.strict)
+        else if (this.strict)
           refuseAt(
             this.#site(node.tblName),
             `${fileName(node.tblName)}() is not available in the DuckDB dialect; write unnest() for a list`,
@@ -330,7 +340,7 @@ class TypeRewriter implements QueryTyper {
           `only one table has a computed timestamp in the column ${quoted(sides[0].name)}: join them with ON instead of USING or NATURAL, or cast both with ::date`,
         );
       if (left === right) continue;
-      const texts = (this.rules.strict?.comparable ?? comparable)(values, {
+      const texts = (this.strict?.comparable ?? comparable)(values, {
         ...this.#site({ span }),
         isOrdered: false,
       });
@@ -370,6 +380,12 @@ class TypeRewriter implements QueryTyper {
     if (distances.length === 0) return this.#clauses(frame, ...orderBy);
     const keys = orderBy.map(({ expr }) => expr);
     const types = [...keys, ...distances].map(this.typeOf);
+    const key = keys.length > 0 ? types[0] : undefined;
+    if (this.strict && (!key || (isDecimal(key) && !key.isInferred)))
+      refuseAt(
+        this.#site(distances[0]!),
+        'RANGE with a distance needs its own ORDER BY, by an integer, a double or a date',
+      );
     if (!types.some((type) => isMoment(type) || type.kind === 'interval'))
       return this.#clauses(frame, ...keys);
     const lengthOf = (expr: Expr): string => {
@@ -425,7 +441,7 @@ class TypeRewriter implements QueryTyper {
     return outputs.map((_, at) => {
       this.#spend(core.values.length);
       const cells = core.values.flatMap(({ values }) => values[at] ?? []).map(this.typeOf);
-      if (this.rules.strict) return unified(cells, this.#site(core)).type;
+      if (this.strict) return unified(cells, this.#site(core)).type;
       const type = commonType(cells);
       return type.kind === 'iso' ? { ...type, isTimestamp: false } : computed('unknown', '');
     });
@@ -441,15 +457,25 @@ class TypeRewriter implements QueryTyper {
     const first = this.#coreTypes(select.select);
     const isCompound = select.compounds !== undefined;
     const widened = (type: TypedExpr): TypedExpr =>
-      isCompound && !this.rules.strict && /null|text/.test(type.kind)
+      isCompound && !this.strict && /null|text/.test(type.kind)
         ? { ...type, kind: 'unknown' }
         : type;
     const result = { types: first.map(widened), isRead: false };
     this.#results.set(select, result);
     const parts = coresOf(select).map((core) => this.#coreTypes(core));
+    // SQLite applies a recursive step to each row, and DuckDB to all rows of a level.
+    if (
+      this.strict &&
+      result.isRead &&
+      select.compounds?.some(({ select: core }) => 'distinctness' in core && core.distinctness)
+    )
+      refuseAt(
+        this.#site(select),
+        'a recursive step cannot have DISTINCT; write UNION instead of UNION ALL',
+      );
     if (isCompound && !result.isRead)
       result.types = first.map((_, at) =>
-        (this.rules.strict?.unitedType ?? commonType)(
+        (this.strict?.unitedType ?? commonType)(
           parts.flatMap((part) => part[at] ?? []),
           this.#site(select),
         ),
@@ -459,10 +485,10 @@ class TypeRewriter implements QueryTyper {
 
   #selectEdits(select: Select): readonly SqlEdit[] {
     const types = this.#resultOf(select);
-    if (!this.rules.strict) this.#checkParts(select);
+    if (!this.strict) this.#checkParts(select);
     if (this.rules.hasCorrections) this.#checkGrouped(select);
     const { origins, shift } = leadingNulls(select, this.#names);
-    if (!this.rules.hasCorrections)
+    if (!this.rules.isDialectNamed)
       for (const origin of origins) this.usages.get(origin)?.demands.add('lowest');
     if (shift) this.differs(shift.span, `lag and lead return some NULLs, ${nullsFirstAdvice}`);
     const cores = coresOf(select).flatMap((core) => this.#coreEdits(core, types));
@@ -519,7 +545,7 @@ class TypeRewriter implements QueryTyper {
     const own = this.#coreTypes(core);
     const target = (at: number): TypedExpr => types[at] ?? own[at]!;
     const convert = (value: TypedExpr, type: TypedExpr): string =>
-      (this.rules.strict?.toType ?? converted)(value, type, this.#site(core));
+      (this.strict?.toType ?? converted)(value, type, this.#site(core));
     const outer = own.map((type, at) => convert(referenceTo(type, `c${at}`), target(at)));
     // The columns of * and VALUES can only be converted by a query around them.
     const isWrapped = outputs.some(({ expr }, at) => expr === undefined && outer[at] !== `c${at}`);
@@ -540,7 +566,7 @@ class TypeRewriter implements QueryTyper {
   }
 
   #valueEdits(core: SelectValues, types: readonly TypedExpr[]): readonly SqlEdit[] {
-    if (!this.rules.strict) return this.clause(core);
+    if (!this.strict) return this.clause(core);
     return types.flatMap((_, at) => {
       const cells = core.values.flatMap(({ values }) => values[at] ?? []);
       return unified(cells.map(this.typeOf), this.#site(core)).values.map(({ text }, row) => ({
@@ -551,7 +577,7 @@ class TypeRewriter implements QueryTyper {
   }
 
   #checkGrouped(select: Select): void {
-    const { strict } = this.rules;
+    const { strict } = this;
     const loose = looseColumn(select, this.#names, this.#shadowed, !strict);
     if (loose && strict)
       refuseAt(

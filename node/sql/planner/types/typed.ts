@@ -7,7 +7,6 @@ import { type DateOrder, dateOrders } from '../../../reader/options.ts';
 import type { SqlType } from '../../table.ts';
 import type { SqlOrigin } from '../names.ts';
 import { errorAt } from '../syntax.ts';
-import type { TypeRules } from './rules.ts';
 
 /**
  * A type together with its representation in SQLite. Booleans of SQLite are `integer`, and an
@@ -75,6 +74,10 @@ export type TypedExpr = {
   readonly fieldText?: string | undefined;
   /** For an integer made of literals: a bound on its magnitude. */
   readonly bound?: number | undefined;
+  /** For integer arithmetic: the expression `of` with SQLite's operators, and how deeply they are nested. */
+  readonly unchecked?:
+    | { readonly text: string; readonly depth: number; readonly of: string }
+    | undefined;
 };
 
 /** `nested` is a struct, or a list inside a list. Only the SQLite dialect has values of an `unknown` type. */
@@ -82,6 +85,15 @@ export type StrictType =
   | ('null' | 'unknown' | 'boolean' | 'integer' | 'decimal' | 'double' | 'text')
   | ('date' | 'time' | 'timestamp' | 'interval')
   | ('json' | 'nested' | 'list');
+
+/** What the version and the settings of a query decide about its types. */
+export type TypeRules = {
+  readonly hasCorrections: boolean;
+  readonly isDialectNamed: boolean;
+  /** Whether an option gives the column's type. */
+  readonly isDeclared: (column: SqlOrigin) => boolean;
+  readonly isStrict: boolean;
+};
 
 /** Collects what the query asks of the columns of its files. */
 export type TypeContext = {
@@ -196,7 +208,7 @@ export function withTruth(value: TypedExpr): TypedExpr {
 
 export function asCondition(value: TypedExpr, context: TypeContext): string {
   context.demand(value, 'boolean');
-  if (context.rules.strict && !isNumber(value) && value.kind !== 'boolean')
+  if (context.rules.isStrict && !isNumber(value) && value.kind !== 'boolean')
     return `word_truth(${asPlain(value)}, 0)`;
   return asPlain(withTruth(value));
 }
@@ -210,6 +222,8 @@ export function numberOperand(value: TypedExpr, span: Span, context: TypeContext
     );
   if (value.kind === 'interval')
     typeError(span, 'an interval is used as a number: write epoch(…) for its seconds');
+  if (value.element && value.origins.length === 0)
+    typeError(span, 'a list is used as a number: write list_sum(x), or one call for each element');
   if (value.kind === 'text' && /^\p{L}/u.test(value.literal ?? ''))
     context.warn(
       span,

@@ -44,6 +44,11 @@ static Cell add(const Cell *given) { return checked(given, '+'); }
 static Cell subtract(const Cell *given) { return checked(given, '-'); }
 static Cell multiply(const Cell *given) { return checked(given, '*'); }
 
+static Cell inRange(const Cell *given) {
+  if (given->type == REAL && __builtin_fabs(given->real) >= 0x1p63) failForOverflow();
+  return *given;
+}
+
 static Cell divide(const Cell *given) {
   if (asReal(given[1]) == 0) failForZero();
   if (given[0].type != INTEGER || given[1].type != INTEGER) return realCell(asReal(given[0]) / asReal(given[1]));
@@ -110,6 +115,7 @@ const Scalar arithmeticScalars[] = {
     {"checked_add", "aa", add},
     {"checked_subtract", "aa", subtract},
     {"checked_multiply", "aa", multiply},
+    {"checked_range", "a", inRange},
     {"checked_divide", "aa", divide},
     {"checked_modulo", "ii", modulo},
     {"real_divide", "rr", divideReals},

@@ -81,16 +81,32 @@ static Cell validMoment(const Cell *given) {
   return isPossible && momentKey(key, &text, 'y') ? text : (Cell){0};
 }
 
+/* Whether DuckDB may read a moment that `validMoment` does not: 24-01-05, 24:00, infinity. */
+static bool isUnusualMoment(Cell text) {
+  u32 digits[3] = {0}, field = 0;
+  for (u32 at = 0; at < text.length && field < 3; at++)
+    if (isDigit(text.bytes[at])) digits[field]++;
+    else if (text.bytes[at] == '-' || text.bytes[at] == '/') field++;
+    else break;
+  for (u32 at = 0; at + 5 <= text.length; at++)
+    if (!compareBytes(&(Cell){TEXT, 5, .bytes = text.bytes + at}, &(Cell){TEXT, 5, .bytes = (const u8 *)"24:00"}))
+      return true;
+  return (digits[0] != 4 && digits[1] - 1 < 2 && digits[2] - 1 < 2) || infiniteSign(&text) ||
+         indexOfWord(&text, "epoch ") == 0;
+}
+
 /* Like `validMoment`, but drops an offset instead of applying it. The third argument allows a time alone. */
 static Cell localMoment(const Cell *given) {
+  const char *why = "is not a usual date or time of ISO 8601; read it with try_strptime()";
   Cell text = validMoment((Cell[]){given[0], given[2]});
-  if (infiniteSign(given) || indexOfWord(given, "epoch ") == 0) failAt(given, "is not a date of the years 1 to 9999");
+  if (text.type == NONE && isUnusualMoment(trimmed(*given))) failAt(given, why);
   if (text.type == NONE) return misfit(given);
-  u32 at = 0;
-  while (at < text.length && text.bytes[at] != ':') at++;
-  while (at < text.length && (isDigit(text.bytes[at]) || text.bytes[at] == ':' || text.bytes[at] == '.')) at++;
-  if (at < text.length && text.bytes[at] == ' ') failAt(given, "is not in ISO 8601; read it with strptime()");
-  return sliceCell(text.bytes, text.bytes + at);
+  const u8 *at = text.bytes, *end = at + text.length, *afterMicros = end;
+  while (at < end && *at != ':') at++;
+  for (; at < end && (isDigit(*at) || *at == ':' || *at == '.'); at++)
+    if (*at == '.') afterMicros = at + 7;
+  if (at < end && *at != 'Z' && *at != '+' && *at != '-') failAt(given, why);
+  return sliceCell(text.bytes, at < afterMicros ? at : afterMicros);
 }
 
 /* Unlike the reader, a cast in DuckDB knows only English words. */

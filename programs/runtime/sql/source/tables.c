@@ -62,14 +62,13 @@ static int connect(sqlite3 *db, void *data, int count, const char *const *words,
 
 static int disconnect(sqlite3_vtab *table) { return 0; }
 
-/* An IN is not usable. SQLite would search for each value, and forget the affinity and collation of a subquery. */
-static Keys usableKeys(const Table *table, sqlite3_index_info *info) {
+static Keys usableKeys(const Table *table, sqlite3_index_info *info, bool areLists) {
   Keys keys = {0};
   for (int at = 0; at < info->constraintCount && keys.count < KEYS_MAX; at++) {
     u32 column = info->constraints[at].column;
     const char *collation = sqlite3_vtab_collation(info, at);
     if (!info->constraints[at].usable || info->constraints[at].op != SQLITE_INDEX_CONSTRAINT_EQ ||
-        column >= table->readCount || sqlite3_vtab_in(info, at, -1) ||
+        column >= table->readCount || !sqlite3_vtab_in(info, at, -1) == areLists ||
         (sqlite3_stricmp(collation, "binary") && sqlite3_stricmp(collation, "typed")))
       continue;
     keys.columns[keys.count++] = table->read[column];
@@ -82,9 +81,12 @@ static Keys usableKeys(const Table *table, sqlite3_index_info *info) {
 static int bestIndex(sqlite3_vtab *base, sqlite3_index_info *info) {
   const Table *table = ((Connected *)base)->table;
   bool isInput = table == plan.tables;
-  Keys keys = usableKeys(table, info);
+  Keys keys = usableKeys(table, info, false);
+  // SQLite searches once for each value of an IN, so that is the last resort.
+  bool areLists = keys.count == 0 && !(isInput && stage.kind);
+  if (areLists) keys = usableKeys(table, info, true);
   info->rows = keys.count ? (isInput ? 10000 : 8) >> keys.count | 1 : isInput ? 100000 : 10000;
-  info->cost = info->rows;
+  info->cost = info->rows + (areLists && keys.count ? 100 : 0);
   if (keys.count) info->number = (int)memcpy(lasting(sizeof keys), &keys, sizeof keys);
   return 0;
 }

@@ -182,9 +182,12 @@ test.each([
     1,
   ],
   ['select json_array(v), json_array(json_array(v)) from a join b on n = m group by 1', 2],
-])('as a single job, %s gets %i cautions', async (query, count) => {
+])('as a single job of version 2, %s gets %i cautions', async (query, count) => {
   const tables = { a: 'n,v\nBob,100\nbob,500\n', b: 'm\nbob\nBob\n' };
-  const { warnings } = await reportWith(await queryReceipt({ form: 'job', query, tables }), tables);
+  const { warnings } = await reportWith(
+    await queryReceipt({ form: 'job', version: 2, query, tables }),
+    tables,
+  );
   expect(warnings).toHaveLength(count);
 });
 
@@ -220,7 +223,7 @@ test.each([
 });
 
 test.each([
-  ['job', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 1],
+  ['job', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 0],
   ['file', 'select count(*) from a where k in (select k collate nocase from a where id = 1)', 1],
   ['job', "select id from a where id = (select value from json_each('[2,1]'))", 0],
   ['sorted', "select id from a where id = (select value from json_each('[2,1]'))", 1],

@@ -1,10 +1,15 @@
 // Goal: the translation leaves SQLite's queries alone, refers to the user's text, and bounds its work.
 // Method: plans of generated and listed queries, without running them.
+
 import { expect, test } from 'vitest';
-import { currentVersions, legacyVersions } from '../../../../node/sql/features.ts';
+import {
+  currentVersions,
+  legacyVersions,
+  numberedVersions,
+} from '../../../../node/sql/features.ts';
 import { translateQuery } from '../../../../node/sql/planner/dialect/translate.ts';
 import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
-import { parseQuery } from '../../../../node/sql/planner/parse.ts';
+import { parseQuery, parseStatement } from '../../../../node/sql/planner/parse.ts';
 import { checkNames, planQuery } from '../../../../node/sql/planner/plan.ts';
 import { drawing, generatedPlan, linkedTables } from '../generated.ts';
 import { table } from '../run-query.ts';
@@ -15,7 +20,7 @@ const input = table(
   [],
 );
 const lowered = (text: string, versions = currentVersions) =>
-  lowerQuery(parseQuery(text), [input], null, versions);
+  lowerQuery(parseQuery(text, versions), [input], null, versions);
 const decoded = (parameters: Uint8Array) => JSON.parse(new TextDecoder().decode(parameters));
 
 test("generated queries in SQLite's dialect stay as they are", () => {
@@ -35,7 +40,7 @@ test.each([
   'select n + 1 as x, x from t',
   'select anti.n from t anti join t u on 1',
 ])('%s stays as it is', (text) => {
-  expect(lowered(text).text).toBe(text);
+  expect(parseStatement(parseQuery(text), [input], currentVersions).text).toBe(text);
 });
 
 test.each(['n::int', 'stddev(n)', 'mode(n)', 'n as a, a', '* exclude (n)', "g regexp 'a'"])(
@@ -49,7 +54,7 @@ test.each(['n::int', 'stddev(n)', 'mode(n)', 'n as a, a', '* exclude (n)', "g re
 test('version 1 still plans what it accepted', () => {
   const text = "select date '2024-01-01', g[1] from t";
   expect(lowered(text, legacyVersions).text).toBe(text);
-  expect(() => lowered(text)).toThrow('subscripts');
+  expect(() => lowered(text, numberedVersions(2))).toThrow('subscript');
 });
 
 test("columns are named by the user's text", () => {
@@ -86,10 +91,10 @@ test.each([
   ['from t select n // 2\nqualify nope', /no column nope.*line 2, column 9 /],
   ['select n::int, x::money from t', /no type money; write.*column 16 /],
   ['select n::int,, from t', /expected an expression.*column 15 /],
-  ['select g from t group by rollup (g)', /UNION ALL/],
-  ['pivot t on g using sum(n)', /FILTER/],
+  ['select n from t group by rollup (g)', /neither in GROUP BY/],
+  ['pivot t on g using sum(n)', /a list of its values/],
   ['select * from t anti join t u using (n)', /NOT EXISTS/],
-  ['select quantile_cont(x, [0.1, 0.9]) from t', /one call for each quantile/],
+  ['select quantile_cont(x, [0.1, 0.9]) from t', /one call for each element/],
   ['select g.city from t', /->> 'field'/],
   ['select n as "#2" from t qualify rank() over () = 1', /reserved/],
   ['select first(n) from t', /ORDER BY y/],
@@ -118,8 +123,12 @@ test.each([
   ["median('x')", "n + '2'", /double quotes/],
   ['x % 2', 'n % 2', /mod\(/],
 ])('%s has a warning, and %s has none', (doubtful, clear, warning) => {
-  expect(lowered(`select ${doubtful} from t`).warnings).toEqual([expect.stringMatching(warning)]);
-  expect(lowered(`select ${clear} from t`).warnings).toEqual([]);
+  const remarks = (list: string) => {
+    const { warnings, differences } = lowered(`select ${list} from t`);
+    return [...warnings, ...differences];
+  };
+  expect(remarks(doubtful)).toEqual([expect.stringMatching(warning)]);
+  expect(remarks(clear)).toEqual([]);
 });
 
 const chain = (link: (at: number) => string): string =>

@@ -54,8 +54,8 @@ test.each([
 });
 
 test('a cast to numeric does not hide an integer division', () => {
-  expect(lowered('select cast(x as numeric) / 4 from t').warnings.join()).toContain(
+  expect(lowered('select cast(x as numeric) / 4 from t').differences.join()).toContain(
     'integer division',
   );
-  expect(lowered('select x::numeric / 4 from t').warnings).toEqual([]);
+  expect(lowered('select x::numeric / 4 from t').differences).toEqual([]);
 });

@@ -65,7 +65,7 @@ test.each([
 ])('%s', async (query, expected) => {
   const { text, program, parameters } = await queryFiles(query, { t, u });
   expect(text).toBe(expected);
-  expect(sqlQuestionOf(program, parameters)).toMatchObject({ query, version: 2 });
+  expect(sqlQuestionOf(program, parameters)).toMatchObject({ query, version: 3 });
 });
 
 test.each([

@@ -1,7 +1,7 @@
 /** The rows of a report that say what a query was, and which tables and columns it read. */
 
 import { oneLine } from '../../../../base/text.ts';
-import { plannerFeatures, readerFeatures } from '../../../../sql/features.ts';
+import { currentVersions, plannerFeatures, readerFeatures } from '../../../../sql/features.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import { pickSettings } from '../../../../sql/settings.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
@@ -26,6 +26,9 @@ export function queryRows(
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
+    ...(sql.version < currentVersions.version
+      ? [{ name: 'SQL version', text: `${sql.version}, without the corrections of later releases` }]
+      : []),
     ...(dialect ? [{ name: 'dialect', text: dialect }] : []),
     ...Object.entries(params ?? {}).map(([name, value]) => ({
       name: 'parameter',
@@ -42,7 +45,7 @@ function notationRows(tables: readonly SqlTable[]): readonly Fact[] {
     .flatMap(({ columns }) => columns)
     .filter(
       ({ type, notation }) =>
-        notation !== undefined && notation !== 'declared' && type !== 'boolean' && type !== 'text',
+        notation !== undefined && notation !== 'declared' && type !== 'boolean',
     )
     .map(
       ({ name, notation }) =>

@@ -152,7 +152,7 @@ function addedFileCautions(table: CheckedTable): readonly string[] {
 
 /** @see spec/protocol/stages.md I19 */
 function checkCells(
-  { uses }: LoweredQuery,
+  { auditedUses: uses }: LoweredQuery,
   tables: readonly CheckedTable[],
   { options }: VersionedQuery,
 ): TableChecks {
