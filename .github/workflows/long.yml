@@ -24,6 +24,7 @@ jobs:
           - dialects
           - sql
           - python
+          - engines
           - programs
           - servers
           - consensus

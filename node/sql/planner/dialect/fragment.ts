@@ -1,7 +1,9 @@
 /** Translated SQL, as a tree of the user's tokens and of generated strings. */
+
 import { parameterBytesMax } from '../../../../protocol/params.ts';
 import { SqlError } from '../../../base/sql-error.ts';
 import { depthMax } from '../names.ts';
+import { quoted } from '../syntax.ts';
 import type { QueryToken, TokenCursor } from './tokens.ts';
 
 export type SqlFragment = {
@@ -138,4 +140,10 @@ export function inParentheses<T>(cursor: TokenCursor, item: () => T): T[] {
   const items = readItems(cursor, item);
   cursor.expect(')');
   return items;
+}
+
+export function namedColumns(
+  columns: readonly { readonly expr: SqlFragment; readonly name: string }[],
+): FragmentPart {
+  return withCommas(columns.map(({ expr, name }) => [expr, ` as ${quoted(name)}`]));
 }

@@ -15,6 +15,7 @@ import {
   innerFragments,
   inParentheses,
   keyAt,
+  namedColumns,
   readItems,
   replaceFragments,
   type SqlFragment,
@@ -24,7 +25,7 @@ import {
 } from './fragment.ts';
 import type { SelectCore } from './row-filters.ts';
 import { type DialectScope, elementIn, isCalled, repeatRows, withoutAliases } from './scope.ts';
-import { namedColumns, type SelectList } from './select-list.ts';
+import type { SelectList } from './select-list.ts';
 import type { TokenCursor } from './tokens.ts';
 
 type KeySets = readonly (readonly SqlFragment[])[];

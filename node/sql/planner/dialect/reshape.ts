@@ -9,6 +9,7 @@ import {
   innerFragments,
   inParentheses,
   keyAt,
+  namedColumns,
   readItems,
   replaceFragments,
   type SqlFragment,
@@ -23,7 +24,6 @@ import {
   type SourceTable,
   type TranslatedSelect,
 } from './scope.ts';
-import { namedColumns } from './select-list.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
 type Labeled = { readonly expr: SqlFragment; readonly name: string; readonly isAliased: boolean };

@@ -6,9 +6,9 @@ import { readExpression, readLabel } from './expressions.ts';
 import {
   commaList,
   type FragmentPart,
+  namedColumns,
   type SqlFragment,
   sequence,
-  withCommas,
 } from './fragment.ts';
 import {
   type DialectScope,
@@ -164,8 +164,4 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
   if (columns === null) return ['', tokens, replacements];
   if (columns.length === 0) cursor.refuse('EXCLUDE leaves no column; remove this *', tokens[0]);
   return namedColumns(columns);
-}
-
-export function namedColumns(columns: readonly ListedColumn[]): FragmentPart {
-  return withCommas(columns.map(({ expr, name }) => [expr, ` as ${quoted(name)}`]));
 }

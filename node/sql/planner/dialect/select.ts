@@ -331,7 +331,7 @@ function readOrderBy(
     cursor.spend(cursor.syntax.isDuckdb ? keys.length : 0);
     // In DuckDB, an alias comes before an earlier column of the same name.
     const aliased = cursor.syntax.isDuckdb
-      ? keys.findIndex((one, at) => one === key && listed?.columns[at]!.isAliased)
+      ? keys.findIndex((one, at) => one === key && listed?.columns[at]?.isAliased)
       : -1;
     if (aliased > 0 && aliased > keys.indexOf(key))
       return add(sequence(` ${aliased + 1}`), readDirection(scope));

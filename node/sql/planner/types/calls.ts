@@ -216,7 +216,7 @@ export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSit
     kind === 'integer' &&
     value.isVariable &&
     (isDecimal(value) || value.kind === 'real') &&
-    !/^(decimal_)?(round|floor|ceil|trunc|unixepoch)/i.test(value.text.replace('(', ''))
+    !/^(decimal_|real_)?(round|floor|ceil|trunc|unixepoch)/i.test(value.text.replace('(', ''))
   )
     site.differs(
       site.span,

@@ -102,7 +102,7 @@ function strictMoment(
   if (from === 'timestamp' || (from === 'date' && type !== 'time'))
     return momentCast(value, type, site);
   if (from !== 'text') cannotConvert(value, type, site);
-  const isPlain = /^[\d-]{10}([ T][\d:.]+Z?)?$/.test(value.literal ?? '');
+  const isPlain = /^[\d-]{10}([ T][\d:.]{5,15}Z?)?$/.test(value.literal ?? '');
   return (
     (isPlain ? fixedMoment(value.literal, type) : undefined) ??
     isoValue(
