@@ -45,6 +45,8 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
   --rows FILE       With --table, the output of \`table export\`. Can be repeated.
+  --dialect NAME    With --program FILE.sql, require this dialect. Default: sqlite.
+  --param NAME=VAL  With --program FILE.sql, require this value of a parameter. Can be repeated.
   --submitter WHO   Require this submitter or table owner: a public key, or a name in the trust file.
   --max-age TIME    Require that the job or state is at most this old, such as 12h or 7d.
   --require LIST    Require any of: success, inputs (all were compared), no-warnings.
@@ -63,6 +65,8 @@ const options = {
   file: { type: 'string', multiple: true },
   table: { type: 'string' },
   rows: { type: 'string', multiple: true },
+  dialect: { type: 'string' },
+  param: { type: 'string', multiple: true },
   submitter: { type: 'string' },
   'max-age': { type: 'string' },
   require: { type: 'string', multiple: true },
