@@ -290,6 +290,6 @@ test('the step in the manual accepts a signed order once and refuses forged ones
   ]);
   writeFileSync(resolvePath('orders'), text);
   const { document } = await anwansi('program check signed --input orders --json');
-  const [, millions] = /A signed order uses about (\d+) million units/.exec(page)!;
+  const [, millions] = /A signed transfer uses about (\d+) million units/.exec(page)!;
   expect(document.data.files[0].fuel / 1e6).toBeCloseTo(Number(millions), -1);
 });
