@@ -128,7 +128,9 @@ function mixedValues({
   evidence: { examples, counts },
 }: DecidedColumn): CellRemark | undefined {
   const values = counts[cellKinds.number]! + counts[cellKinds.moment]!;
-  if (examples.otherWord && 20 * values < counts[cellKinds.text]!) return undefined;
+  // Beside 1-URGENT, 5-LOW is a label, although it has the form of a negative amount with a currency.
+  const isLabel = /^\d+-\p{L}+$/u.test(examples.number?.text ?? '');
+  if (examples.otherWord && (isLabel || 20 * values < counts[cellKinds.text]!)) return undefined;
   return remark(
     examples.number ?? examples.date ?? examples.timestamp ?? examples.time,
     `which is compared as a string because of cells such as ${JSON.stringify(examples.text?.text.slice(0, 40))}: declare them missing values with --null; for strings, add --type ${shellWord(name)}=text`,

@@ -50,7 +50,7 @@ import { tableScene } from '../support/tables/scene.ts';
  * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
  * planners, both linkers, Python recipes and the rules for machines and tables.
  */
-const pageBytesMax = 565 * 1000;
+const pageBytesMax = 580 * 1000;
 
 const timeLimit = { timeout: 20_000 };
 

@@ -237,7 +237,10 @@ describe.runIf(isLong)('stages', () => {
       "select sum(instr(printf('%.*c', (n - 1) * 24000, 'x'), printf('%.*c', (n - 1) * 12000, 'x') || 'y')) from t";
     const options = { ...network, tables: oneOddRow('2') };
     const { rows, warnings } = await sqlInStages(query, options, 1);
-    expect([rows, warnings]).toEqual([[[0n]], [expect.stringContaining('more fuel')]]);
+    expect([rows, warnings]).toEqual([
+      [[0n]],
+      [expect.stringContaining('--dialect'), expect.stringContaining('more fuel')],
+    ]);
     // The receipt omits the first attempt, which keeps a receipt of its own.
     const { data: jobs } = await network.node.jobs();
     const replaced = jobs.find(({ state }) => state === 'failed')!;

@@ -350,7 +350,7 @@ test.runIf(isLong).each([
   ["select sum(x) from 'odd.csv'", 2, /line 4 of \S*odd\.csv has "3o" .*SQL_CELL/s],
   ["select sum(y) from 'odd.csv'", 2, /\by\b/],
   ["select x from 'none.csv'", 3, /INPUT_NOT_FOUND/],
-  ['select 1', 2, /reads no table/],
+  ['select $a', 2, /--param a=VALUE/],
   ["select sum(big) from 'odd.csv'", 8, /SQL_FAILED .*integer overflow.*Nothing was submitted/s],
   [
     "select k, rank() over (order by k) from 'large.csv'",
@@ -359,8 +359,8 @@ test.runIf(isLong).each([
   ],
   ["select count(*) from 'large.csv' a join 'large2.csv' b using (k)", 2, /SQL_TOO_LARGE/],
   ["select json('{' || a.x) from 'odd.csv' a, './odd.csv' b", 8, /SQL_FAILED .*malformed JSON/],
-  ["describe select x from 'odd.csv'", 2, /DESCRIBE takes one table/],
-  ["describe 'odd.csv' a, 'odd.csv' b", 2, /DESCRIBE takes one table/],
+  ["describe select nope from 'odd.csv'", 2, /no column nope/],
+  ['describe', 2, /DESCRIBE takes a table or a query/],
 ])('%s is refused', async (query, exitCode, message) => {
   put('odd.csv', `x,big\n1,${2n ** 62n}\n2,${2n ** 62n}\n3o,1\n`);
   if (query.includes('large'))

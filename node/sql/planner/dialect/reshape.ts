@@ -163,10 +163,9 @@ function pivot(
       )
         cursor.refuse('each value of PIVOT needs exactly one aggregate, without FILTER', expr);
       // DuckDB compares the key and the value as strings.
-      const [left, right] = [key, value.expr].map((one) =>
-        cursor.syntax.isDuckdb ? emit`cast(${one} as strict text)` : one,
-      );
-      const filter = emit` filter (where (${left}) is (${right}))`;
+      const compared = (one: SqlFragment): SqlFragment =>
+        cursor.syntax.isDuckdb ? emit`cast(${one} as strict text)` : one;
+      const filter = emit` filter (where (${compared(key)}) is (${compared(value.expr)}))`;
       return {
         expr: replaceFragments(expr, (part) =>
           part.role === 'aggregate' ? [part, filter] : undefined,

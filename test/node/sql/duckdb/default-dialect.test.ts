@@ -100,6 +100,9 @@ test.each([
 test('codes with letters cause no warning, but a word among amounts does', async () => {
   const notes = async (t: string) => (await queryFiles('select x from t', { t })).notes;
   expect(await notes('x\n04109\nAK039\n')).toEqual([]);
+  expect(
+    (await queryFiles('from t order by x', { t: 'x\n5-LOW\n1-URGENT\n2-HIGH\n' })).notes,
+  ).toEqual([]);
   expect(await notes('x\n4109\npending\n')).toHaveLength(1);
 });
 
