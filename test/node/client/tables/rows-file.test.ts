@@ -48,7 +48,7 @@ test.each([
   [['1', '2', 'n/a'], [1, 2, null], 1],
   [['F', 'N'], ['F', 'N'], 1],
   [['Yes', 'No', 'None'], ['Yes', 'No', 'None'], 0],
-  [['true', '', 'false'], [true, null, false], 0],
+  [['true', '', 'false'], [true, null, false], 1],
   [['Yes', 'No'], [true, false], 1],
   [['x', 'NULL', '"NULL"'], ['x', null, 'NULL'], 1],
   [['2024-03-01', ''], ['2024-03-01', ''], 0],

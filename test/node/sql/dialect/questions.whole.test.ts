@@ -1,5 +1,6 @@
 // Goal: an analyst's questions about files get DuckDB's answers, and a verifier sees them as written.
 // Method: DuckDB writes the files and answers from them. Each question runs as one job and in stages.
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { afterAll, expect, test } from 'vitest';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import { sqlQuestionOf } from '../../../../node/sql/question.ts';
+import { loadQuery, warningsOf } from '../duckdb/run.ts';
 import { queryFiles } from '../query-files.ts';
 import { runAdvised, scannedFile, verified } from '../stages/local.ts';
 import { firstDifference, openDuckdb } from './duckdb.ts';
@@ -69,9 +71,10 @@ test.each([
 
 test('twin: integer division differs from DuckDB, with a warning', async () => {
   const query = "select sum(case when delay > 15 then 1 else 0 end) / count(*) from 'flights.csv'";
-  const { rows, notes } = await queryFiles(query, files);
+  const { rows } = await queryFiles(query, files);
   expect(firstDifference(rows, await ask(query))).toMatch(/^0, not 0\./);
-  expect(notes).toEqual([expect.stringContaining('integer division')]);
+  const loaded = await loadQuery(query, (name) => memoryFile(name, files[name]!));
+  expect(await warningsOf(loaded)).toEqual([expect.stringContaining('integer division')]);
 });
 
 test('an option of read_csv must not contradict one of the request', async () => {
