@@ -24,6 +24,7 @@ export { type Adapter, type Delivery, MachineError } from '../program/machine.ts
 export { PythonError } from '../python/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
+export type { ResultType, ResultTypeName } from '../sql/result-types.ts';
 export { CommandError } from '../wasi/error.ts';
 export {
   type AddressOptions,

@@ -3,6 +3,7 @@
 import { utf8 } from '../../protocol/bytes.ts';
 import { CellCounter } from './cell-counter.ts';
 import { nestingsOf } from './nested.ts';
+import type { ColumnType } from './options.ts';
 import { emptyString, escapeCell } from './rows.ts';
 import type { CellWriter } from './source.ts';
 import { type CellTally, cellKinds, isNumeric } from './tally.ts';
@@ -71,6 +72,10 @@ export class TallyingWriter implements CellWriter {
     if (isNumeric(this.#tally.given.type)) return this.number(text);
     this.#tally.note('declaredBoolean', value ? 'true' : 'false');
     return text;
+  }
+
+  exported(type: ColumnType): void {
+    this.#tally.note(`exported-${type}`, type);
   }
 
   unreadable(reason: string): void {

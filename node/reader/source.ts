@@ -1,4 +1,5 @@
 /** The interface between the reader and its file formats. */
+import type { ColumnType } from './options.ts';
 
 /** Chunks that consist of complete rows, in the format of `rows.ts`. */
 export type RowChunks = AsyncGenerator<Uint8Array, void, undefined>;
@@ -18,6 +19,8 @@ export type CellWriter = {
   /** A value that the file declares as floating-point. NaN becomes NULL. */
   real(value: number): string;
   boolean(value: boolean): string;
+  /** Records the type that an export declares for the column. */
+  exported(type: ColumnType): void;
   /**
    * Marks a column whose cells cannot be read and are left NULL. Using the column is refused.
    * @param reason - Completes the sentence 'the column "x" of FILE …', and says what to do.

@@ -20,6 +20,8 @@ export type CellTrait =
   /** Any other text, and a second one that differs. */
   | ('word' | 'otherWord')
   | (Nesting | 'declaredString')
+  /** The type that an export declares (`exported.ts`). */
+  | `exported-${ColumnType}`
   | 'irregularQuotes'
   | 'fromPath'
   /** The example's text is the reason. */

@@ -33,6 +33,8 @@ export type PlannerFeatures = {
   readonly reshaping: boolean;
   /** Corrects overflow, `round`, and comparisons of JSON fields and codes, and avoids slow outer joins. */
   readonly corrections: boolean;
+  /** Records the types of the columns in the result, for exports. */
+  readonly resultTypes: boolean;
 };
 
 export type ReaderFeatures = {
@@ -40,7 +42,7 @@ export type ReaderFeatures = {
   readonly typedColumns: boolean;
   /** Reads only the Parquet columns that a query names, unless the option `allColumns` is set. */
   readonly projection: boolean;
-  /** Marks the columns of lists and other nested values. */
+  /** Marks the columns of lists and other nested values, and keeps the types of exports. */
   readonly nestedColumns: boolean;
 };
 
@@ -54,6 +56,7 @@ const firstPlanner: PlannerFeatures = {
   settings: false,
   reshaping: false,
   corrections: false,
+  resultTypes: false,
 };
 const secondPlanner = {
   ...firstPlanner,
@@ -65,7 +68,7 @@ const secondPlanner = {
 const planners = new Map<unknown, PlannerFeatures>([
   [1, firstPlanner],
   [2, secondPlanner],
-  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true }],
+  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true, resultTypes: true }],
 ]);
 const readers = new Map<unknown, ReaderFeatures>([
   [1, { typedColumns: false, projection: false, nestedColumns: false }],

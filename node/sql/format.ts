@@ -1,6 +1,9 @@
 /** Formats the result of a query as a human-readable table, CSV, TSV, JSON or JSON Lines. */
+
 import { SqlError } from '../base/sql-error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
+import type { ResultType } from './result-types.ts';
+import { booleanOf, isoOf, nestedJsonOf } from './typed-cells.ts';
 
 export type ResultFormat = 'table' | 'csv' | 'tsv' | 'json' | 'jsonl';
 
@@ -142,10 +145,19 @@ export function distinctNames(columns: readonly string[]): string[] {
 
 function jsonLines(result: SqlResult): string[] {
   const keys = distinctNames(result.columns).map((name) => JSON.stringify(name));
-  const textOf = (cell: Cell): string =>
-    cell === null || typeof cell === 'string' ? JSON.stringify(cell) : numberText(cell);
+  const textOf = (cell: Cell, at: number): string =>
+    jsonText(cell, result.types?.[at] ?? { name: 'unknown' });
   return result.rows.map((_, row) => {
     const members = rowTexts(result, row, textOf).map((text, at) => `${keys[at]}:${text}`);
     return `{${members.join(',')}}`;
   });
+}
+
+function jsonText(cell: Cell, type: ResultType): string {
+  const truth = type.name === 'boolean' ? booleanOf(cell) : null;
+  if (cell === null || truth !== null) return `${truth}`;
+  if (typeof cell !== 'string') return numberText(cell);
+  // A cell that is in ISO 8601 already keeps its offset.
+  const isIso = /^\d{4}-\d\d-\d\d([T ][\d:.Z+-]+)?$|^\d\d:[\d:.Z+-]+$/.test(cell);
+  return nestedJsonOf(cell, type) ?? JSON.stringify(isIso ? cell : (isoOf(cell, type) ?? cell));
 }

@@ -2,6 +2,7 @@
 
 import { SqlError } from '../base/sql-error.ts';
 import { utf8Text } from '../base/text.ts';
+import { type ResultType, readTypeCodes } from './result-types.ts';
 
 /** Integers are `bigint`, reals are `number`. In the JSON, a real has a point or an exponent. */
 export type SqlValue = null | bigint | number | string;
@@ -9,6 +10,8 @@ export type SqlValue = null | bigint | number | string;
 /** The column names and rows of a query result. */
 export type SqlResult = {
   readonly columns: readonly string[];
+  /** The type of each column. Absent in SQL versions 1 and 2. */
+  readonly types?: readonly ResultType[];
   readonly rows: readonly (readonly SqlValue[])[];
   /**
    * All digits of the decimals that `rows` has only as the nearest double, keyed by
@@ -62,6 +65,7 @@ export function readSqlResult(bytes: Uint8Array): SqlResult {
     return takes(']') ? values : malformed();
   };
   const columns = list('{"columns":[');
+  const types = takes(',"types":') ? readTypeCodes(`${value()}`) : undefined;
   if (!columns.every((name) => typeof name === 'string') || !takes(',"rows":[')) malformed();
   const rows: SqlValue[][] = [];
   index = -1;
@@ -70,6 +74,11 @@ export function readSqlResult(bytes: Uint8Array): SqlResult {
     if (rows.at(-1)!.length !== columns.length) malformed();
   }
   return at === text.length
-    ? { columns, rows, ...(decimals.size > 0 && { decimals }) }
+    ? {
+        columns,
+        ...(types?.length === columns.length && { types }),
+        rows,
+        ...(decimals.size > 0 && { decimals }),
+      }
     : malformed();
 }

@@ -5,8 +5,9 @@ import { SqlError } from '../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
 import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
-import { withNesting } from '../reader/column-type.ts';
+import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
+import { withExportedType } from '../reader/exported.ts';
 import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
@@ -90,6 +91,10 @@ export function tableReader(
   const { named, readsAll } = namesIn(query);
   const isProjected =
     readerFeatures(versions).projection && !readsAll && options.allColumns !== true;
+  const decided = (): readonly DecidedColumn[] =>
+    readerFeatures(versions).nestedColumns
+      ? table.decided().map(withExportedType).map(withNesting)
+      : table.decided();
   let isPartial = false;
   return {
     isPartial: () => isPartial,
@@ -113,15 +118,13 @@ export function tableReader(
     },
     add: (file) => table.add(file),
     table: () => ({
-      columns: readerFeatures(versions).nestedColumns
-        ? table.decided().map(withNesting)
-        : table.decided(),
+      columns: decided(),
       nulls: [...table.nulls].sort(),
     }),
     // Among strings, only the default markers are counted exactly.
-    valueCount: (index) => (options.nulls ? undefined : valueCount(table.decided()[index]!)),
+    valueCount: (index) => (options.nulls ? undefined : valueCount(decided()[index]!)),
     check: (uses, rowCount) => {
-      const columns = new Map(table.decided().map((column) => [column.name, column]));
+      const columns = new Map(decided().map((column) => [column.name, column]));
       return uses.flatMap(({ column, demands, literals }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
         ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),

@@ -24,7 +24,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 2, planner: 2, reader: 2 },
   ],
   [
-    'bafyreict5r62emyhar4nz4qkiqmnzi2c3w6hv2ouez2nm2g45hjadv6prm',
+    'bafyreibapys2c5y7bnh4yii7waf6cq7cxsnxcxog7od3tnmu3qddkf4buy',
     { name: 'SQLite 3.55.0', version: 3, planner: 3, reader: 3 },
   ],
 ]);

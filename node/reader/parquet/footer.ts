@@ -1,6 +1,8 @@
 /** Reads the footer of a Parquet file: its row groups, and its columns with their leaves. */
+
 import { parquetMetadata, parquetSchema, type RowGroup, type SchemaTree } from 'hyparquet';
 import { SqlError } from '../../base/sql-error.ts';
+import { exportKey } from '../exported.ts';
 import type { SeekableFile } from '../source.ts';
 import type { LeafColumn } from './leaf.ts';
 import {
@@ -22,7 +24,11 @@ export type Field = {
   readonly problem: string | null;
 };
 
-export type Footer = { readonly fields: readonly Field[]; readonly groups: readonly RowGroup[] };
+export type Footer = {
+  readonly fields: readonly Field[];
+  readonly groups: readonly RowGroup[];
+  readonly isExport: boolean;
+};
 
 export async function readFooter(file: SeekableFile, path: string): Promise<Footer> {
   const tail = await file.slice(Math.max(file.bytes - 8, 0), file.bytes);
@@ -56,7 +62,8 @@ export async function readFooter(file: SeekableFile, path: string): Promise<Foot
     const total = groups.reduce((sum, group) => sum + group.num_rows, 0n);
     if (metadata.num_rows !== 0n && metadata.num_rows !== total)
       throw damaged(path, 'the row groups do not add up to the number of rows');
-    return { fields, groups };
+    const isExport = metadata.key_value_metadata?.some(({ key }) => key === exportKey) ?? false;
+    return { fields, groups, isExport };
   });
 }
 

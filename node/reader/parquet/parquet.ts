@@ -11,16 +11,18 @@
  *   the size of a row group. `limits.ts` bounds what a file can still ask for.
  * - `values.ts` converts values without rounding. Nested values become JSON text.
  */
+
 import type { RowGroup } from 'hyparquet';
 import { assembleColumn } from 'hyparquet/src/assemble.js';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
+import type { ColumnType } from '../options.ts';
 import type { FormatContext, RowChunks, SeekableFile } from '../source.ts';
 import { type Field, readFooter } from './footer.ts';
 import { type Entries, LeafReader } from './leaf.ts';
 import { damaged, decoding, mebibytes, rowBytesMax, rowTooLarge, tooLarge } from './limits.ts';
 import { Pages } from './pages.ts';
-import { cellOf, parsers } from './values.ts';
+import { cellOf, parsers, typeOf } from './values.ts';
 
 type NeededField = Field & { readonly index: number; readonly cell: (value: never) => string };
 
@@ -31,13 +33,27 @@ const chunkLength = 64 * 1_024;
 /** Shared by all leaves. Reading ahead saves requests to an object store. */
 const readAheadBytes = 32 * 2 ** 20;
 
+const exportedTypes = new Map<string, ColumnType>([
+  ['UTF8', 'text'],
+  ['STRING', 'text'],
+  ['INT64', 'integer'],
+  ['DOUBLE', 'real'],
+  ['DECIMAL', 'decimal'],
+  ['BOOLEAN', 'boolean'],
+  ['DATE', 'date'],
+  ['TIME', 'time'],
+  ['TIMESTAMP', 'timestamp'],
+]);
+
 /** @throws SqlError SQL_TABLE, INPUT_TOO_LARGE; ClientError INPUT_DAMAGED */
 export async function* parquetRows(file: SeekableFile, source: FormatContext): RowChunks {
   const { path } = source;
-  const { fields, groups } = await readFooter(file, path);
+  const { fields, groups, isExport } = await readFooter(file, path);
   const columns: NeededField[] = [];
   for (const [at, writer] of source.writersOf(fields.map(({ name }) => name)).entries()) {
     const field = fields[at]!;
+    const type = isExport && exportedTypes.get(typeOf(field.node.element));
+    if (type && source.isNeeded(writer.index)) writer.exported(type);
     if (field.problem !== null) writer.unreadable(field.problem);
     else if (source.isNeeded(writer.index))
       columns.push({ ...field, index: writer.index, cell: cellOf(field.node.element, writer) });

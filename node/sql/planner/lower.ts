@@ -6,6 +6,7 @@ import { missingWord } from '../../reader/cells/words.ts';
 import { nameKey } from '../../reader/column-names.ts';
 import { escapeCell } from '../../reader/rows.ts';
 import { plannerFeatures, type SqlVersions } from '../features.ts';
+import { typeCode } from '../result-types.ts';
 import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
 import { functionName } from './allowed-functions.ts';
@@ -14,6 +15,7 @@ import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
 import { parseSelect, parseStatement, type SqlQuery } from './parse.ts';
 import { findNode, isCall } from './syntax.ts';
 import { dialectFunctions } from './types/dialect-functions.ts';
+import { resultType } from './types/result-type.ts';
 import { rewriteTypes } from './types/rewrite.ts';
 import { columnType, type TypedExpr, type TypeRules } from './types/typed.ts';
 
@@ -32,6 +34,8 @@ export type LoweredQuery = {
   readonly differences: readonly string[];
   /** The types of the result's columns; empty in version 1. */
   readonly types: readonly TypedExpr[];
+  /** The same as a code for the result (`../result-types.ts`), in versions that record it. */
+  readonly resultTypes: string | undefined;
   /** Whether dates and booleans of files are shown as in DuckDB, instead of in their own spelling. */
   readonly showsIso: boolean;
   readonly versions: SqlVersions;
@@ -95,6 +99,9 @@ export function lowerQuery(
     warnings: typed?.warnings ?? [],
     differences: typed?.differences ?? [],
     types: typed?.types ?? [],
+    resultTypes: features.resultTypes
+      ? typed!.types.map((type) => typeCode(resultType(type, rules.isStrict))).join('')
+      : undefined,
     showsIso: dialect === 'duckdb' && !asWritten,
     versions,
   };

@@ -47,6 +47,7 @@ export type SqlParameters = SqlSteps & {
   readonly tables: readonly SqlPlannedTable[];
   /** The input is one item, whose value is the rendered result. */
   readonly finishes?: true | undefined;
+  readonly resultTypes?: string | undefined;
   readonly query: string;
   readonly options: unknown;
 };
@@ -67,13 +68,14 @@ export function orderedSteps(given: SqlSteps): SqlSteps {
 }
 
 export function writeParameters(given: SqlParameters, versions: SqlVersions): Uint8Array {
-  const { tables, finishes, query, options = null } = given;
+  const { tables, finishes, resultTypes, query, options = null } = given;
   return utf8(
     JSON.stringify({
       version: versions.version,
       tables,
       ...orderedSteps(given),
       finishes,
+      resultTypes,
       query,
       options,
       ...versionFields(versions),

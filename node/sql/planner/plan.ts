@@ -61,7 +61,7 @@ export type SqlPlanSettings = {
 export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const { input, linked, options, versions = currentVersions } = settings;
   const tables = [input, ...byName(linked)];
-  const { text, select, names, uses, read, warnings, showsIso } = lowerQuery(
+  const { text, select, names, uses, read, warnings, showsIso, resultTypes } = lowerQuery(
     query,
     tables,
     options,
@@ -93,6 +93,7 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
       {
         ...steps,
         finishes,
+        resultTypes,
         tables: planned,
         query: query.text,
         options,

@@ -47,7 +47,7 @@ export type Relation = {
 };
 
 /** What all parts of the planner share. The functions let them call one another. */
-export type Planning = Pick<LoweredQuery, 'read' | 'versions' | 'showsIso'> & {
+export type Planning = Pick<LoweredQuery, 'read' | 'versions' | 'showsIso' | 'resultTypes'> & {
   readonly tables: readonly SqlTable[];
   readonly binder: QueryBinder;
   readonly choose: Choose;

@@ -77,6 +77,7 @@ function newPlanning(query: LoweredQuery, tables: readonly SqlTable[], choose: C
     tables,
     choose,
     read: query.read,
+    resultTypes: query.resultTypes,
     showsIso: query.showsIso,
     versions: query.versions,
     binder: new QueryBinder(query),

@@ -47,8 +47,9 @@ export type StageWork = {
   readonly partitionsRead: number;
   /** By the mode of its shape, it writes rows as they come, its first rows, or partial groups. */
   readonly steps: SqlSteps;
-  /** The names of the result's columns, in the last stage. */
+  /** The names and types of the result's columns, in the last stage. */
   readonly names?: readonly string[];
+  readonly resultTypes?: string | undefined;
   readonly partitioning?: Partitioning | undefined;
 };
 
@@ -96,6 +97,7 @@ function fieldsOf({
   partitionsRead,
   steps,
   names = [],
+  resultTypes,
   partitioning,
 }: StageWork): object {
   const stage = {
@@ -114,7 +116,7 @@ function fieldsOf({
     scattersNulls: Number(partitioning?.scattersNulls ?? false),
     names,
   };
-  return { version, tables, ...orderedSteps(steps), stage };
+  return { version, tables, ...orderedSteps(steps), resultTypes, stage };
 }
 
 /**

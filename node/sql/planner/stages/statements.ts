@@ -106,7 +106,7 @@ export function stageOf(planning: Planning, fragment: Fragment, output: StageOut
     inputs: printer.tables.flatMap(({ from }) => (typeof from === 'number' ? [] : [from])),
     partitionsRead: fragment.partitions,
     steps: { ...blank, filters, sources, partial, shape },
-    ...(names && { names }),
+    ...(names && { names, resultTypes: planning.resultTypes }),
   });
 }
 

@@ -92,6 +92,7 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
       kind === 'text' && { origins: first.origins, isCleaned: true }),
     replaced: name === 'replace' ? source : undefined,
     isJson: name === 'json_extract',
+    isJsonText: /^json(_(group_)?(array|object)|_set|_insert|_replace|_remove|_patch)?$/.test(name),
     order: name === 'concat' ? first?.order : undefined,
   });
 }

@@ -45,7 +45,13 @@ function textCast(value: TypedExpr, site: TypeSite): TypedExpr {
     return computed('text', `padded_digits(${value.text}, ${value.scale})`);
   site.demand(value, 'spelling');
   if (value.kind === 'text')
-    return { ...value, text: `(${value.text})`, element: undefined, nesting: undefined };
+    return {
+      ...value,
+      text: `(${value.text})`,
+      element: undefined,
+      nesting: undefined,
+      isJsonText: false,
+    };
   return computed('text', `cast(${asString(value)} as text)`);
 }
 

@@ -322,7 +322,11 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
     const [json, path] = given.map(asPlain);
     const fieldText =
       op === 'ArrowRight' ? undefined : `nested_text(nested_respelled((${json}) -> (${path})))`;
-    return computed('unknown', print([json!, path!]), { isJson: true, fieldText });
+    return computed('unknown', print([json!, path!]), {
+      isJson: true,
+      isJsonText: op === 'ArrowRight',
+      fieldText,
+    });
   }
   if ([left, right].some((one) => one.type === 'BinaryExpr' && one.op === 'Concat'))
     typer.differs(span, "|| is applied before arithmetic; write parentheses, as in 'Q' || (n + 1)");

@@ -45,6 +45,8 @@ export type TypedExpr = {
   readonly replaced?: TypedExpr | undefined;
   /** Whether it is a field of JSON, whose strings may be meant as numbers. */
   readonly isJson?: boolean | undefined;
+  /** Whether SQLite has built it as JSON, so that it is exported as a nested value. */
+  readonly isJsonText?: boolean | undefined;
   /** For a moment, or a string that begins with one: whether it is a time without a date, and how its file writes dates. */
   readonly isTime?: boolean | undefined;
   readonly order?: DateOrder | undefined;

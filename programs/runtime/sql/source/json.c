@@ -3,6 +3,7 @@
 #include "database.h"
 #include "decimal.h"
 #include "number.h"
+#include "plan.h"
 
 /* Bytes of the well-formed UTF-8 character at `at`, which is not ASCII; 0 if there is none. */
 static u32 characterBytes(const u8 *at, const u8 *end) {
@@ -67,7 +68,12 @@ Bytes resultText(const char **names, const u8 *rows, const u8 *end, u32 width, u
     if (at > 0) putByte(&out, ',');
     putString(&out, (const u8 *)name, lengthOf(name));
   }
-  putText(&out, "],\"rows\":[");
+  putByte(&out, ']');
+  if (plan.resultTypes) {
+    putText(&out, ",\"types\":");
+    putString(&out, (const u8 *)plan.resultTypes, lengthOf(plan.resultTypes));
+  }
+  putText(&out, ",\"rows\":[");
   for (u32 row = 0; rows < end; row++) {
     if (row >= skipped) putText(&out, row > skipped ? ",\n[" : "\n[");
     for (u32 at = 0; at < width; at++) {

@@ -212,6 +212,7 @@ void readPlan(const u8 *parameters, u32 length) {
   shapeFields();
   plan.final = text(",\"final\":");
   plan.finishes = takesText(",\"finishes\":true");
+  if (takesText(",\"resultTypes\":")) plan.resultTypes = text("");
   if (takesText(",\"stage\":")) readStage();
   require(shape.mode != GROUPS || plan.sourceCount == shape.keyCount + shape.stateCount);
 }

@@ -59,6 +59,8 @@ typedef struct {
   u32 sourceCount;
   const char *partial, *final;
   bool finishes;
+  /* The types of the result (node/sql/result-types.ts), which the engine only copies. May be absent. */
+  const char *resultTypes;
 } Plan;
 
 enum { ID_BYTES = 32, PARTITIONS_MAX = 1 << 16 };

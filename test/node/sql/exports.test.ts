@@ -1,0 +1,151 @@
+// Goal: an exported result has the same values when it is read again, and in Parquet the same types.
+// Method: seeded tables in local notations are exported, and read with Anwansi and with DuckDB.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { memoryFile } from '../../../node/program/input.ts';
+import { formatResult } from '../../../node/sql/format.ts';
+import { parquetOf } from '../../../node/sql/format-parquet.ts';
+import type { SqlResult } from '../../../node/sql/result.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { openDuckdb } from './dialect/duckdb.ts';
+import { differenceOf, loadQuery, resultOf } from './duckdb/run.ts';
+import { drawing } from './generated.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'anwansi-exports-'));
+const duckdb = await openDuckdb();
+afterAll(() => {
+  duckdb.close();
+  rmSync(folder, { recursive: true });
+});
+
+type Files = Record<string, string | Uint8Array>;
+const bytesOf = (content: Files[string]) => (typeof content === 'string' ? utf8(content) : content);
+const ask = async (query: string, files: Files, options = {}, draw?: (count: number) => number) =>
+  resultOf(
+    await loadQuery(query, (name) => memoryFile(name, bytesOf(files[name]!)), options),
+    draw,
+  );
+const parquet = (result: SqlResult) => parquetOf(result, (warning) => expect.fail(warning));
+const typesOf = ({ types }: SqlResult) => types!.map(({ name }) => name);
+const iso = { dialect: 'duckdb' };
+
+let fileCount = 0;
+async function inDuckdb(extension: string, content: Files[string]) {
+  const path = join(folder, `${fileCount++}.${extension}`);
+  writeFileSync(path, content);
+  const types = (await duckdb.ask(`describe from '${path}'`)).map(([, type]) => type);
+  return { types, rows: await duckdb.ask(`from '${path}'`) };
+}
+
+/** The name, the type here and in DuckDB, and cells of which the first shows the notation. */
+const columns = [
+  ['n', 'integer', 'BIGINT', ['-7', '9223372036854775807', '0']],
+  ['price', 'decimal', 'DECIMAL(38,9)', ['0.10', '-0.30', '12', '1234567890123456789.25']],
+  ['x', 'real', 'DOUBLE', ['1e-300', '2', '0.30000000000000004']],
+  ['ok', 'boolean', 'BOOLEAN', ['yes', 'no', 'TRUE']],
+  ['us', 'date', 'DATE', ['12/31/2024', '01/02/2024', '03/04/1901']],
+  ['de', 'date', 'DATE', ['15.01.2024', '02.03.2024']],
+  ['ts', 'timestamp', 'TIMESTAMP', ['31/12/1969 23:59:59.25', '01/02/2024', '02/01/2024 1:05 PM']],
+  ['clock', 'time', 'TIME', ['1:05 PM', '00:00:00.000001']],
+  ['s', 'text', 'VARCHAR', ['Straße', 'a b']],
+] as const;
+
+function tableOf(draw: (count: number) => number): string {
+  const rows = Array.from({ length: 12 }, (_, id) => [
+    id,
+    ...columns.map(([, , , cells]) => cells[id && draw(cells.length + 1)] ?? ''),
+  ]);
+  return [['id', ...columns.map(([name]) => name)], ...rows].join('\n');
+}
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])('seed %i survives each format', async (seed) => {
+  const draw = drawing(seed);
+  const files = { 'a.csv': tableOf(draw) };
+  // Without its first row, a column no longer shows its notation. Seed 8 leaves no row.
+  const query = `select * from 'a.csv' where id > ${seed === 8 ? 99 : draw(11)} order by id`;
+  const result = await ask(query, files, seed % 3 ? {} : iso, seed % 2 ? draw : undefined);
+  const expected = await ask(query, files, iso);
+  const theirs = await inDuckdb('parquet', parquet(result));
+  expect(theirs.types).toEqual(['BIGINT', ...columns.map(([, , type]) => type)]);
+  expect(differenceOf(expected.rows, theirs.rows)).toBeNull();
+  const again = (name: string, content: Files[string]) =>
+    ask(`select * from '${name}' order by id`, { [name]: content }, iso);
+  const ours = await again('b.parquet', parquet(result));
+  expect(typesOf(ours)).toEqual(['integer', ...columns.map(([, type]) => type)]);
+  expect(formatResult(ours, 'json')).toBe(formatResult(expected, 'json'));
+  if (seed === 8) return;
+  const texts = { jsonl: formatResult(result, 'jsonl'), csv: formatResult(expected, 'csv') };
+  for (const [format, text] of Object.entries(texts)) {
+    expect(differenceOf((await again(`b.${format}`, text)).rows, theirs.rows)).toBeNull();
+    expect(differenceOf(expected.rows, (await inDuckdb(format, text)).rows)).toBeNull();
+  }
+});
+
+const nested =
+  '{"id":1,"ok":true,"tags":["a,]\\"",null],"n":[9007199254740993],"b":[true,false],"o":{"z":9007199254740993,"a":[{}]},"deep":[[1]],"s":"[1]"}\n' +
+  '{"id":2,"ok":false,"tags":[],"n":null,"b":null,"o":"plain","deep":[],"s":"true"}\n';
+
+test('booleans and nested values survive JSON and Parquet, and strings stay strings', async () => {
+  const result = await ask("select * from 'a.jsonl'", { 'a.jsonl': nested });
+  expect(formatResult(result, 'jsonl')).toBe(nested);
+  const again = await ask("select * from 'b.parquet'", { 'b.parquet': parquet(result) });
+  expect(formatResult(again, 'jsonl')).toBe(nested);
+  expect((await inDuckdb('parquet', parquet(result))).types.join(' ')).toBe(
+    'BIGINT BOOLEAN VARCHAR[] BIGINT[] BOOLEAN[] JSON JSON VARCHAR',
+  );
+});
+
+const days = { 'a.csv': 'd,n,p\n12/31/2024,1,0.10\n01/02/2024,2,0.25\n' };
+
+test.each([
+  ['sum(p)', 'DECIMAL(38,9)', '0.35'],
+  ['sum(p)::decimal(12, 2)', 'DECIMAL(38,2)', '0.35'],
+  ['avg(n)', 'DOUBLE', '1.5'],
+  ['sum(n) * 0.1', 'DOUBLE', '0.30000000000000004'],
+  ['count(*) > 1', 'BOOLEAN', 'true'],
+  ['sum(n > 1)', 'BIGINT', '1'],
+  ['cast(count(*) > 1 as integer)', 'BIGINT', '1'],
+  ['(count(*) > 1) + 0', 'BIGINT', '1'],
+  ['min(d)', 'DATE', '"2024-01-02"'],
+  ['date(min(d))', 'DATE', '"2024-01-02"'],
+  ['datetime(min(d))', 'TIMESTAMP', '"2024-01-02 00:00:00"'],
+  ['time(min(d))', 'TIME', '"00:00:00"'],
+  ["strftime('%d/%m/%Y', min(d))", 'VARCHAR', '"02/01/2024"'],
+  ["strftime('%Y-%m', min(d))", 'VARCHAR', '"2024-01"'],
+  ["json_object('n', max(n))", 'JSON', '{"n":2}'],
+])('%s is exported as %s', async (expression, type, json) => {
+  const result = await ask(`select ${expression} as v from 'a.csv'`, days);
+  expect((await inDuckdb('parquet', parquet(result))).types).toEqual([type]);
+  const again = await ask("select * from 'b.parquet'", { 'b.parquet': parquet(result) });
+  for (const one of [result, again]) expect(formatResult(one, 'jsonl')).toBe(`{"v":${json}}\n`);
+  if (type !== 'JSON') expect(typesOf(again)).toEqual(typesOf(result));
+});
+
+test('dates from files with different orders are not guessed', async () => {
+  const files = { ...days, 'b.csv': 'd\n31/12/2024\n01/02/2024\n' };
+  const union = "select d from 'a.csv' union all select d from 'b.csv'";
+  const result = await ask(union, files);
+  expect(() => parquet(result)).toThrow(/"d" is written as strings/);
+  const cast = await ask(`select cast(d as date) from (${union}) order by 1 limit 2`, files);
+  const { rows } = await inDuckdb('parquet', parquet(cast));
+  expect(rows.map(String)).toEqual(['2024-01-02', '2024-02-01']);
+});
+
+test('a result without types is exported with the bytes of release 0.3', () => {
+  const result = {
+    columns: ['s', 'i', 'r', 'wide', 'mixed', 'none'],
+    rows: [
+      ['01/02/2024', 1n, 0.1, 0.5, '[1]', null],
+      [null, 0n, 2n, 3n, 4n, null],
+    ],
+    decimals: new Map([[3, '0.50000000000000000001']]),
+  };
+  const files = [parquetOf(result, () => {}), utf8(formatResult(result, 'json'))];
+  expect(files.map((bytes) => hex(sha256(bytes)).slice(0, 16))).toEqual([
+    '9dc498ba59068ac2',
+    '79f511ae70d25c7a',
+  ]);
+});
