@@ -24,7 +24,7 @@ async function runOurs(query: TpchQuery, folder: string): Promise<number> {
     '--table',
     pair.join('='),
   ]);
-  const options = ['--api', 'embedded', '--nodes', '4', '--format', 'json'];
+  const options = ['--dialect', 'duckdb', '--api', 'embedded', '--nodes', '4', '--format', 'json'];
   const { output, peakMb } = await command(
     process.execPath,
     [main, 'sql', query.original, ...tables, ...options],

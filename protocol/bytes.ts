@@ -38,7 +38,15 @@ export function byteText(bytes: Uint8Array): string {
 /** Whether two byte strings are equal. Not constant time: never used on secrets. */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
+  let i = 0;
+  // Views pay off for long strings, such as the program in each receipt.
+  if (a.length >= 1_024) {
+    const x = new DataView(a.buffer, a.byteOffset, a.length);
+    const y = new DataView(b.buffer, b.byteOffset, b.length);
+    for (const end = a.length - 3; i < end; i += 4)
+      if (x.getInt32(i, true) !== y.getInt32(i, true)) return false;
+  }
+  for (; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
 }
 

@@ -165,7 +165,7 @@ export class CellCounter {
       (at - start > markerBytesMax || markerStarts[bytes[start]!] === 0)
     )
       this.#counts[cellKinds.text]!++;
-    else if (digits === 4 && at - start === 10 && this.#hasIsoDate && isEarlyIsoDate(bytes, start))
+    else if (digits === 4 && at - start === 10 && this.#hasIsoDate && isCommonIsoDate(bytes, start))
       this.#counts[cellKinds.moment]!++;
     else this.#countOther(bytes, start, at);
     return at;
@@ -181,7 +181,7 @@ export class CellCounter {
         this.#tally.evidence.examples.word !== undefined &&
         counts[kind]! > counts[cellKinds.number]! + counts[cellKinds.moment]! + surplusStrings;
     else if (kind === cellKinds.moment && end - start === 10)
-      this.#hasIsoDate ||= isEarlyIsoDate(bytes, start);
+      this.#hasIsoDate ||= isCommonIsoDate(bytes, start);
     return kind;
   }
 
@@ -216,8 +216,10 @@ export class CellCounter {
   }
 }
 
-/** Whether ten bytes that begin with a year are a date up to the 28th, which every month has. */
-function isEarlyIsoDate(bytes: Uint8Array, start: number): boolean {
+const monthDays = Uint8Array.of(0, 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31);
+
+/** Whether ten bytes that begin with a year are a date that every year has. */
+function isCommonIsoDate(bytes: Uint8Array, start: number): boolean {
   if (bytes[start]! <= zero || bytes[start + 4] !== minus || bytes[start + 7] !== minus)
     return false;
   const month = 10 * (bytes[start + 5]! - zero) + bytes[start + 6]! - zero;
@@ -228,6 +230,6 @@ function isEarlyIsoDate(bytes: Uint8Array, start: number): boolean {
     month > 0 &&
     month < 13 &&
     day > 0 &&
-    day < 29
+    day <= monthDays[month]!
   );
 }

@@ -57,6 +57,7 @@ import {
   type TurnView,
   type WaitingView,
 } from '../../api-schema/schemas.ts';
+import { backgroundCid } from '../../base/background-hash.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
@@ -482,7 +483,7 @@ function blobEndpoints(
   const putBlob: Client['putBlob'] = async (source, { keep, ...asking } = {}) => {
     const headers = { ...uploadHeaders(asking), 'blob-keep': String(keep === true) };
     if (source instanceof Uint8Array) {
-      const cid = blobCid(source);
+      const cid = await backgroundCid(source);
       if (!keep && !(await wanted([cid], source.length, asking))[0]) return cid;
       const put = () => call(transport, routes.putBlob, { body: source, headers }, asking);
       return named(await explained(transport, put, asking), cid);

@@ -1,8 +1,8 @@
 /** Runs and samples stages, each at most once, and as soon as its sources are done. */
 import { type Hex, joinBytes } from '../../../protocol/bytes.ts';
-import { lineEnds } from '../../../protocol/input/text.ts';
 import { fuelCallMax, valueBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../base/sql-error.ts';
+import { surveyText } from '../../reader/kernel.ts';
 import {
   type RowOrder,
   type Stage,
@@ -154,7 +154,7 @@ export class StageExecutor<Proof> {
       return {
         value: await this.#host.tryItem(parameters, item),
         bytes: item.length,
-        rows: lineEnds(item),
+        rows: surveyText(item).lines,
       };
     });
     return estimateOf(stage, await Promise.all(samples), input);

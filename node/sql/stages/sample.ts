@@ -75,15 +75,19 @@ function hashedRows(
         const row: number[] | null = rowCount < hashedRowsMax ? [] : null;
         for (let cell = 0; cell < shape.shown; cell++) {
           const end = at + cellBytes(view, at);
-          row?.push(
-            value.subarray(at, end).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 1),
-          );
+          row?.push(cellHash(value, at, end));
           at = end;
         }
         if (row !== null) rows.push(row);
       }
   }
   return { rows, rowCount };
+}
+
+function cellHash(value: Uint8Array, start: number, end: number): number {
+  let hash = 1;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ value[at]!, 0x01000193);
+  return hash;
 }
 
 /** See programs/runtime/sql/source/packed.h. */

@@ -1,6 +1,6 @@
 /** Reads the tables of a query into a network, and arranges one job or stages for it. */
 
-import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
+import { itemBytesMax, lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { limit } from '../../../base/async.ts';
 import { SqlError } from '../../../base/sql-error.ts';
@@ -42,7 +42,9 @@ export async function arrangeQuery(
   const startedAt = Date.now();
   const session = { ...given, gateway: limitedGateway(given.gateway) };
   const { sources, prefersOneJob, shrink } = opened;
-  const warming = inputs.length > 1 && !prefersOneJob ? warmUp(opened.engine, session) : null;
+  const fileBytes = inputs[0]!.files.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
+  const mayNeedStages = inputs.length > 1 || fileBytes > itemBytesMax;
+  const warming = mayNeedStages && !prefersOneJob ? warmUp(opened.engine, session) : null;
   const tables = await uploadTables(
     inputs,
     sources.map(({ data }) => data),
