@@ -145,8 +145,14 @@ export function distinctNames(columns: readonly string[]): string[] {
 
 function jsonLines(result: SqlResult): string[] {
   const keys = distinctNames(result.columns).map((name) => JSON.stringify(name));
+  // In the SQLite dialect, a recursive query can begin with a boolean and go on counting.
+  const hasOthers = (at: number): boolean =>
+    result.rows.some((row) => row[at] !== null && booleanOf(row[at]!) === null);
+  const types = result.types?.map((type, at) =>
+    type.name === 'boolean' && hasOthers(at) ? null : type,
+  );
   const textOf = (cell: Cell, at: number): string =>
-    jsonText(cell, result.types?.[at] ?? { name: 'unknown' });
+    jsonText(cell, types?.[at] ?? { name: 'unknown' });
   return result.rows.map((_, row) => {
     const members = rowTexts(result, row, textOf).map((text, at) => `${keys[at]}:${text}`);
     return `{${members.join(',')}}`;

@@ -1,6 +1,8 @@
 /** Converts the cells of a result column to the Parquet type that corresponds to its own. */
+
 import type { SchemaElement } from 'hyparquet-writer';
 import { utf8 } from '../../protocol/bytes.ts';
+import { infiniteWord } from '../reader/cells/words.ts';
 import { numberText } from './format.ts';
 import type { SqlValue } from './result.ts';
 import type { ResultType } from './result-types.ts';
@@ -21,9 +23,10 @@ export const stringType = { type: 'BYTE_ARRAY', converted_type: 'UTF8' } as cons
 const precision = 38;
 /**
  * The least places of a decimal without a cast. DuckDB rounds several files to the places of the first, so
- * they should not depend on the rows.
+ * they should not depend on the rows. More places would make products overflow there.
  */
-const defaultScale = 9;
+const defaultScale = 6;
+const doubleDigitsMax = 17;
 const dayMs = 86_400_000;
 
 export function exactText(cell: ExactCell): string | null {
@@ -44,8 +47,9 @@ export function parquetColumn(cells: readonly ExactCell[], type: ResultType): Pa
     return isWhole ? { type: schema, data } : null;
   };
   const clock = (kind: 'TIME' | 'TIMESTAMP', unit: 'MICROS' | 'NANOS'): ParquetColumn | null =>
-    column({ type: 'INT64', logical_type: { type: kind, unit, isAdjustedToUTC: false } }, (cell) =>
-      ticksOf(isoOf(cell, type), unit === 'MICROS' ? 6 : 9),
+    column(
+      { type: 'INT64', logical_type: { type: kind, unit, isAdjustedToUTC: false } },
+      (cell) => infinite(cell, 64n) ?? ticksOf(isoOf(cell, type), unit === 'MICROS' ? 6 : 9),
     );
   const json = (): ParquetColumn | null =>
     column({ type: 'BYTE_ARRAY', logical_type: { type: 'JSON' } }, (cell) =>
@@ -62,6 +66,11 @@ export function parquetColumn(cells: readonly ExactCell[], type: ResultType): Pa
           ? Number(cell)
           : null,
       );
+    case 'number':
+      return (
+        (cells.some((cell) => cell !== null) ? parquetColumn(cells, { name: 'integer' }) : null) ??
+        parquetColumn(cells, { name: 'real' })
+      );
     case 'decimal':
       return decimalColumn(cells, type.scale ?? defaultScale) ?? decimalColumn(cells, 0);
     case 'boolean':
@@ -69,7 +78,7 @@ export function parquetColumn(cells: readonly ExactCell[], type: ResultType): Pa
     case 'date':
       return column({ type: 'INT32', converted_type: 'DATE' }, (cell) => {
         const iso = isoOf(cell, type);
-        return iso && Date.parse(iso) / dayMs;
+        return iso === null ? Number(infinite(cell, 32n)) || null : Date.parse(iso) / dayMs;
       });
     case 'time':
       return clock('TIME', 'MICROS') ?? clock('TIME', 'NANOS');
@@ -83,6 +92,12 @@ export function parquetColumn(cells: readonly ExactCell[], type: ResultType): Pa
     case 'unknown':
       return null;
   }
+}
+
+/** An infinite date or timestamp is the largest integer of its type, as in DuckDB. Otherwise null. */
+function infinite(cell: SqlValue, bits: bigint): bigint | null {
+  if (typeof cell !== 'string' || !infiniteWord.test(cell)) return null;
+  return (cell[0] === '-' ? -1n : 1n) * (2n ** (bits - 1n) - 1n);
 }
 
 /** The ticks since 1970, or for a time since midnight; null if they would round the fraction. */
@@ -125,7 +140,8 @@ function listColumn(cells: readonly ExactCell[], type: ResultType): ParquetColum
   if (/json|nested|list/.test(name)) return null;
   const elementOf = (token: string): ExactCell => {
     if (/^-?\d+$/.test(token)) return BigInt(token);
-    if (name === 'decimal' && /^-?\d+\.\d+$/.test(token)) return { digits: token };
+    const isLong = token.replace(/^[-0.]+|\./g, '').length > doubleDigitsMax;
+    if ((name === 'decimal' || isLong) && /^-?\d+\.\d+$/.test(token)) return { digits: token };
     return name === 'boolean' && /^[tf]/.test(token) ? token : JSON.parse(token);
   };
   const lists: ExactCell[][] = [];

@@ -10,6 +10,7 @@ const letters = {
   integer: 'I',
   decimal: 'N',
   real: 'R',
+  number: 'M',
   boolean: 'B',
   date: 'D',
   time: 'C',
@@ -23,7 +24,7 @@ export type ResultTypeName = keyof typeof letters;
 
 /** The type that the planner expects. In the SQLite dialect, a cell can still have another. */
 export type ResultType = {
-  /** `nested` has objects or lists as JSON text, perhaps beside plain strings. */
+  /** A `number` is an integer or a real. `nested` has objects or lists as JSON text, perhaps beside plain strings. */
   readonly name: ResultTypeName;
   /** For a date or timestamp: the order of day, month and year in its cells. */
   readonly order?: DateOrder | undefined;

@@ -7,7 +7,7 @@ import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../read
 import { nameKey } from '../reader/column-names.ts';
 import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
-import { withExportedType } from '../reader/exported.ts';
+import { exportedTypes, withExportedType } from '../reader/exported.ts';
 import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
@@ -91,9 +91,13 @@ export function tableReader(
   const { named, readsAll } = namesIn(query);
   const isProjected =
     readerFeatures(versions).projection && !readsAll && options.allColumns !== true;
+  /** The columns that some file other than an export has. */
+  const inferred = new Set<number>();
   const decided = (): readonly DecidedColumn[] =>
     readerFeatures(versions).nestedColumns
-      ? table.decided().map(withExportedType).map(withNesting)
+      ? table
+          .decided()
+          .map((one, at) => withNesting(inferred.has(at) ? one : withExportedType(one)))
       : table.decided();
   let isPartial = false;
   return {
@@ -116,7 +120,11 @@ export function tableReader(
       isPartial ||= columns.isPartial;
       return { columns: columns.evidence(), notes };
     },
-    add: (file) => table.add(file),
+    add: (file) => {
+      table.add(file);
+      for (const [at, evidence] of file.columns.entries())
+        if (evidence !== null && exportedTypes(evidence).length === 0) inferred.add(at);
+    },
     table: () => ({
       columns: decided(),
       nulls: [...table.nulls].sort(),

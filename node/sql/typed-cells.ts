@@ -19,7 +19,7 @@ const isoForms: Readonly<Record<string, RegExp>> = {
 export function isoOf(cell: SqlValue, { name, order }: ResultType): string | null {
   const form = isoForms[name];
   const moment = form && typeof cell === 'string' ? readMoment(cell.trim(), order) : null;
-  const key = moment && momentKey(moment, order);
+  const key = moment && momentKey({ ...moment, custom: order ? moment.custom : null }, order);
   if (key === null || !form!.test(key)) return null;
   return name === 'timestamp' && !key.includes(':') ? `${key} 00:00:00` : key;
 }

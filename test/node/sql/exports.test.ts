@@ -43,7 +43,7 @@ async function inDuckdb(extension: string, content: Files[string]) {
 /** The name, the type here and in DuckDB, and cells of which the first shows the notation. */
 const columns = [
   ['n', 'integer', 'BIGINT', ['-7', '9223372036854775807', '0']],
-  ['price', 'decimal', 'DECIMAL(38,9)', ['0.10', '-0.30', '12', '1234567890123456789.25']],
+  ['price', 'decimal', 'DECIMAL(38,6)', ['0.10', '-0.30', '12', '1234567890123456789.25']],
   ['x', 'real', 'DOUBLE', ['1e-300', '2', '0.30000000000000004']],
   ['ok', 'boolean', 'BOOLEAN', ['yes', 'no', 'TRUE']],
   ['us', 'date', 'DATE', ['12/31/2024', '01/02/2024', '03/04/1901']],
@@ -101,7 +101,7 @@ test('booleans and nested values survive JSON and Parquet, and strings stay stri
 const days = { 'a.csv': 'd,n,p\n12/31/2024,1,0.10\n01/02/2024,2,0.25\n' };
 
 test.each([
-  ['sum(p)', 'DECIMAL(38,9)', '0.35'],
+  ['sum(p)', 'DECIMAL(38,6)', '0.35'],
   ['sum(p)::decimal(12, 2)', 'DECIMAL(38,2)', '0.35'],
   ['avg(n)', 'DOUBLE', '1.5'],
   ['sum(n) * 0.1', 'DOUBLE', '0.30000000000000004'],
@@ -132,6 +132,34 @@ test('dates from files with different orders are not guessed', async () => {
   const cast = await ask(`select cast(d as date) from (${union}) order by 1 limit 2`, files);
   const { rows } = await inDuckdb('parquet', parquet(cast));
   expect(rows.map(String)).toEqual(['2024-01-02', '2024-02-01']);
+});
+
+test.each([
+  ["d || ' 10:00'", 'd\n31/12/2024\n01/02/2024\n'],
+  ['d', 'd\n12.31.2024\n03.04.2024\n'],
+])('the order of one file is not applied to %s of another', async (value, text) => {
+  const first = text.includes('.') ? 'd\n31/12/2024\n' : 'd\n12/31/2024\n';
+  const query = `select d from 'a.csv' union all select ${value} from 'b.csv'`;
+  const result = await ask(query, { 'a.csv': first, 'b.csv': text });
+  expect(() => parquet(result)).toThrow(/is written as strings/);
+});
+
+test('strings in an export are still conditions, and are still refused as dates', async () => {
+  const result = await ask("select * from 'a.csv'", {
+    'a.csv': 'id,ok,d\n1,Y,01/02/2024\n2,N,02/01/2024\n',
+  });
+  const files = { 'b.parquet': parquet(result) };
+  expect((await ask("select id from 'b.parquet' where ok", files)).rows).toEqual([[1n]]);
+  await expect(ask("select max(d) from 'b.parquet'", files)).rejects.toThrow(/--date-format/);
+});
+
+test('infinite dates, computed integers and long list elements keep their values', async () => {
+  const text =
+    '{"d":"2024-01-31","n":1,"l":[1234567890123456789.25]}\n{"d":"infinity","n":2,"l":null}\n';
+  const result = await ask("select d, floor(n) n, l from 'a.jsonl'", { 'a.jsonl': text });
+  expect((await inDuckdb('parquet', parquet(result))).types).toEqual(['DATE', 'BIGINT', 'JSON']);
+  const again = await ask("select * from 'b.parquet'", { 'b.parquet': parquet(result) });
+  expect(formatResult(again, 'jsonl')).toBe(text);
 });
 
 test('a result without types is exported with the bytes of release 0.3', () => {

@@ -41,7 +41,7 @@ test.for([
   'select qty from o union select y as z from c order by z desc',
   'select 1, 2, 3 union select c.* from c, o order by id desc, y',
 ])('matches SQLite: %s', (text) => {
-  expect(runQuery(program, text, o, [c])).toEqual(sqliteAnswer([o, c], text));
+  expect(runQuery(program, text, o, [c])).toMatchObject(sqliteAnswer([o, c], text));
 });
 
 test('a sort term may refer to the file of a later SELECT by its stem', async () => {

@@ -14,11 +14,15 @@ export function resultType(value: TypedExpr, isStrict: boolean): ResultType {
   if (value.isJsonText) return { name: 'json' };
   // SQLite computes with doubles where only literals have a fraction.
   if (kind === 'constant' && !isStrict) return { name: 'real' };
+  if (kind === 'real' && value.hasIntegers && !isStrict) return { name: 'number' };
   const name = nameOf(strictType(value));
   if (name === 'list') return { name, element: nameOf(element!) };
   if (name === 'decimal') return { name, scale };
   if (kind !== 'moment') return { name };
   // A column that unites files with different orders has no single one.
   const orders = dateOrders.filter((one) => origins.some(({ notation }) => notation === one));
-  return { name, order: orders.length > 1 ? undefined : (orders[0] ?? value.order) };
+  return {
+    name,
+    order: orders.length > 1 || value.hasMixedOrders ? undefined : (orders[0] ?? value.order),
+  };
 }

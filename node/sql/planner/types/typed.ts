@@ -50,6 +50,8 @@ export type TypedExpr = {
   /** For a moment, or a string that begins with one: whether it is a time without a date, and how its file writes dates. */
   readonly isTime?: boolean | undefined;
   readonly order?: DateOrder | undefined;
+  /** Whether it unites values that `order` may not apply to. */
+  readonly hasMixedOrders?: boolean | undefined;
   /** For a moment: whether it is a date without a time. */
   readonly isDate?: boolean | undefined;
   /** Whether it is a timestamp from a cast or a function of DuckDB. Dates beside it become timestamps. */
@@ -251,6 +253,12 @@ export function commonType(values: readonly TypedExpr[]): TypedExpr {
     isCleaned: values.every(({ isCleaned, origins }) => isCleaned || origins.length === 0),
     isTime,
     order,
+    hasMixedOrders: present.some(
+      (one) =>
+        one.hasMixedOrders ||
+        (one.order ? one.order !== order : !isMoment(one) && one.literal === undefined),
+    ),
+    isJsonText: present.length > 0 && present.every(({ isJsonText }) => isJsonText),
     isDate: values.some(isMoment) && values.filter(isMoment).every(({ isDate }) => isDate),
     isTruth: present.every(({ isTruth, kind }) => isTruth || kind === 'boolean'),
     hasIntegers: present.some(
