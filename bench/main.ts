@@ -24,6 +24,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   start: async () => (await import('./start.ts')).start,
   python: async () => (await import('./python.ts')).python,
   sql: async () => (await import('./sql.ts')).sql,
+  workbook: async () => (await import('./workbook.ts')).workbookReading,
   compiling: async () => (await import('./compiling.ts')).compiling,
   noise: async () => (await import('./noise.ts')).inputNoise,
   errors: async () => (await import('./errors.ts')).errorRates,

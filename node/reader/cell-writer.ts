@@ -1,4 +1,4 @@
-/** Turns the typed values of JSON and Parquet into cells, and counts them. */
+/** Turns the typed values of JSON, Parquet and sheets into cells, and counts them. */
 
 import { utf8 } from '../../protocol/bytes.ts';
 import { CellCounter } from './cell-counter.ts';
@@ -15,6 +15,9 @@ export class TallyingWriter implements CellWriter {
   readonly #strings: CellCounter;
   readonly #numbers: CellCounter;
   readonly #hasOwnNulls: boolean;
+  /** The numbers of decimal places in the text cells of a sheet, and whether one has a trailing zero. */
+  readonly #textScales = new Set<number>();
+  #hasTrailingZero = false;
 
   /** @param hasOwnNulls - Whether the user has named the NULL markers, which then apply to strings. */
   constructor(index: number, tally: CellTally, hasOwnNulls: boolean) {
@@ -44,7 +47,41 @@ export class TallyingWriter implements CellWriter {
     return cell;
   }
 
+  /**
+   * A text cell of a sheet. People type numbers into these, so it counts as a number unless that loses
+   * its spelling. A trailing zero is lost only if the column has no fixed number of decimal places.
+   */
+  sheetText(text: string): string {
+    const tally = this.#tally;
+    const { counts } = tally.evidence;
+    const numbers = counts[cellKinds.number];
+    const cell = this.#count(escapeCell(text), this.#numbers);
+    if (counts[cellKinds.number] === numbers) return cell;
+    tally.note('numberAsText', text);
+    if (/[.,]/.test(text)) tally.note('separatedText', text);
+    const fraction = /^\d+\.(\d+)$/.exec(text)?.[1];
+    if (fraction !== undefined) this.#textScales.add(fraction.length);
+    this.#hasTrailingZero ||= fraction?.at(-1) === '0';
+    if (/^(\+|\d+e)\d+$/i.test(text) || (this.#hasTrailingZero && this.#textScales.size > 1))
+      tally.note('spelledText', text);
+    return cell;
+  }
+
+  /** A time or a duration, as `-?hours:mm:ss[.fff]`. In a column of numbers, it is its hours. */
+  clock(text: string): string {
+    if (isNumeric(this.#tally.given.type)) {
+      const parts = text.split(':').map((part) => Math.abs(Number(part)));
+      const hours = parts.reduceRight((sum, part) => sum / 60 + part);
+      return this.number(`${text[0] === '-' ? '-' : ''}${Number(hours.toPrecision(15))}`);
+    }
+    if (!/^([01]\d|2[0-3]):/.test(text)) this.#tally.note('duration', text);
+    if (text[2] !== ':') this.#tally.note('unsortedDuration', text);
+    return this.#count(text, this.#numbers);
+  }
+
   number(text: string): string {
+    if (this.#tally.evidence.examples.declaredPoint === undefined && text.includes('.'))
+      this.#tally.note('declaredPoint', text);
     return this.#count(text, this.#numbers);
   }
 

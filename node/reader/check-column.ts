@@ -134,6 +134,19 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
       examples.mayBeList,
       `which is read as a number with a decimal comma; if it is a list, add --type ${shellWord(name)}=text`,
     );
+  if (isNumeric(type) && examples.numberAsText) {
+    // The points of number cells say little about a comma that someone has typed.
+    const doubted = examples.declaredPoint && examples['ambiguous,'];
+    add(
+      doubted,
+      'which is a text cell, and whose comma is read as a thousands separator; if that is wrong, correct the cell',
+    );
+    if (given.type === undefined && !doubted)
+      add(
+        examples.numberAsText,
+        `which is a text cell but is read as a number; for strings, add --type ${shellWord(name)}=text`,
+      );
+  }
   if (isNumeric(type))
     add(
       examples.doubtedPoint,

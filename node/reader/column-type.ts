@@ -78,7 +78,8 @@ export function withNesting(column: DecidedColumn): DecidedColumn {
 function decideType(name: string, evidence: ColumnEvidence, given: GivenColumn): TypeDecision {
   const { examples, counts } = evidence;
   const family = familyOf(evidence, given.type);
-  if (family === null) return { type: 'text' };
+  if (family === null || (family === 'time' && examples.duration && !given.type))
+    return { type: 'text' };
   const accepted: readonly CellTrait[] = families[family];
   const stray = valueTraits.find((trait) => examples[trait] && !accepted.includes(trait));
   if (stray !== undefined) {
@@ -126,6 +127,7 @@ function numberType(
   const asNumbers = `--type ${shellWord(name)}=${examples.fraction || huge ? 'decimal' : 'integer'}`;
   const code =
     examples.code ??
+    examples.spelledText ??
     (examples.amount ? undefined : examples.mayBeCode) ??
     (examples.fraction || examples['ambiguous.'] || declaredDecimal ? undefined : huge);
   if (code && given === undefined)

@@ -7,7 +7,6 @@ import { type DecidedColumn, decideColumn } from './column-type.ts';
 import { dateOrderOf, type ReadOptions } from './options.ts';
 import type { PathColumn } from './path-columns.ts';
 import { emptyString, escapeCell } from './rows.ts';
-import type { CellWriter } from './source.ts';
 import {
   addEvidence,
   CellTally,
@@ -64,13 +63,15 @@ export class FileColumns {
   /** The current row for messages; 0 before the first. */
   position = 0;
   unit: 'line' | 'row' = 'line';
+  /** Names a row or one of its cells, in a format that has addresses. */
+  address: ((position: number, index?: number) => string) | undefined;
   /** The cells that come from the file's path, by column. */
   readonly pathCells: (Uint8Array | undefined)[] = [];
   readonly #pending: PathColumn[];
   readonly #path: string;
   readonly #options: ReadOptions;
   readonly #tallies: CellTally[] = [];
-  readonly #writers: CellWriter[] = [];
+  readonly #writers: TallyingWriter[] = [];
 
   constructor(
     path: string,
@@ -85,8 +86,11 @@ export class FileColumns {
     this.#options = options;
   }
 
-  readonly place = (): string =>
-    this.position === 0 ? this.#path : `${this.unit} ${this.position} of ${this.#path}`;
+  /** @param index - The column, if the place is a cell. */
+  place(index?: number, position: number = this.position): string {
+    if (position === 0) return this.#path;
+    return `${this.address?.(position, index) ?? `${this.unit} ${position}`} of ${this.#path}`;
+  }
 
   /** Finds or adds columns. Those of the path follow the first that the file names, and yield to them. */
   indexesOf(names: readonly string[]): readonly number[] {
@@ -107,11 +111,11 @@ export class FileColumns {
     return (this.#tallies[index] ??= new CellTally(
       givenFor(this.names.all[index]!, this.#options),
       this.nulls,
-      () => ({ place: this.place(), line: this.position }),
+      () => ({ place: this.place(index), line: this.position }),
     ));
   }
 
-  writer(index: number): CellWriter {
+  writer(index: number): TallyingWriter {
     return (this.#writers[index] ??= new TallyingWriter(
       index,
       this.tally(index),

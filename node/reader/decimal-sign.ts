@@ -7,11 +7,13 @@ import { type ColumnEvidence, currencyOf } from './tally.ts';
  * decide, or else the custom for the delimiter. Other columns never supply a sign: they can only cast
  * doubt on the custom, or confirm it.
  * @param delimiter - Null for a format whose numbers always have a point.
+ * @param typedCells - Whether a number that the file stores as one rules out a decimal comma.
  */
 export function settleDecimalSigns(
   columns: readonly ColumnEvidence[],
   delimiter: string | null,
   given: DecimalSign | undefined,
+  typedCells: boolean,
 ): void {
   const isShown = (sign: DecimalSign): boolean =>
     columns.some(({ examples }) => examples[`clear${sign}`] && examples.amount && !examples.text);
@@ -24,9 +26,12 @@ export function settleDecimalSigns(
   for (const { examples } of columns) {
     const point = examples['clear.'];
     const comma = examples['clear,'];
-    const stated = delimiter === null && !examples.formatted ? undefined : given;
+    const written = examples.separatedText ?? examples.formatted;
+    const stated = delimiter === null && !written ? undefined : given;
     const contrary = stated === ',' ? point : (stated ?? point) && comma;
     if (contrary) examples.mixedSigns = contrary;
+    if (typedCells && examples.declaredPoint && (comma || stated === ','))
+      examples.mixedSigns = comma ?? written!;
     if (comma && /^\d+,\d+$/.test(comma.text) && !stated && (delimiter === ',' || hasPoints))
       examples.mayBeList = comma;
     const cell = examples['ambiguous,'] ?? examples['ambiguous.'];

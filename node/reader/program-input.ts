@@ -2,12 +2,17 @@
 import { programForm } from '../../protocol/input/form.ts';
 import { filesInput, type InputFile, type JobInput } from '../program/input.ts';
 
-/** Loads the reader of tables only for a program that needs it. @throws SqlError, ProgramError */
+/**
+ * Loads the reader of tables only for a program that needs it.
+ * @param typedCells - False for version 2 of that reader.
+ * @throws SqlError, ProgramError
+ */
 export async function programInput(
   program: Uint8Array,
   files: readonly InputFile[],
+  typedCells = true,
 ): Promise<JobInput> {
   const form = programForm(program);
   if (form.kind !== 'rows-2') return filesInput(files);
-  return (await import('./program-rows.ts')).typedRowsInput(files, form.columns ?? {});
+  return (await import('./program-rows.ts')).typedRowsInput(files, form.columns ?? {}, typedCells);
 }

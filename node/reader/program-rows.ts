@@ -50,6 +50,8 @@ type PlacedRows = { readonly chunk: Uint8Array; readonly lines: readonly number[
 
 type ExaminedFile = {
   readonly table: TableColumns;
+  /** The row numbers of a sheet do not count the line breaks in its cells. */
+  readonly isSheet: boolean;
   readonly notes: readonly string[];
   readonly rows: Iterable<PlacedRows> | AsyncIterable<PlacedRows>;
 };
@@ -62,15 +64,21 @@ type TypedRowsSummary = {
 };
 
 /** @throws SqlError SQL_TABLE if the files are not those of a table */
-export function typedRowsInput(found: readonly InputFile[], columns: TypedColumns): JobInput {
+export function typedRowsInput(
+  found: readonly InputFile[],
+  columns: TypedColumns,
+  typedCells: boolean,
+): JobInput {
   const { files, notes } = tableFiles(found);
-  return cutterInput(files, (job) => typedRowsCutter(files, columns, job, notes));
+  return cutterInput(files, (job) =>
+    typedRowsCutter(files, columns, { ...job, typedCells }, notes),
+  );
 }
 
 function typedRowsCutter(
   files: readonly InputFile[],
   columns: TypedColumns,
-  job: InputOf,
+  job: InputOf & Pick<FileRequest, 'typedCells'>,
   skipped: readonly string[],
 ): FileCutter<TypedRowsSummary> {
   const reading = programReading(columns, job.parameters);
@@ -80,7 +88,7 @@ function typedRowsCutter(
   const request: FileRequest = { ...job, options, named, receiver: 'program' };
   const taken: TypedRowsSummary[] = [];
   return {
-    form: ['rows-2', reading, cut],
+    form: ['rows-2', reading, cut, job.typedCells],
     isNumbered: false,
     context: (file) => JSON.stringify(pathColumns(file, named)),
     cut: (file, keep) =>
@@ -192,7 +200,7 @@ async function examineFile(file: InputFile, request: FileRequest): Promise<Exami
     for await (const chunk of readFile(file, layout, { ...request, onRow, onRead: undefined }).rows)
       yield { chunk, lines: lines.splice(0) };
   }
-  return { table, notes, rows: held ?? again() };
+  return { table, isSheet: columns.address !== undefined, notes, rows: held ?? again() };
 }
 
 function programCell(cell: string, column: TypedColumn, nulls: ReadonlySet<string>): string {
@@ -201,7 +209,7 @@ function programCell(cell: string, column: TypedColumn, nulls: ReadonlySet<strin
 }
 
 async function writeItems(
-  { table, rows }: ExaminedFile,
+  { table, isSheet, rows }: ExaminedFile,
   columns: readonly TypedColumn[],
   rule: CutRule,
   keep: KeepItem,
@@ -233,7 +241,7 @@ async function writeItems(
       );
       // Empty lines stand for lines without data, so a row of one NULL needs a tab.
       const gap = Math.max(0, line - nextLine);
-      nextLine += gap + cells.join('').split('\n').length;
+      nextLine += gap + (isSheet ? 1 : cells.join('').split('\n').length);
       return `${'\n'.repeat(gap)}${recordOf(cells) || '\t'}\n`;
     });
     pending = pending.slice(records.length);

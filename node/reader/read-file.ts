@@ -27,6 +27,7 @@ import { surveyText } from './kernel.ts';
 import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
+import { decodeText } from './rows.ts';
 import type { FormatContext, RowChunks, SeekableFile } from './source.ts';
 
 /** Parquet and Excel files have their index at the end, so a stream of one is held in memory. */
@@ -39,6 +40,8 @@ export type FileRequest = Pick<InputOf, 'signal' | 'onRead'> & {
   readonly named?: ReadonlySet<string>;
   /** Whether the columns that are not `named` may be left out. */
   readonly isProjected?: boolean;
+  /** False for version 2, which reads a sheet as CSV and markup as text. Default: true. */
+  readonly typedCells?: boolean;
   /** Column names that help to recognize the header row. */
   readonly expected?: readonly string[];
   /** Receives the line or row number of each row, before the chunk that contains it. */
@@ -93,6 +96,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
       own.filter((one) => one !== null),
       delimiter,
       options.decimal,
+      request.typedCells ?? true,
     );
     const known = layout.names.length;
     const nameAt = (index: number): string => JSON.stringify(columns.names.all[index]);
@@ -122,7 +126,7 @@ async function* formatRows(
   source: FormatContext,
   csv: CsvRequest,
 ): AsyncGenerator<Uint8Array, string | null, undefined> {
-  const { options } = request;
+  const { options, typedCells = true } = request;
   const content = await openContent(file, request);
   if (content.format === 'text') {
     const [start, texts] = await peeked(
@@ -133,6 +137,11 @@ async function* formatRows(
       }),
       jsonTestBytes,
     );
+    if (typedCells && options.delimiter === undefined && isMarkup(start))
+      throw new SqlError(
+        'SQL_TABLE',
+        `${file.path} is an HTML or XML document, which is not supported: open it in a spreadsheet program, and save it as .xlsx or CSV; if it is delimited text, add --delimiter`,
+      );
     if (!startsLikeJson(start)) return yield* csvRows(texts, csv);
     csv.columns.mayGrow = true;
     yield* jsonRows(texts, source);
@@ -142,13 +151,23 @@ async function* formatRows(
   if (content.format === 'Parquet')
     yield* (await import('./parquet/parquet.ts')).parquetRows(content.file, source);
   else {
-    const sheet = (await import('./xlsx.ts')).sheetAsCsv(content.file, options.sheet, source);
-    yield* csvRows(sheet, {
-      ...csv,
-      options: { ...options, delimiter: ',', quote: '"', escape: '"' },
-    });
+    const { readSheet, sheetAsCsv } = await import('./xlsx.ts');
+    const sheet = await readSheet(content.file, options.sheet, source);
+    if (typedCells) yield* (await import('./sheet-rows.ts')).sheetRows(sheet, csv);
+    else
+      yield* csvRows(sheetAsCsv(sheet), {
+        ...csv,
+        options: { ...options, delimiter: ',', quote: '"', escape: '"' },
+      });
   }
   return null;
+}
+
+/** Web applications export such files as `.xls`. A header row like `<DATE>,<TIME>` is not markup. */
+function isMarkup(start: Uint8Array): boolean {
+  const text = decodeText(start.subarray(0, jsonTestBytes)).trimStart();
+  if (/^(<\?xml\s|<!doctype\s|<html[\s>]|MIME-Version: )/i.test(text)) return true;
+  return /^<[a-z!][^<>]*>(?![,;|\t])/i.test(text) && /<\/[\w:]+>/.test(text);
 }
 
 type OpenedContent =

@@ -20,6 +20,12 @@ export type CellTrait =
   /** Any other text, and a second one that differs. */
   | ('word' | 'otherWord')
   | (Nesting | 'declaredString')
+  /** A number with a fraction that the file stores as a number, so that its point is certain. */
+  | 'declaredPoint'
+  /** Text cells of a sheet that are numbers: any; with a point or comma; in a spelling that would be lost. */
+  | ('numberAsText' | 'separatedText' | 'spelledText')
+  /** Durations that are not times of day, and those among them that do not sort as strings. */
+  | ('duration' | 'unsortedDuration')
   | 'irregularQuotes'
   | 'fromPath'
   /** The example's text is the reason. */

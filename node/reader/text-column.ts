@@ -24,6 +24,13 @@ export function remark(cell: ExampleCell | undefined, reason: string): CellRemar
   return cell && [cell, reason];
 }
 
+function durationRemark(name: string, cell: ExampleCell | undefined): CellRemark | undefined {
+  return remark(
+    cell,
+    `which is a duration and is read as a string: for hours, add --type ${shellWord(name)}=real`,
+  );
+}
+
 /** @param handled - Cells that the query tests for, or that an option names. */
 export function textRefusal(
   column: DecidedColumn,
@@ -38,6 +45,11 @@ export function textRefusal(
   // ISO dates work as strings, if the query takes care of the only other cell.
   const isSafeDate =
     isFiltered && !examples.otherWord && !localDate && !number && !unreadValue(column);
+  if (examples.duration && !obstacle) {
+    if (demand === 'order') return durationRemark(name, examples.unsortedDuration);
+    if (demand === 'arithmetic' || demand === 'number')
+      return durationRemark(name, examples.duration);
+  }
   switch (demand) {
     case 'lowest':
     case 'zoneless':
@@ -90,7 +102,8 @@ export function textRefusal(
 
 /** The warning for a text column that is sorted, although some of its cells look like values. */
 export function sortWarning(column: DecidedColumn): CellRemark | undefined {
-  const { word, otherWord, dateLike, numberString } = column.evidence.examples;
+  const { word, otherWord, dateLike, numberString, duration } = column.evidence.examples;
+  if (duration) return durationRemark(column.name, duration);
   if (word === undefined)
     return remark(
       numberString,
@@ -103,6 +116,7 @@ export function sortWarning(column: DecidedColumn): CellRemark | undefined {
 
 /** Codes sort well as strings. 1 200, (50) and USD 10 do not. */
 function resemblesAmounts({ evidence: { examples } }: DecidedColumn): boolean {
+  if (examples.spelledText && !examples.declaredPoint && !examples.formatted) return false;
   if (examples.fraction || examples.currency) return true;
   return /^(\(?\d{1,3}( \d{3})?\)?|\d+-|.*,.*)$/.test(examples.formatted?.text ?? '');
 }

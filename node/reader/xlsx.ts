@@ -1,28 +1,23 @@
-/** Converts one sheet of an Excel workbook to CSV, which is then read like any other CSV file. */
-import { zipSync } from 'fflate';
-import { readSheet } from 'read-excel-file/universal';
+/** Chooses one sheet of an Excel workbook, and reads its cells. */
 import { utf8 } from '../../protocol/bytes.ts';
 import { SqlError } from '../base/sql-error.ts';
 import type { SeekableFile } from './source.ts';
-import { rewrittenRows, type SheetSource, sharedStringsOf } from './workbook/cells.ts';
+import { readCells, type SheetCells, type SheetSource, sharedStringsOf } from './workbook/cells.ts';
 import { openWorkbook, type Sheet, tooLarge, type Workbook, xmlText } from './workbook/workbook.ts';
-import { damaged } from './workbook/zip.ts';
 
 /** The XML of the sheet and its shared strings, which are held in memory. */
 const xmlBytesMax = 128 * 2 ** 20;
-/** The CSV is held in memory until the width of the sheet is known. */
-const csvLengthMax = 128 * 2 ** 20;
 /** Larger sheets, and the sheets after this many, are assumed to have data. */
 const probedBytesMax = 2 ** 20;
 const probedSheetsMax = 100;
 const namedSheetsMax = 20;
 
 /** @throws SqlError SQL_TABLE, INPUT_TOO_LARGE; ClientError INPUT_DAMAGED */
-export async function* sheetAsCsv(
+export async function readSheet(
   file: SeekableFile,
   sheet: string | undefined,
   source: SheetSource,
-): AsyncGenerator<Uint8Array> {
+): Promise<SheetCells> {
   const { path } = source;
   const book = await openWorkbook(file, path);
   const chosen =
@@ -33,28 +28,16 @@ export async function* sheetAsCsv(
       path,
       `${xmlBytesMax / 2 ** 20} MiB for the decompressed XML of a sheet and its strings`,
     );
-  const strings = shared?.bytes ? sharedStringsOf(xmlText(await shared.read()), path) : [];
-  const lines: { readonly text: string; readonly cells: number }[] = [];
-  let width = 0;
-  let length = 0;
-  for (const { xml, rowsBefore } of rewrittenRows(
-    xmlText(await chosen.part.read()),
-    strings,
-    book,
-    source,
-  ))
-    for (const row of await rowsOf(xml, path)) {
-      while (lines.length < rowsBefore) lines.push({ text: '', cells: 1 });
-      const text = row.map((cell, at) => csvCell(`${cell ?? ''}`, at)).join(',');
-      lines.push({ text, cells: row.length });
-      width = Math.max(width, row.length);
-      length += text.length;
-      if (length > csvLengthMax)
-        throw tooLarge(path, `${csvLengthMax / 2 ** 20} MiB for the text of a sheet`);
-    }
+  const strings = sharedStringsOf(shared?.bytes ? xmlText(await shared.read()) : '', path);
+  const xml = xmlText(await chosen.part.read());
+  return readCells({ name: chosen.name, xml }, strings, book, source);
+}
+
+/** Version 2 of the reader reads a sheet as this CSV file. */
+export async function* sheetAsCsv(sheet: SheetCells): AsyncGenerator<Uint8Array> {
   let chunk = '';
-  for (const { text, cells } of lines) {
-    chunk += `${text}${','.repeat(width - cells)}\n`;
+  for (let row = 1; row <= sheet.height; row++) {
+    chunk += `${sheet.row(row).map(csvCell).join(',')}\n`;
     if (chunk.length < 65_536) continue;
     yield utf8(chunk);
     chunk = '';
@@ -104,22 +87,4 @@ async function defaultSheet({ sheets }: Workbook, { path, note }: SheetSource): 
       `only the sheet ${namesOf([chosen])} is read, not ${namesOf(others)}; choose a sheet with --sheet`,
     );
   return chosen;
-}
-
-/** Reads checked and rewritten rows, by passing them to the library as a workbook of their own. */
-function rowsOf(xml: string, path: string): Promise<readonly (readonly unknown[])[]> {
-  const type = 'http://schemas.openxmlformats.org/officeDocument/2006/relationships/worksheet';
-  const parts = {
-    'xl/workbook.xml': utf8('<sheets><sheet name="1" id="1"/></sheets>'),
-    'xl/_rels/workbook.xml.rels': utf8(
-      `<Relationships><Relationship Id="1" Type="${type}" Target="1.xml"/></Relationships>`,
-    ),
-    'xl/1.xml': utf8(xml),
-  };
-  const options = { trim: false, parseNumber: (text: string): string => text };
-  return readSheet(zipSync(parts, { level: 0, mtime: '2000-01-01' }), 1, options).catch(
-    (cause: unknown) => {
-      throw damaged(path, cause);
-    },
-  );
 }

@@ -5,6 +5,7 @@ import { SqlError } from '../base/sql-error.ts';
 import { TableColumns } from '../reader/columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { splitRows, unescapeCell } from '../reader/rows.ts';
+import { readerFeatures } from './features.ts';
 import type { SqlSource } from './job.ts';
 import { lowerQuery } from './planner/lower.ts';
 import { parseStatement, type SqlQuery } from './planner/parse.ts';
@@ -75,10 +76,16 @@ export async function firstRows(
 ): Promise<Uint8Array> {
   const options = { ...request.options, ...request.query.reading };
   const table = new TableColumns(options);
+  const { typedCells } = readerFeatures(request);
   const rows: string[][] = [];
   for (const file of openReader(request).select(files).files) {
     if (rows.length === count) break;
-    const opened = readFile(file, table.layout(), { options, signal, receiver: 'query' });
+    const opened = readFile(file, table.layout(), {
+      options,
+      signal,
+      typedCells,
+      receiver: 'query',
+    });
     for await (const chunk of opened.rows) {
       for (const row of splitRows(chunk).slice(0, count - rows.length)) rows.push(row);
       if (rows.length === count) break;

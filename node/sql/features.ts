@@ -33,6 +33,8 @@ export type PlannerFeatures = {
   readonly reshaping: boolean;
   /** Corrects overflow, `round`, and comparisons of JSON fields and codes, and avoids slow outer joins. */
   readonly corrections: boolean;
+  /** Lets each `read_xlsx` of a query name its own sheet. */
+  readonly sheets: boolean;
 };
 
 export type ReaderFeatures = {
@@ -42,6 +44,8 @@ export type ReaderFeatures = {
   readonly projection: boolean;
   /** Marks the columns of lists and other nested values. */
   readonly nestedColumns: boolean;
+  /** Keeps the types of a sheet's cells instead of reading it as CSV, and refuses HTML and XML. */
+  readonly typedCells: boolean;
 };
 
 export const sqlVersionNumbers: readonly SqlVersion[] = [1, 2, 3];
@@ -54,6 +58,7 @@ const firstPlanner: PlannerFeatures = {
   settings: false,
   reshaping: false,
   corrections: false,
+  sheets: false,
 };
 const secondPlanner = {
   ...firstPlanner,
@@ -65,12 +70,12 @@ const secondPlanner = {
 const planners = new Map<unknown, PlannerFeatures>([
   [1, firstPlanner],
   [2, secondPlanner],
-  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true }],
+  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true, sheets: true }],
 ]);
 const readers = new Map<unknown, ReaderFeatures>([
-  [1, { typedColumns: false, projection: false, nestedColumns: false }],
-  [2, { typedColumns: true, projection: true, nestedColumns: false }],
-  [3, { typedColumns: true, projection: true, nestedColumns: true }],
+  [1, { typedColumns: false, projection: false, nestedColumns: false, typedCells: false }],
+  [2, { typedColumns: true, projection: true, nestedColumns: false, typedCells: false }],
+  [3, { typedColumns: true, projection: true, nestedColumns: true, typedCells: true }],
 ]);
 
 /** The engine, planner and reader that were released together under one number. */

@@ -157,11 +157,11 @@ function bytesOf(files: readonly InputFile[]): number {
 
 export async function readTable(
   request: VersionedQuery,
-  found: readonly InputFile[],
+  { name, files: found }: SqlSource,
   job: Pick<InputOf, 'signal' | 'onRead'>,
   keep: KeepRows,
 ): Promise<ReadTable> {
-  const reader = openReader(request);
+  const reader = openReader(request, name);
   const selected = reader.select(found);
   const notes = [...selected.notes];
   for (const file of selected.files) {
@@ -179,7 +179,7 @@ export async function smallTable(
 ): Promise<SmallTable> {
   const items: Uint8Array[] = [];
   let bytes = 0;
-  const read = await readTable(request, files, { signal }, async (item) => {
+  const read = await readTable(request, { name, files }, { signal }, async (item) => {
     bytes += item.length;
     if (bytes <= programBytesMax) return items.push(item);
     const reason = `a single job can read one large table, and others of about 3 MB in all; ${pathsOf(files)} is a second large one`;
@@ -242,20 +242,25 @@ export function sqlInput(
     let start = 0;
     let rows = 0;
     let isSplit = false;
-    const table = await readTable(request, found, job, async (bytes, names, mayGrow) => {
-      // Plan early, so that a misspelled column is reported before gigabytes are read.
-      if (count === 0 && files.length === 1 && !mayGrow) isSplit = whyWhole(names) === null;
-      if (++count > itemCountMax)
-        throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
-      held.push({ bytes, line: rows + 1, start });
-      start += bytes.length;
-      rows += lineEnds(bytes);
-      if (!isSplit && start > itemBytesMax) {
-        checkSplit(whyWholeSoFar(names));
-        isSplit = true;
-      }
-      if (isSplit) await release();
-    });
+    const table = await readTable(
+      request,
+      { name, files: found },
+      job,
+      async (bytes, names, mayGrow) => {
+        // Plan early, so that a misspelled column is reported before gigabytes are read.
+        if (count === 0 && files.length === 1 && !mayGrow) isSplit = whyWhole(names) === null;
+        if (++count > itemCountMax)
+          throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+        held.push({ bytes, line: rows + 1, start });
+        start += bytes.length;
+        rows += lineEnds(bytes);
+        if (!isSplit && start > itemBytesMax) {
+          checkSplit(whyWholeSoFar(names));
+          isSplit = true;
+        }
+        if (isSplit) await release();
+      },
+    );
     const plan = planFor(table.reader);
     if (isSplit) checkSplit(plan.whyWhole);
     const summary = concluded(plan, table, rows);
@@ -265,7 +270,7 @@ export function sqlInput(
     return { ...summary, bytes: start };
   };
   const cutter = (job: InputOf): FileCutter<TableSummary> => {
-    const reader = openReader(request);
+    const reader = openReader(request, name);
     const notes = [...skipped];
     let rows = 0;
     return {

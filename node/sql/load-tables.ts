@@ -52,7 +52,7 @@ function tableInput(
   const { files, notes: skipped } = openReader(request).select(found);
   let described: DescribedTable;
   const cutter = (job: InputOf): FileCutter<TableSummary> => {
-    const reader = openReader(request);
+    const reader = openReader(request, name);
     const notes = [...skipped];
     let rowCount = 0;
     return {

@@ -1,5 +1,6 @@
 /** Matches a table name in a query to the given files, when the name cannot be looked up on disk. */
 import type { InputFile } from '../program/input.ts';
+import { tablePath } from './table.ts';
 
 /** Drops files such as _SUCCESS and _metadata, which Spark and Hive put next to the data. */
 export function dataFiles(files: readonly InputFile[]): readonly InputFile[] {
@@ -42,7 +43,7 @@ function matchedDepth(table: string, path: string): number {
 }
 
 export function isPattern(name: string): boolean {
-  return /[*?[{]/.test(name);
+  return /[*?[{]/.test(tablePath(name));
 }
 
 /** Whether a name selects these files in several places, as `sales.csv` also selects `old/sales.csv`. */
@@ -62,7 +63,9 @@ export type GivenFile = InputFile & { readonly dataSet?: string };
 
 /** The files of the data set with the table's name, or else those whose path matches that name. */
 export function filesOfTable(table: string, files: readonly GivenFile[]): readonly InputFile[] {
-  const own = files.filter(({ dataSet }) => dataSet?.toLowerCase() === table.toLowerCase());
+  const own = files.filter(
+    ({ dataSet }) => dataSet?.toLowerCase() === tablePath(table).toLowerCase(),
+  );
   return own.length > 0 ? own : filesNamed(table, files);
 }
 
@@ -112,9 +115,9 @@ export function namedBelow(table: string, files: readonly InputFile[]): readonly
   });
 }
 
-/** The components of a path, last one first. */
+/** The components of a path or of a table's name, last one first. */
 function partsOf(path: string): string[] {
-  return path
+  return tablePath(path)
     .split(/[/\\]/)
     .filter((part) => part !== '' && part !== '.')
     .reverse();

@@ -12,12 +12,12 @@ import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { cutItems } from '../reader/rows.ts';
 import { tableFiles } from '../reader/table-files.ts';
-import { readerFeatures, type SqlVersions } from './features.ts';
+import { plannerFeatures, readerFeatures, type SqlVersions } from './features.ts';
 import { fileName, joinBits, joinType, type SqlColumnUse } from './planner/names.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { findNode } from './planner/syntax.ts';
 import type { QuerySettings } from './settings.ts';
-import type { SqlTable } from './table.ts';
+import { type SqlTable, tableSheet } from './table.ts';
 
 /** The options of reading, as the parameters of a job record them. */
 export type QueryReading = ReadOptions &
@@ -76,6 +76,7 @@ export function tableReader(
   query: SqlQuery,
   given: QueryReading,
   versions: SqlVersions,
+  tableName = '',
 ): QueryTableReader<ColumnsOfFile> {
   const { dialect: _, params: __, ...options } = { ...given, ...query.reading };
   const differing = readOptionNames.find(
@@ -86,6 +87,8 @@ export function tableReader(
       'SQL_UNSUPPORTED',
       `the query and an option give different values for ${differing}; leave out one of them`,
     );
+  const sheet = plannerFeatures(versions).sheets && tableSheet(tableName);
+  if (sheet) options.sheet = sheet;
   const table = new TableColumns(options);
   const { named, readsAll } = namesIn(query);
   const isProjected =
@@ -102,6 +105,7 @@ export function tableReader(
         options,
         named,
         isProjected,
+        typedCells: readerFeatures(versions).typedCells,
         receiver: 'query',
       });
       await naming(file.path, async () => {

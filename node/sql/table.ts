@@ -21,6 +21,22 @@ export type SqlTable = {
 /** A small table that is linked into the program, with all its rows. */
 export type LinkedTable = SqlTable & { readonly rows: Uint8Array };
 
+const sheetMark = ' (sheet: ';
+
+/** In a query that reads different sheets, each is a table with a name like `a.xlsx (sheet: Orders)`. */
+export function sheetTable(path: string, sheet: string): string {
+  return `${path}${sheetMark}${sheet})`;
+}
+
+/** The part of a table's name that selects its files. */
+export function tablePath(table: string): string {
+  return table.endsWith(')') ? table.split(sheetMark, 1)[0]! : table;
+}
+
+export function tableSheet(table: string): string | undefined {
+  return table.slice(tablePath(table).length + sheetMark.length, -1) || undefined;
+}
+
 /** Whether two names of tables are the same for SQLite. */
 export function isSameTable(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase();

@@ -39,10 +39,13 @@ export type VersionedQuery = SqlVersions & {
   readonly options: QueryReading;
 };
 
-/** @throws SqlError SQL_UNSUPPORTED for options that the version does not have */
-export function openReader(request: VersionedQuery): QueryTableReader {
+/**
+ * @param table - The name of the table whose rows will be read, which may select a sheet.
+ * @throws SqlError SQL_UNSUPPORTED for options that the version does not have
+ */
+export function openReader(request: VersionedQuery, table?: string): QueryTableReader {
   const { query, options } = request;
-  if (readerFeatures(request).typedColumns) return tableReader(query, options, request);
+  if (readerFeatures(request).typedColumns) return tableReader(query, options, request, table);
   if (knownOptions(options, request) !== null) return firstReader(options as TableOptions);
   throw new SqlError(
     'SQL_UNSUPPORTED',

@@ -11,7 +11,7 @@ import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
 import { filesNamed } from '../../node/sql/match-files.ts';
 import { parseQuery } from '../../node/sql/planner/parse.ts';
-import { isSameTable } from '../../node/sql/table.ts';
+import { isSameTable, tablePath } from '../../node/sql/table.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { portableKeys } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -157,7 +157,7 @@ function selectedTables({ query, tables }: PageQuery): readonly string[] {
 
 /** Maps each table to the files that match its name or pattern, or to the one file named `TABLE.*`. */
 function sqlRequest({ query, files, tables: offered }: PageQuery): SqlRequest {
-  const { tables: names } = parseQuery(query);
+  const names = [...new Set(parseQuery(query).tables.map(tablePath))];
   const sorted = files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const all = sorted.map((file) => memoryFile(file.name, file));
   const tables = names.map((table) => {

@@ -22,7 +22,7 @@ export type TypedColumns = Readonly<Record<string, (typeof declaredTypes)[number
  * `rows` and `series` separate data from header rows and totals. In `rows`, every item begins with the
  * header row. `series` has normalized numbers in the column that a job parameter selects.
  *
- * `rows-2` has the layout of `rows`. Its items are built by version 2 of the reader, in `node/reader/`.
+ * `rows-2` has the layout of `rows`. Its items are built by the reader of tables, in `node/reader/`.
  *
  * The other table forms pass on every record: `table` keeps cells as they are, `numbers` converts all
  * numbers to plain decimals, and `column` converts only the selected column.

@@ -18,6 +18,7 @@ import { keepsDigits } from './exact-number.ts';
 
 /** A column of a file that has been read once. Its cells are escaped. */
 export type SourceColumn = DecidedColumn & {
+  readonly path: string;
   readonly options: ReadOptions;
   readonly nulls: ReadonlySet<string>;
   /** Whether the file declares its strings and NULLs, as Parquet does. */
@@ -35,7 +36,10 @@ function describe({ name }: SourceColumn, { place, text }: ExampleCell, reason: 
 }
 
 function warnAbout(column: SourceColumn, cell: ExampleCell | undefined, reason: string): void {
-  if (cell) column.note(describe(column, { ...cell, place: cell.place.split(' of ')[0]! }, reason));
+  if (cell)
+    column.note(
+      describe(column, { ...cell, place: cell.place.replace(` of ${column.path}`, '') }, reason),
+    );
 }
 
 function refuseAny(column: SourceColumn, cell: ExampleCell | undefined, reason: string): void {
@@ -101,7 +105,9 @@ function checkStrings(column: SourceColumn): void {
   const { obstacle, evidence } = column;
   const { text, number, fraction, formatted, booleanWord, localDate } = evidence.examples;
   if (obstacle) {
-    const isCode = obstacle.kind === 'code' && !fraction && !formatted;
+    const { spelledText, declaredPoint } = evidence.examples;
+    const isCode =
+      obstacle.kind === 'code' && !(spelledText ? declaredPoint : fraction) && !formatted;
     (isCode ? warnAbout : refuseAny)(column, obstacle.cell, obstacle.reason);
   } else if (text && resemblesDate(text.text))
     refuseAny(
@@ -177,6 +183,12 @@ function numberConverter(column: SourceColumn): CellConverter {
       column,
       column.evidence.examples.mayBeList,
       `which may be a number or a list: add --decimal comma; ${textAdvice(column)}`,
+    );
+  if (given.type === undefined)
+    warnAbout(
+      column,
+      column.evidence.examples.numberAsText,
+      `which is a text cell but is stored as a number; ${textAdvice(column)}`,
     );
   let isReported = given.type === 'real';
   return (cell, line) => {

@@ -111,15 +111,16 @@ export async function tabularRows(
   const names = fieldNames(file, table.names);
   if (names.length === 0) refuse(file, null, 'is empty');
   const key = keyIndex(file, names, options);
-  const example = (cell: string, line: number): ExampleCell => ({
-    place: `${columns.unit} ${line} of ${file.path}`,
-    line,
-    text: unescapeCell(cell),
-  });
   const fields: { name: string; index: number; convert: CellConverter }[] = [];
   for (const [index, decided] of table.decided().entries()) {
+    const example = (cell: string, line: number): ExampleCell => ({
+      place: columns.place(index, line),
+      line,
+      text: unescapeCell(cell),
+    });
     const column: SourceColumn = {
       ...decided,
+      path: file.path,
       options,
       nulls: table.nulls,
       isDeclared: isParquet && columns.unit === 'row',

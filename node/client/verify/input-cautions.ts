@@ -20,8 +20,15 @@ export function submitterWarning(text: string): string {
   return `The submitter of such a job gets this warning: ${oneLine(text)}.`;
 }
 
-export function inputCautions(work: FoldWork, { matched }: InputComparison): readonly string[] {
+export function inputCautions(
+  work: FoldWork,
+  { matched, isEarlierReader }: InputComparison,
+): readonly string[] {
   const cautions = (matched?.notes ?? []).map(submitterWarning);
+  if (isEarlierReader)
+    cautions.push(
+      'Your input matches only as release 0.3 read it, which could mistake the number 1.125 for 1125, or HTML for a table. The current version refuses the input or reads it differently.',
+    );
   const options = readingOptions(work);
   if (options.length > 0)
     cautions.push(

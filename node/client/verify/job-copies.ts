@@ -8,7 +8,14 @@ import { takesFiles } from '../../program/output.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
 import { type CopyComparison, notCompared, reportFinding } from './evidence.ts';
-import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
+import {
+  type ClaimedWork,
+  claimedWork,
+  compareInput,
+  compareItems,
+  type InputCandidate,
+  mismatch,
+} from './input.ts';
 import type { LinkedCopies } from './linked-files.ts';
 import type { JobProgram } from './program.ts';
 import type { VerifyRequest } from './request.ts';
@@ -44,6 +51,8 @@ export type InputComparison = {
   readonly copy: InputCopy | undefined;
   /** What reading the reader's files showed, if they match. */
   readonly matched?: ReadInput & { readonly largestItem: Uint8Array };
+  /** Whether the files match only as version 2 of the table reader reads them. */
+  readonly isEarlierReader?: boolean;
 };
 
 /** Opens files as the submitter's command does. */
@@ -139,6 +148,29 @@ async function compareFiles(
   if (!hasCopy && work.keep === undefined && work.match(cids) === 'same')
     return { input: compareItems({ name, isSingle }, cids, work), copy: { cids } };
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
+  // A program's receipt does not record the version of the reader. A stream cannot be read again.
+  const mayBeEarlier =
+    programForm(work.program).kind === 'rows-2' &&
+    tables.length === 0 &&
+    files.every(({ bytes }) => bytes !== null);
+  const compare = (opener: InputOpener, keep?: ClaimedWork['keep']) =>
+    compareOpened({ name, isSingle }, files, { ...work, keep }, opener);
+  if (!mayBeEarlier) return compare(open, work.keep);
+  const openEarlier: InputOpener = (program) => programInput(program, files, false);
+  const current = await compare(open);
+  const found = current.matched ? current : await compare(openEarlier);
+  if (!found.matched) return current;
+  // Only the items that match are kept.
+  const kept = work.keep ? await compare(current.matched ? open : openEarlier, work.keep) : found;
+  return { ...kept, isEarlierReader: !current.matched };
+}
+
+async function compareOpened(
+  { name, isSingle }: Omit<InputCandidate, 'source'>,
+  files: readonly InputFile[],
+  work: ClaimedWork,
+  open: InputOpener,
+): Promise<InputComparison> {
   let read: ReadInput | undefined;
   let largestItem: Uint8Array = new Uint8Array();
   // Opened while it is read, so that refused files count as a mismatch.

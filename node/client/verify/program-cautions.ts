@@ -46,7 +46,7 @@ async function lawCautions(
   const executor = await host.executor?.();
   if (!executor || !host.findBrokenLaw || files.some(({ bytes }) => bytes === null))
     return [notChecked];
-  const input = isGenerated ? null : await programInput(program, files);
+  const input = isGenerated ? null : await programInput(program, files, !compared.isEarlierReader);
   const { law, isTested } = await host.findBrokenLaw(
     { program, parameters, input },
     executor,

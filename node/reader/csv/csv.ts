@@ -10,6 +10,7 @@
  * Every line that is left out and could be data gets a note. Quotes that do not fit the dialect are never
  * repaired: they are an error if rows could be lost, and otherwise make their column unusable.
  */
+import type { TableLayout } from '../../../protocol/input/header-row.ts';
 import { RecordFilter } from '../../../protocol/input/records.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { peeked } from '../../program/decompress.ts';
@@ -23,7 +24,7 @@ import { type CsvReading, RecordScanner } from './scanner.ts';
 /** Leading comments, the header row and the sample must be within this many bytes. */
 const headBytes = 1024 * 1024;
 /** Rows of totals occur in spreadsheets, which are small. Looking for them triples the reading time. */
-const totalsBytesMax = 2 * 1024 * 1024;
+export const totalsBytesMax: number = 2 * 1024 * 1024;
 
 export type CsvRequest = CsvReading & {
   readonly path: string;
@@ -66,19 +67,26 @@ export async function* csvRows(
     skipped = Math.max(0, skipped - text.length);
   }
   yield scan(splitter.push(new Uint8Array(0), true));
-  if (bytes <= totalsBytesMax) {
-    const totals = new RecordFilter(header.layout, {
-      action: 'report',
-      plain: [],
-      keepsTotals: false,
-      receiver,
-    });
-    for (const records of small) totals.push(records);
-    totals.finish();
-    totals.notes().forEach(note);
-  }
+  if (bytes <= totalsBytesMax) totalsNotes(small, header.layout, receiver).forEach(note);
   scanner.finish();
   return sample.dialect.delimiter;
+}
+
+/** The warnings about records that look like totals. */
+export function totalsNotes(
+  chunks: readonly Uint8Array[],
+  layout: TableLayout,
+  receiver: string,
+): readonly string[] {
+  const totals = new RecordFilter(layout, {
+    action: 'report',
+    plain: [],
+    keepsTotals: false,
+    receiver,
+  });
+  for (const records of chunks) totals.push(records);
+  totals.finish();
+  return totals.notes();
 }
 
 /** Reports what was detected, and adds the NULL marker that goes with the file's quoting. */

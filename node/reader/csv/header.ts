@@ -14,7 +14,7 @@ export type CsvHeader = {
   readonly notes: readonly string[];
 };
 
-const isBlank = (cell: string): boolean => cell.trim() === '';
+export const isBlank = (cell: string): boolean => cell.trim() === '';
 const isValue = (cell: string): boolean =>
   readMoment(cell.trim()) !== null || /^\P{L}*$/u.test(readNumber(cell.trim())?.currency ?? 'none');
 
@@ -37,14 +37,14 @@ export function findHeader(
   });
   const inferred = tableLayout({ rows, lines }, { headerLine, names: expected, needsTitles: true });
   const layout =
-    headerLine !== null || inferred.isNamed ? inferred : corrected(inferred, sample.width);
+    headerLine !== null || inferred.isNamed ? inferred : correctedLayout(inferred, sample.width);
   const header = layout.header === null ? [] : rows[layout.header]!;
   const line = lines[layout.header ?? 0]!;
   const notes: string[] = [];
   if (hasRowNames)
     notes.push('the header row has no name for the first column, which is called column1');
   if (headerLine === null) {
-    if (layout.doubtful !== null || (layout.numeric.length === 0 && header.some(isValue)))
+    if (mayBeData(layout))
       notes.push(
         `line ${line} ("${shownCells(header)}") is read as the header row; if it is data, add --header-line 0`,
       );
@@ -74,8 +74,15 @@ export function findHeader(
   };
 }
 
+/** Whether the inferred header row could also be a row of data. */
+export function mayBeData({ doubtful, numeric, header, rows }: TableLayout): boolean {
+  return (
+    doubtful !== null || (numeric.length === 0 && header !== null && rows[header]!.some(isValue))
+  );
+}
+
 /** Below a complete row of distinct names, every row is data, even if its numbers look like years. */
-function corrected(layout: TableLayout, width: number): TableLayout {
+export function correctedLayout(layout: TableLayout, width: number): TableLayout {
   const { rows, header, dataFrom, numeric } = layout;
   if (header === null) return layout;
   // Database shells underline the header row.

@@ -1,192 +1,200 @@
-/** Rewrites the XML of a sheet, so that read-excel-file returns every cell with its exact value. */
+/** Reads the cells of a sheet with their types. Released readers depend on the text of every cell. */
+import { cutText, oneLine } from '../../base/text.ts';
 import type { FormatContext } from '../source.ts';
 import { numberText } from './numbers.ts';
 import { tooLarge, type Workbook } from './workbook.ts';
+import { scanElements, stringIn, withoutEntities, withoutEscapes } from './xml.ts';
 import { damaged } from './zip.ts';
 
-/** The CSV fills the rectangle from A1 to the last cell, however few cells have values. */
+/** The rows fill the rectangle from A1 to the last cell, however few cells have values. */
 const gridCellsMax = 2 ** 24;
 /** Excel's own limits. */
 const rowsMax = 1_048_576;
 const columnsMax = 16_384;
-/** Bounds the time for a sheet. */
-const elementsMax = 5_000_000;
-/** In characters of XML. The library reads one batch of whole rows at a time, which bounds its memory. */
-const batchLength = 128 * 1_024;
-const rowLengthMax = 8 * 2 ** 20;
+/** Bounds the time and the memory for a sheet. */
+const valuesMax = 5_000_000;
 /** Many cells can refer to one long shared string. */
-const sheetLengthMax = 384 * 2 ** 20;
+const textLengthMax = 128 * 2 ** 20;
 const uncalculated = '#UNCALCULATED!';
 
 const referencePattern = /\sr\s*=\s*["']([A-Z]*)(\d+)/;
 const typePattern = /\st\s*=\s*["'](\w+)/;
 const stylePattern = /\ss\s*=\s*["'](\d+)/;
+const hiddenPattern = /\shidden\s*=\s*["'](1|true)/;
 const valuePattern = /<(?:\w+:)?v(?:[\s/][^<>]*)?>([^<]*)/;
 const formulaPattern = /<(?:\w+:)?f[\s/>]/;
+const mergePattern =
+  /<(?:\w+:)?mergeCell\s+ref\s*=\s*["']([A-Z]{1,3})(\d{1,7}):([A-Z]{1,3})(\d{1,7})/g;
+/** Nearly all cells are written like this, and one match is much faster than the patterns above. */
+const usualCell =
+  /<c r="([A-Z]+)(\d+)"(?: s="(\d+)")?(?: t="(\w+)")?>(?:<v>([\w.+-]{1,99})<\/v>|<is><t>([^<&\r]{1,999})<\/t><\/is>)<\/c>/y;
 
 export type SheetSource = Pick<FormatContext, 'path' | 'note'>;
-type SheetCell = {
-  readonly row: number;
-  readonly column: number;
-  readonly tag: string;
-  readonly content: string;
-};
 
-/** Consecutive rows of a sheet, numbered from 1. */
-export type SheetBatch = { readonly xml: string; readonly rowsBefore: number };
+/** A `clock` is a time or a duration. Dates and booleans are `text`, in a spelling that has one meaning. */
+export type SheetCellType = 'number' | 'clock' | 'text';
 
-/** Normalizes line ends, drops comments and escapes CDATA sections, as an XML parser has to. */
-function plainXml(xml: string): string {
-  const escaped = (_: string, text = ''): string =>
-    text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
-  // The library cuts character references to 16 bits.
-  const astral = (reference: string, digits: string): string => {
-    const code = Number(`0${digits}`);
-    return code > 0xffff && code <= 0x10_ffff ? String.fromCodePoint(code) : reference;
+export type MergedRange = Readonly<Record<'top' | 'left' | 'bottom' | 'right', number>>;
+
+/** The cells that have values, row by row. Rows count from 1, and columns from 0. */
+export class SheetCells {
+  readonly texts: string[] = [];
+  readonly types: SheetCellType[] = [];
+  readonly columns: number[] = [];
+  /** For each row, the index after its last cell. */
+  readonly ends: number[] = [0];
+  readonly hiddenRows = new Set<number>();
+  readonly merged: MergedRange[] = [];
+  /** As a formula would write it. */
+  readonly name: string;
+  width = 0;
+  textLength = 0;
+
+  constructor(name: string) {
+    const shown = oneLine(cutText(name, 80));
+    this.name = /^[\p{L}\w]+$/u.test(shown) ? shown : `'${shown.replaceAll("'", "''")}'`;
+  }
+
+  get height(): number {
+    return this.ends.length - 1;
+  }
+
+  add(row: number, column: number, text: string, type: SheetCellType): void {
+    if (text === '') return;
+    while (this.ends.length < row) this.ends.push(this.texts.length);
+    this.ends[row] = this.texts.push(text);
+    this.types.push(type);
+    this.columns.push(column);
+    this.width = Math.max(this.width, column + 1);
+    this.textLength += text.length;
+  }
+
+  /** The texts of a row, with an empty string for each empty cell. */
+  row(row: number): string[] {
+    const texts = new Array<string>(this.width).fill('');
+    for (let at = this.ends[row - 1]!; at < this.ends[row]!; at++)
+      texts[this.columns[at]!] = this.texts[at]!;
+    return texts;
+  }
+
+  /** Such as `Orders!C7`, or `Orders!7:7` for a whole row. */
+  address(row: number, column?: number): string {
+    return `${this.name}!${column === undefined ? `${row}:` : columnName(column)}${row}`;
+  }
+}
+
+export function columnName(column: number): string {
+  const letter = String.fromCharCode(65 + (column % 26));
+  return column >= 26 ? columnName(Math.floor(column / 26) - 1) + letter : letter;
+}
+
+function columnIndex(letters: string): number {
+  let number = 0;
+  for (let at = 0; at < letters.length; at++) number = 26 * number + letters.charCodeAt(at) - 64;
+  return number - 1;
+}
+
+/** Returns a function that finds a string by its index. Strings of other sheets are never decoded. */
+export function sharedStringsOf(xml: string, path: string): (index: number) => string {
+  const strings: string[] = [];
+  const visit = (_name: string, _tag: string, content: string): void => {
+    if (strings.push(content) > valuesMax) throw tooLarge(path, `${valuesMax} values in a sheet`);
   };
-  if (!/\r|<!|&#/.test(xml)) return xml;
-  return xml
-    .replace(/\r\n?/g, '\n')
-    .replace(/<!\[CDATA\[(.*?)(?:\]\]>|$)|<!--.*?(?:-->|$)/gs, escaped)
-    .replace(/&#(x[\da-fA-F]{5,8}|\d{5,8});/g, astral);
+  if (xml !== '') scanElements(xml, path, { outer: 'sst', inner: 'si', visit });
+  const isDecoded = new Uint8Array(strings.length);
+  return (index) => {
+    if (strings[index] === undefined) throw damaged(path, 'a shared string is missing');
+    if (!isDecoded[index]) strings[index] = stringIn(`<is>${strings[index]}</is>`, path);
+    isDecoded[index] = 1;
+    return strings[index];
+  };
 }
 
-type XmlElement = { readonly name: string; readonly tag: string; readonly content: string };
-
-/** Yields the elements named `inner` with their content, and the start tags of rows, until `outer` ends. */
-function* elementsOf(
-  xml: string,
-  outer: string,
-  inner: string,
-  path: string,
-): Generator<XmlElement> {
-  const tags = new RegExp(
-    `<(?:!--|!\\[CDATA\\[|/?(?:\\w+:)?(${inner}|row|${outer})(?=[\\s/>])[^<>]*>)`,
-    'g',
-  );
-  let opening = '';
-  let start = 0;
-  for (let found = tags.exec(xml); found !== null; found = tags.exec(xml)) {
-    const [tag, name] = found;
-    const isEnd = tag[1] === '/';
-    const isEmpty = tag.endsWith('/>');
-    if (name === undefined) {
-      tags.lastIndex =
-        xml.indexOf(tag === '<!--' ? '-->' : ']]>', tags.lastIndex) + 1 || xml.length;
-    } else if (name === outer) {
-      if (isEnd || isEmpty) return;
-    } else if (name === 'row' || isEmpty) {
-      if (!isEnd) yield { name, tag, content: '' };
-    } else if (isEnd) {
-      if (found.index - start > rowLengthMax) throw rowTooLarge(path);
-      yield { name, tag: opening, content: plainXml(xml.slice(start, found.index)) };
-      start = tags.lastIndex;
-    } else [opening, start] = [tag, tags.lastIndex];
-  }
-  throw damaged(path, `the element ${outer} is incomplete`);
-}
-
-function rowTooLarge(path: string): Error {
-  return tooLarge(path, `${rowLengthMax / 2 ** 20} MiB for the XML of one row`);
-}
-
-/** A quick count, so that an oversized part is refused before the slow work begins. */
-function checkCount(xml: string, pattern: RegExp, path: string): void {
-  for (let count = 1; pattern.test(xml); count++)
-    if (count > elementsMax) throw tooLarge(path, `${elementsMax} values in a sheet`);
-}
-
-/** The XML of each shared string, which is the same as that of a string inside a cell. */
-export function sharedStringsOf(xml: string, path: string): readonly string[] {
-  checkCount(xml, /<(?:\w+:)?si[\s/>]/g, path);
-  return Array.from(elementsOf(xml, 'sst', 'si', path), ({ content }) => content);
-}
-
-/** Yields the cells that have content. A row or cell without a reference follows the one before it. */
-function* cellsOf(xml: string, path: string): Generator<SheetCell> {
-  checkCount(xml, /<\/(?:\w+:)?c\s*>/g, path);
-  let row = 0;
-  let column = 0;
-  for (const { name, tag, content } of elementsOf(xml, 'sheetData', 'c', path)) {
-    const reference = referencePattern.exec(tag);
-    if (reference !== null) {
-      [row, column] = [Number(reference[2]), 0];
-      for (const letter of reference[1]!) column = 26 * column + letter.charCodeAt(0) - 64;
-    } else if (name === 'row') [row, column] = [row + 1, 0];
-    else column++;
-    if (content !== '') yield { row, column, tag, content };
-  }
-}
-
-function columnName(column: number): string {
-  const letter = String.fromCharCode(65 + ((column - 1) % 26));
-  return column > 26 ? columnName(Math.floor((column - 1) / 26)) + letter : letter;
-}
-
-/** Numbers, dates, booleans and errors become the strings that the CSV will have. */
-export function* rewrittenRows(
-  xml: string,
-  strings: readonly string[],
+export function readCells(
+  { name, xml }: { readonly name: string; readonly xml: string },
+  sharedString: (index: number) => string,
   book: Workbook,
   { path, note }: SheetSource,
-): Generator<SheetBatch> {
+): SheetCells {
+  const sheet = new SheetCells(name);
   const errors = { count: 0, first: '' };
   const missing = { count: 0, first: '' };
   const formulas = { count: 0, zeros: 0 };
-  let text = '';
-  let lastRow = 1;
-  let rowsBefore = 0;
-  let width = 0;
-  let length = 0;
-  const batch = (): SheetBatch => ({
-    xml: `<sheetData><row r="1">${text}</row></sheetData>`,
-    rowsBefore,
-  });
-  for (const { row, column, tag, content } of cellsOf(xml, path)) {
-    const type = typePattern.exec(tag)?.[1] ?? 'n';
-    const isFormula = formulaPattern.test(content);
-    let value = valuePattern.exec(content)?.[1];
-    if (type !== 'str' && type !== 'inlineStr') value = value?.trim() || undefined;
-    const isInline = /<(?:\w+:)?is[\s>]/.test(content);
-    if (value === undefined && !isFormula && !isInline) continue;
-    width = Math.max(width, column);
+  // A row or cell without a reference follows the one before it.
+  let row = 0;
+  let column = -1;
+  let lastPlace = columnsMax - 1;
+  const add = (text: string, type: SheetCellType = 'text'): void => {
+    const width = Math.max(sheet.width, column + 1);
     if (row > rowsMax || width > columnsMax || row * width > gridCellsMax)
       throw tooLarge(
         path,
         `${gridCellsMax} cells, ${rowsMax} rows or ${columnsMax} columns from A1 to the last cell of a sheet`,
       );
-    if (row < lastRow || column < 1) throw damaged(path, 'a cell is out of order');
-    if (row > lastRow && text.length >= batchLength) {
-      length += text.length;
-      if (length > sheetLengthMax)
-        throw tooLarge(
-          path,
-          `${sheetLengthMax / 2 ** 20} MiB for a sheet with its strings filled in`,
-        );
-      yield batch();
-      [text, rowsBefore] = ['', row - 1];
-    } else if (row > lastRow) text += `</row><row r="${row - rowsBefore}">`;
-    lastRow = row;
+    const place = row * columnsMax + column;
+    if (place <= lastPlace || column < 0) throw damaged(path, 'a cell is out of order');
+    lastPlace = place;
+    sheet.add(row, column, text, type);
+    if (sheet.texts.length > valuesMax) throw tooLarge(path, `${valuesMax} values in a sheet`);
+    if (sheet.textLength > textLengthMax)
+      throw tooLarge(path, `${textLengthMax / 2 ** 20} MiB for the text of a sheet`);
+  };
+  const addValue = (value: string, type = 'n', style = '0'): void => {
+    if (type === 'n') {
+      const kind = book.kinds[Number(style)] ?? 'number';
+      const text = numberText(value, kind, book.is1904);
+      if (/^-?\d+(?:\.\d+)?(?:e[+-]\d+)?$/.test(text)) add(text, 'number');
+      else add(withoutEntities(text), /^-?\d+:\d\d:\d\d(?:\.\d+)?$/.test(text) ? 'clock' : 'text');
+    } else if (type === 's') add(sharedString(Number(value)));
+    else if (type === 'str') add(withoutEscapes(withoutEntities(value)));
+    else if (type === 'b') add(`${value === '1' || value.toLowerCase() === 'true'}`);
+    else add(withoutEntities(type === 'd' ? value.replace('T', ' ').trim() : value));
+    if (type === 'e' && errors.count++ === 0)
+      errors.first = `${value.slice(0, 20)} in ${sheet.address(row, column)}`;
+  };
+  const moveTo = (reference: RegExpExecArray): void => {
+    column = columnIndex(reference[1]!);
+    row = Number(reference[2]);
+  };
+  const shortcut = (offset: number): number => {
+    let end = offset;
+    usualCell.lastIndex = offset;
+    for (let cell = usualCell.exec(xml); cell !== null; cell = usualCell.exec(xml)) {
+      moveTo(cell);
+      if (cell[5] === undefined) add(withoutEscapes(cell[6]!));
+      else addValue(cell[5], cell[4], cell[3]);
+      end = usualCell.lastIndex;
+    }
+    return end;
+  };
+  const visit = (element: string, tag: string, content: string): void => {
+    const reference = referencePattern.exec(tag);
+    if (reference !== null) moveTo(reference);
+    else if (element === 'row') [row, column] = [row + 1, -1];
+    else column++;
+    if (element === 'row' && row <= rowsMax && hiddenPattern.test(tag)) sheet.hiddenRows.add(row);
+    if (content === '') return;
+    const type = typePattern.exec(tag)?.[1];
+    const isFormula = formulaPattern.test(content);
+    let value = valuePattern.exec(content)?.[1];
+    if (type !== 'str' && type !== 'inlineStr') value = value?.trim() || undefined;
     if (isFormula) formulas.count++;
     if (isFormula && value === '0') formulas.zeros++;
-    const letters = columnName(column);
-    text += `<c r="${letters}${row - rowsBefore}"`;
-    if (isInline) text += ` t="inlineStr">${content}</c>`;
-    else if (value === undefined) {
-      if (missing.count++ === 0) missing.first = letters + row;
-      text += `><v>${uncalculated}</v></c>`;
-    } else if (type === 's') {
-      const string = strings[Number(value)];
-      if (string === undefined) throw damaged(path, 'a shared string is missing');
-      text += ` t="inlineStr"><is>${string}</is></c>`;
-    } else {
-      if (type === 'e' && errors.count++ === 0)
-        errors.first = `${value.slice(0, 20)} in ${letters}${row}`;
-      text += `${type === 'str' ? ' t="str"' : ''}><v>${valueText(value, type, tag, book)}</v></c>`;
+    if (/<(?:\w+:)?is[\s>]/.test(content)) add(stringIn(content, path));
+    else if (value !== undefined) addValue(value, type, stylePattern.exec(tag)?.[1]);
+    else if (isFormula) {
+      add(uncalculated);
+      if (missing.count++ === 0) missing.first = sheet.address(row, column);
     }
-    if (text.length > batchLength + rowLengthMax) throw rowTooLarge(path);
-  }
-  yield batch();
+  };
+  const end = scanElements(xml, path, { outer: 'sheetData', inner: 'c', visit, shortcut });
+  for (const [, left, top, right, bottom] of xml.slice(end).matchAll(mergePattern))
+    sheet.merged.push({
+      top: Number(top),
+      left: columnIndex(left!),
+      bottom: Number(bottom),
+      right: columnIndex(right!),
+    });
   const cells = (count: number): string => (count === 1 ? '1 cell has' : `${count} cells have`);
   const advice = 'open the file in a spreadsheet program, recalculate it and save it';
   if (errors.count > 0)
@@ -196,13 +204,8 @@ export function* rewrittenRows(
       `${cells(missing.count)} a formula without a saved result, starting with ${missing.first}; such a cell is read as ${uncalculated} until you ${advice}`,
     );
   if (book.needsCalculation && formulas.zeros > 0 && formulas.zeros === formulas.count)
-    note(`every formula has the saved result 0, and was probably never calculated: ${advice}`);
-}
-
-function valueText(value: string, type: string, tag: string, book: Workbook): string {
-  if (type === 'b') return `${value === '1' || value.toLowerCase() === 'true'}`;
-  if (type === 'd') return value.replace('T', ' ').trim();
-  if (type !== 'n') return value;
-  const kind = book.kinds[Number(stylePattern.exec(tag)?.[1] ?? 0)] ?? 'number';
-  return numberText(value, kind, book.is1904);
+    note(
+      `every formula of ${sheet.name} has the saved result 0, and was probably never calculated: ${advice}`,
+    );
+  return sheet;
 }

@@ -27,6 +27,8 @@ export function kindOfFormat(format: string | number): NumberKind {
 /** Rounds to the 15 digits that Excel shows. A longer integer, such as an id, keeps its digits. */
 function decimalText(text: string): string {
   if (/^-?\d+$/.test(text)) return text;
+  // Most fractions are short, and already spelled as they would be below.
+  if (text.length <= 16 && /^-?(?:[1-9]\d*|0(?!\.0{6}))\.\d*[1-9]$/.test(text)) return text;
   const rounded = Number(Number(text).toPrecision(15));
   if (!Number.isFinite(rounded)) return text;
   const isExact =
@@ -34,15 +36,17 @@ function decimalText(text: string): string {
   return `${isExact ? Number(text) : rounded}`;
 }
 
+const twoDigits = (value: number): string => `${value < 10 ? '0' : ''}${Math.floor(value)}`;
+
 function clockText(ms: number): string {
-  const hours = `${Math.floor(ms / 3_600_000)}`.padStart(2, '0');
-  return (
-    hours +
-    new Date(ms)
-      .toISOString()
-      .slice(13, 23)
-      .replace(/\.?0{1,3}$/, '')
-  );
+  const fraction = `${(ms % 1_000) / 1_000}`.slice(1);
+  return `${twoDigits(ms / 3_600_000)}:${twoDigits((ms / 60_000) % 60)}:${twoDigits((ms / 1_000) % 60)}${fraction}`;
+}
+
+/** Several times faster than `toISOString`. */
+function dateText(date: Date): string {
+  const year = `${date.getUTCFullYear()}`.padStart(4, '0');
+  return `${year}-${twoDigits(date.getUTCMonth() + 1)}-${twoDigits(date.getUTCDate())}`;
 }
 
 /** A date keeps a time that its format hides, and a time keeps a hidden date. */
@@ -57,8 +61,7 @@ export function numberText(text: string, kind: NumberKind, is1904: boolean): str
     return (ms < 0 ? '-' : '') + clockText(Math.abs(ms));
   // Excel counts a February 29, 1900, which did not exist.
   const unixDays = days - (is1904 ? 24_107 : days > 0 && days < 60 ? 25_568 : 25_569);
-  const date =
-    !is1904 && days === 60 ? '1900-02-29' : new Date(unixDays * dayMs).toISOString().slice(0, 10);
+  const date = !is1904 && days === 60 ? '1900-02-29' : dateText(new Date(unixDays * dayMs));
   const time = ms - days * dayMs;
   return kind === 'date' && time === 0 ? date : `${date} ${clockText(time)}`;
 }

@@ -1,15 +1,15 @@
 /**
  * Opens an Excel workbook: a zip archive of XML *parts*.
  *
- * read-excel-file turns a sheet into rows. It trusts the archive, reads error cells as empty, and
- * does not tell dates from times, so this folder prepares what it receives:
+ * Each sheet is one part. A cell has a type, and a value or the index of a *shared string*. Dates and
+ * times are numbers, which only their number format tells apart. No part is trusted:
  *
  * - `zip.ts` extracts only the parts that are needed, and checks their sizes and CRCs.
  * - This file lists the sheets, and finds the number format of each cell style.
- * - `cells.ts` rewrites the cells that the library would drop or misread.
+ * - `cells.ts` reads the cells of a sheet with their types, using the scanner in `xml.ts`.
  * - `numbers.ts` spells numbers, dates and times.
  *
- * `../xlsx.ts` chooses the sheet, and passes its rows on as CSV.
+ * `../xlsx.ts` chooses the sheet, and `../sheet-rows.ts` finds the table in it.
  */
 import { XMLParser } from 'fast-xml-parser';
 import { SqlError } from '../../base/sql-error.ts';

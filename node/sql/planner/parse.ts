@@ -68,9 +68,10 @@ export function parseStatement(
   files: readonly SqlTable[],
   versions: SqlVersions,
 ): ParsedStatement {
-  const { dialect, reshaping, settings } = plannerFeatures(versions);
+  const { dialect, reshaping, settings, sheets } = plannerFeatures(versions);
   const syntax = {
     hasReshaping: reshaping,
+    hasSheets: sheets,
     isDuckdb: query.settings.dialect === 'duckdb',
     params: settings ? new Map(Object.entries(query.settings.params ?? {})) : null,
   };

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { unzipSync, zipSync } from 'fflate';
 import { expect, test } from 'vitest';
 import { numberText } from '../../../node/reader/workbook/numbers.ts';
-import { sheetAsCsv } from '../../../node/reader/xlsx.ts';
+import { readSheet, sheetAsCsv } from '../../../node/reader/xlsx.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { outcomeOf, seekable } from '../../support/formats/read.ts';
 
@@ -18,7 +18,8 @@ async function read(bytes: Uint8Array, sheet?: string): Promise<{ csv: string; n
   const notes: string[] = [];
   const source = { path: 'file', note: (text: string) => void notes.push(text) };
   let csv = '';
-  for await (const chunk of sheetAsCsv(seekable(bytes), sheet, source)) csv += Buffer.from(chunk);
+  for await (const chunk of sheetAsCsv(await readSheet(seekable(bytes), sheet, source)))
+    csv += Buffer.from(chunk);
   return { csv, notes };
 }
 
@@ -32,8 +33,8 @@ test('reads the first visible sheet with data, and warns of what it cannot read'
     csv: `,,,,,,\n${values}"#DIV/0!",#UNCALCULATED!,,,,,\n`,
     notes: [
       /"P&L" is read, not "Sheet" \(hidden\);.*--sheet/,
-      /#DIV\/0! in A3/,
-      /formula.* B3/,
+      /#DIV\/0! in 'P&L'!A3/,
+      /formula.*!B3/,
     ].map((pattern) => expect.stringMatching(pattern)),
   });
   expect(await read(openpyxl, 'sheet')).toEqual({ csv: 'secret\n', notes: [] });
@@ -64,6 +65,10 @@ test.each([
   ['<row><c/><c><v>1</v></c></row><row/><row><c><v>2</v></c></row>', ',1\n,\n2,\n'],
   ["<x:row><x:c r='B1' t='b'><x:v>0</x:v></x:c></x:row>", ',false\n'],
   ['<row><c t="inlineStr"><is><t>a<![CDATA[<&>]]>&#x1F600;</t></is></c></row>', 'a<&>😀\n'],
+  [
+    '<row><c><is><r><rPr><b v=">"/></rPr><t>a_x0041_</t></r> <r><t>&#66;</t></r><rPh><t>c</t></rPh></is></c></row>',
+    'aAB\n',
+  ],
   ['<row><c t="d"><v>2024-03-31T02:30:00</v></c></row>', '2024-03-31 02:30:00\n'],
   ['<row><c t="str"><f>""</f><v/></c><c><f>2</f><v>2</v></c></row>', ',2\n'],
   ['<row><c><v>1</v></c></row><row r="1048576"><c r="XFD1048576" s="1"/></row>', '1\n'],
@@ -93,6 +98,7 @@ test('refuses other archives, false sizes and oversized sheets', async () => {
     [zipSync({ 'a.csv': utf8('a') }), /^SQL_TABLE .*not an .xlsx workbook/],
     [zipSync({ 'content.xml': utf8('a') }), /^SQL_TABLE .*OpenDocument/],
     [xlsxwriter.subarray(0, -30), /^INPUT_DAMAGED/],
+    [withRows('<row><c><is><t>a</is></c></row>'), /^INPUT_DAMAGED/],
     [withSize(10), /^INPUT_DAMAGED/],
     [withSize(4e9), /^INPUT_TOO_LARGE .*MiB/],
     [withRows('<row><c r="XFD1048576"><v>1</v></c></row>'), /^INPUT_TOO_LARGE .*cells/],
@@ -100,7 +106,7 @@ test('refuses other archives, false sizes and oversized sheets', async () => {
     expect(await outcomeOf(read(bytes))).toMatch(expected);
 });
 
-test('gaps and a wider last row are kept across batches', async () => {
+test('gaps and a wider last row are kept', async () => {
   const text = 'x'.repeat(30_000);
   const row = (at: number): string => `<row r="${2 * at + 2}"><c t="str"><v>${text}</v></c></row>`;
   const rows = Array.from({ length: 12 }, (_, at) => row(at)).join('');

@@ -7,6 +7,7 @@ import { currentVersions } from '../../../node/sql/features.ts';
 import { formatResult } from '../../../node/sql/format.ts';
 import { sqlJob } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { tablePath } from '../../../node/sql/table.ts';
 import type { QueryReading } from '../../../node/sql/table-reader.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';
@@ -40,7 +41,10 @@ export async function queryFiles(
   versions = currentVersions,
 ) {
   const parsed = parseQuery(query, { ...versions, options });
-  const sources = parsed.tables.map((name) => ({ name, files: filesOf(name, tables[name]!) }));
+  const sources = parsed.tables.map((name) => ({
+    name,
+    files: filesOf(tablePath(name), tables[tablePath(name)]!),
+  }));
   const { program, input, explanation } = await sqlJob(
     await sqlEngine(versions),
     parsed,

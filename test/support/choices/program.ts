@@ -3,10 +3,12 @@
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { mapItem, openProgram } from '../../../node/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { packForm } from '../../../protocol/input/form.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
 import { packProgram } from '../../../protocol/wasm/manifest.ts';
 import { program as assemble } from '../../fixtures/programs/assemble.ts';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
+import { workbook } from '../formats/workbook.ts';
 import type { Choice } from './choice.ts';
 import { choicesOf, type Submission } from './submission.ts';
 
@@ -39,6 +41,11 @@ function combining(program: Uint8Array): Submission {
   const input = { numbers: '111111112222222277777777' };
   return { ...withValue(program, '', utf8('11111111')), input, reader: { program } };
 }
+
+const weights = packForm(eightByteProgram('sum'), { kind: 'rows-2', columns: { kg: 'number' } });
+const weighing = (last: string | number) => ({
+  'a.xlsx': workbook({ S: [['kg'], [1.125], [last]] }),
+});
 
 export const choices: Choice[] = choicesOf<Partial<Submission>>(
   async (options) => ({ ...prices, ...options }),
@@ -97,6 +104,22 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       expect: 'caution',
       says: /"headerLine"/,
       chosen: { parameters: '{"column":2,"digits":2,"headerLine":2}' },
+    },
+    {
+      name: 'the reader of an earlier release',
+      fields: [],
+      expect: 'caution',
+      says: /matches only as release 0.3 read it/,
+      honest: { ...withValue(weights, '', utf8('11111111')), input: weighing(3.5) },
+      chosen: { input: weighing('3,5'), typedCells: false },
+    },
+    {
+      name: 'rows that no version of the reader gives',
+      fields: [],
+      expect: 'refused',
+      says: /input differs/,
+      honest: { ...withValue(weights, '', utf8('11111111')), input: weighing(3.5) },
+      chosen: { input: weighing('3,5'), typedCells: false, reader: { input: weighing(3.5) } },
     },
     {
       name: 'too few decimal places',

@@ -30,6 +30,8 @@ export type Submission = {
   readonly input?: NamedFiles;
   /** Replaces the items of the input: a list of items, or the number of generated ones. */
   readonly items?: readonly string[] | number;
+  /** False to read the input with version 2 of the reader. */
+  readonly typedCells?: boolean;
   /** Default: the empty value. */
   readonly value?: Uint8Array;
   readonly job?: Partial<Job>;
@@ -56,11 +58,12 @@ async function inputOf({
   parameters,
   input,
   items,
+  typedCells,
 }: Submission): Promise<Pick<Job, 'input' | 'cut'>> {
   if (typeof items === 'number') return { input: { kind: 'generated', items }, cut: 'generated' };
   const cids = (items ?? []).map((item) => blobCid(utf8(item)));
   if (items === undefined)
-    await (await programInput(program, opened(input))).read(
+    await (await programInput(program, opened(input), typedCells)).read(
       { program, parameters: utf8(parameters) },
       async ({ bytes }) => cids.push(blobCid(bytes)),
     );

@@ -20,6 +20,7 @@ import { returned } from '../../node/sql/run-query.ts';
 import { jobReceipts, plannedQuery, runPlanned, stagedReceipt } from './staged-scene.ts';
 
 export type Texts = Readonly<Record<string, string>>;
+type TableFiles = Readonly<Record<string, string | Uint8Array>>;
 
 export type Submission = {
   /** `sorted` and `file` are stages with that row order. A job's input is the query's first table. */
@@ -33,7 +34,9 @@ export type Submission = {
   readonly edit?: (parameters: string) => string;
 };
 
-export async function queryReceipt(submission: Submission): Promise<Uint8Array> {
+export async function queryReceipt(
+  submission: Omit<Submission, 'tables'> & { readonly tables: TableFiles },
+): Promise<Uint8Array> {
   const { form, query, tables, options = {}, edit = (text) => text } = submission;
   const plan = await plannedQuery(query, tables, () => Number(form === 'file'), options);
   if (form === 'sorted' || form === 'file') return stagedReceipt(plan.claim, runPlanned(plan));
@@ -59,7 +62,7 @@ export async function queryReceipt(submission: Submission): Promise<Uint8Array> 
 
 const executor = threadExecutor();
 
-export function reportWith(receipt: Uint8Array, files: Texts): Promise<VerifyReport> {
-  const input = Object.entries(files).map(([name, text]) => ({ name, data: utf8(text) }));
+export function reportWith(receipt: Uint8Array, files: TableFiles): Promise<VerifyReport> {
+  const input = Object.entries(files).map(([name, text]) => ({ name, data: Buffer.from(text) }));
   return verify(receipt, { trust: 'dev', input, executor });
 }

@@ -23,9 +23,9 @@ import {
   sumDigest,
   sumsOf,
 } from '../../../node/sql/stages/exchange.ts';
-import type { SqlTable } from '../../../node/sql/table.ts';
+import { type SqlTable, tablePath } from '../../../node/sql/table.ts';
 import type { QueryReading } from '../../../node/sql/table-reader.ts';
-import { type Hex, utf8 } from '../../../protocol/bytes.ts';
+import type { Hex } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
@@ -55,7 +55,7 @@ export type PlannedQuery = StagePlan & { readonly rows: ReadonlyMap<string, Uint
 /** @param files - The content of each table, by name. */
 export async function plannedQuery(
   text: string,
-  files: Readonly<Record<string, string>>,
+  files: Readonly<Record<string, string | Uint8Array>>,
   choose: Choose = () => 0,
   options: QueryReading = {},
   versions = currentVersions,
@@ -68,7 +68,7 @@ export async function plannedQuery(
     const request = { query, ...versions, options };
     const { reader } = await readTable(
       request,
-      [memoryFile(name, utf8(files[name]!))],
+      { name, files: [memoryFile(name, Buffer.from(files[tablePath(name)]!))] },
       {},
       async (item) => items.push(item),
     );

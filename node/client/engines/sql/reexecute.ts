@@ -48,7 +48,12 @@ export async function reexecuteStages(
     const tables: ScannedTable[] = [];
     for (const table of claim.tables) {
       const items = scratchItems(session.scratch);
-      await readTable(request, work.files.get(table.name) ?? [], { signal }, items.add);
+      await readTable(
+        request,
+        { name: table.name, files: work.files.get(table.name) ?? [] },
+        { signal },
+        items.add,
+      );
       tables.push({ ...table, ...items.end() });
     }
     const planner = stagePlanner(request.query, claim.tables, claim.options, versions);

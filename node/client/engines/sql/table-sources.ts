@@ -3,7 +3,7 @@
 import { oneLine } from '../../../base/text.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
-import { isSameTable } from '../../../sql/table.ts';
+import { isSameTable, tablePath } from '../../../sql/table.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
@@ -26,17 +26,19 @@ export type TableSources = {
 
 /** Opens the tables in the order in which the query names them. @throws JobError, ClientError */
 export async function tableSources(
-  tables: readonly string[],
+  names: readonly string[],
   request: SourceRequest,
   context: EngineContext,
 ): Promise<TableSources> {
+  const tables = [...new Set(names.map(tablePath))];
   const without = (taken: readonly SqlSource[]): readonly string[] =>
     tables.filter((table) => taken.every(({ name }) => name !== table));
   const sets = await dataSources(tables, request.data, context);
   const network = await networkSources(without(sets), request.networkTables, context);
   const files = await request.filesOf(without([...sets, ...network.sources]));
-  const sources = [...sets, ...network.sources, ...files].sort(
-    (a, b) => tables.indexOf(a.name) - tables.indexOf(b.name),
+  const opened = [...sets, ...network.sources, ...files];
+  const sources = names.flatMap((name) =>
+    opened.filter((one) => one.name === tablePath(name)).map((one) => ({ ...one, name })),
   );
   return { sources, proof: network.proof };
 }

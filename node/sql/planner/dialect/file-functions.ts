@@ -1,5 +1,7 @@
 /** Translates `read_csv`, `read_parquet` and `read_json` to the name of a file and options of the reader. */
 import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
+import { sheetTable } from '../../table.ts';
+import { quoted } from '../syntax.ts';
 import type { DialectScope } from './scope.ts';
 import { type QueryToken, unquoted } from './tokens.ts';
 
@@ -37,8 +39,11 @@ const alternatives: readonly (readonly [options: RegExp, advice: string])[] = [
   [/^encoding$/, 'leave it out, because the encoding is detected'],
 ];
 
-/** Reads the parentheses after the function's name, and returns the path. */
-export function readFileFunction(name: string, { cursor, readings }: DialectScope): QueryToken {
+/** Reads the parentheses after the function's name, and returns the name of the table. */
+export function readFileFunction(
+  name: string,
+  { cursor, readings, sheets }: DialectScope,
+): QueryToken {
   cursor.expect('(');
   const path = cursor.next();
   if (!/^['"]/.test(path.text) || !cursor.sees(',|)'))
@@ -66,12 +71,16 @@ export function readFileFunction(name: string, { cursor, readings }: DialectScop
     }
   }
   cursor.expect(')');
-  const options = pickReadOptions(given, (option, expected) =>
+  const all = pickReadOptions(given, (option, expected) =>
     cursor.refuse(`${name}() expects ${expected} as its ${option}`, path),
   );
+  const { sheet, ...others } = all;
+  const options = sheets === null ? others : all;
+  if (name === 'read_xlsx') sheets?.push(sheet);
   if (name.includes('csv') || Object.keys(options).length > 0)
     readings.push({ options, offset: path.offset });
-  return path;
+  if (sheets !== null || sheet === undefined) return path;
+  return { ...path, kind: 'name', text: quoted(sheetTable(unquoted(path), sheet)) };
 }
 
 /** The reader has one set of options for all files of a query. */

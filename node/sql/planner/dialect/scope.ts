@@ -36,6 +36,8 @@ export type DialectScope = {
   readonly files: readonly SqlTable[];
   /** Collects the options of each mention of a file that may be delimited text. */
   readonly readings: { readonly options: ReadOptions; readonly offset: number }[];
+  /** Collects the sheet of each `read_xlsx`; null if the sheets become part of the tables' names. */
+  readonly sheets: (string | undefined)[] | null;
   readonly readSelect: (scope: DialectScope) => TranslatedSelect;
   readonly outer?: DialectScope | undefined;
   readonly common: ReadonlyMap<string, KnownColumns>;

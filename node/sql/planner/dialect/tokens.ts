@@ -30,6 +30,7 @@ export type QueryToken = {
 /** What the version and the settings of a query decide about its syntax. */
 export type QuerySyntax = {
   readonly hasReshaping: boolean;
+  readonly hasSheets: boolean;
   readonly isDuckdb: boolean;
   /** Null in the versions without parameters. */
   readonly params: ReadonlyMap<string, string | number | boolean | null> | null;

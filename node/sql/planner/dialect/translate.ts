@@ -43,6 +43,7 @@ export function translateQuery(
   query: string,
   files: readonly SqlTable[],
   syntax: QuerySyntax,
+  sheets: DialectScope['sheets'] = [],
 ): QueryTranslation {
   const cursor = new TokenCursor(query, syntax);
   const scope: DialectScope = {
@@ -50,6 +51,7 @@ export function translateQuery(
     files,
     readSelect,
     readings: [],
+    sheets,
     common: new Map(),
     renamed: new Map(),
     mentions: [],
@@ -69,6 +71,11 @@ export function translateQuery(
       'SQL_UNKNOWN_NAME',
       `the query has no parameter ${JSON.stringify(`$${unused}`)}; in a shell, put the query in single quotes, or write \\$`,
     );
+  // A sheet that all files share is an option of the reader. Otherwise each sheet is a table.
+  const named =
+    sheets && new Set([...sheets, ...scope.readings.map(({ options }) => options.sheet)]);
+  if (syntax.hasSheets && named && named.size > 1)
+    return translateQuery(query, files, syntax, null);
   const reading = commonReading(scope);
   if (!sql.isChanged) return { text: query, reading };
   const { text, origins } = printFragment(sql);

@@ -28,7 +28,12 @@ test("generated queries in SQLite's dialect stay as they are", () => {
   for (let seed = 0; seed < 60; seed++) {
     const { query } = decoded(generatedPlan(linked, seed));
     expect(
-      translateQuery(query, [], { hasReshaping: true, isDuckdb: false, params: new Map() }).text,
+      translateQuery(query, [], {
+        hasReshaping: true,
+        hasSheets: true,
+        isDuckdb: false,
+        params: new Map(),
+      }).text,
     ).toBe(query);
   }
 });

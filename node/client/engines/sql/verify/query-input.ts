@@ -15,7 +15,7 @@ import { describeTable } from '../../../../sql/linked-tables.ts';
 import { namedBelow, ownFiles, rootOf, tablesLike } from '../../../../sql/match-files.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
-import type { LinkedTable, SqlTable } from '../../../../sql/table.ts';
+import { type LinkedTable, type SqlTable, tablePath } from '../../../../sql/table.ts';
 import { knownOptions, openReader, type VersionedQuery } from '../../../../sql/versions.ts';
 import { rowsFile } from '../../../tables/input.ts';
 import { type CopyComparison, notCompared } from '../../../verify/evidence.ts';
@@ -109,7 +109,11 @@ export async function compareQuery(
   const matches: (MatchedCopy | undefined)[] = [];
   for (const [at, table] of question.linked.entries()) {
     const own = named[at + 1]!;
-    const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
+    const isShared = named.some(
+      (other, index) =>
+        tablePath(all[index]!.name) !== tablePath(table.name) &&
+        other.files.includes(own.files[0]!),
+    );
     const others = candidatesFor(table, all, rest);
     const found = await compareLinked(table, { ...own, isShared, others }, request, work.signal);
     rest = rest.filter((file) => !found.files.includes(file));
@@ -177,7 +181,7 @@ export async function compareQuery(
 
 /** One file of a pattern or folder may be right, and only lack the others. */
 export function mayBePart(table: string, files: readonly InputFile[]): boolean {
-  return /[*]|[/\\]$/.test(table) && files.every(({ isFound }) => isFound !== true);
+  return /[*]|[/\\]$/.test(tablePath(table)) && files.every(({ isFound }) => isFound !== true);
 }
 
 /** Leaves out what the reader skips in each folder. A folder that it refuses is reported when it is read. */

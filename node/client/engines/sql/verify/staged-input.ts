@@ -12,13 +12,13 @@ import { SqlError } from '../../../../base/sql-error.ts';
 import { fewNotes, type InputFile, pathsOf } from '../../../../program/input.ts';
 import { surveyText } from '../../../../reader/kernel.ts';
 import { pickVersions } from '../../../../sql/features.ts';
-import { readingLine, readTable } from '../../../../sql/job.ts';
+import { readingLine, readTable, type SqlSource } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
 import { namedBelow } from '../../../../sql/match-files.ts';
 import { lowerQuery } from '../../../../sql/planner/lower.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
 import { hasItems } from '../../../../sql/stages/check.ts';
-import type { SqlTable } from '../../../../sql/table.ts';
+import { type SqlTable, tableSheet } from '../../../../sql/table.ts';
 import type { VersionedQuery } from '../../../../sql/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verify/evidence.ts';
 import { isUnreadable, mismatch, neededRows } from '../../../verify/input.ts';
@@ -137,8 +137,13 @@ function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: Abo
     { files: given, label }: NamedCopy,
   ): Promise<CopyComparison> => {
     const files = namedBelow(table.name, given);
-    const key = JSON.stringify([label, files.map(({ path, name }) => [path, name])]);
-    if (!hashed.has(key)) hashed.set(key, hashTable(files, staged, request, signal));
+    const key = JSON.stringify([
+      label,
+      tableSheet(table.name),
+      files.map(({ path, name }) => [path, name]),
+    ]);
+    if (!hashed.has(key))
+      hashed.set(key, hashTable({ name: table.name, files }, staged, request, signal));
     const paths = namedPaths(files);
     const copy = label ?? paths.join(', ');
     const isSingle = paths.length === 1 && !mayBePart(table.name, files);
@@ -163,7 +168,7 @@ function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: Abo
 }
 
 async function hashTable(
-  files: readonly InputFile[],
+  { name, files }: SqlSource,
   staged: StagedQuery,
   request: VersionedQuery,
   signal: AbortSignal,
@@ -179,7 +184,7 @@ async function hashTable(
   const hash = sha256.create();
   // The report has no hash for the largest table, which would take the longest to compute.
   const mayBeJoined = (): boolean => cids.length <= (counts[1] ?? -1);
-  const read = await readTable(request, files, { signal }, async (item) => {
+  const read = await readTable(request, { name, files }, { signal }, async (item) => {
     if (rowOrder === 'file') items.push(item);
     else cids.push(blobCid(item));
     if (mayBeJoined()) hash.update(item);
