@@ -139,12 +139,12 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
     const doubted = examples.declaredPoint && examples['ambiguous,'];
     add(
       doubted,
-      'which is a text cell, and whose comma is read as a thousands separator; if that is wrong, correct the cell',
+      'which is in a text cell, and whose comma is read as a thousands separator; if that is wrong, correct the cell',
     );
     if (given.type === undefined && !doubted)
       add(
         examples.numberAsText,
-        `which is a text cell but is read as a number; for strings, add --type ${shellWord(name)}=text`,
+        `which is in a text cell but is read as a number; for strings, add --type ${shellWord(name)}=text`,
       );
   }
   if (isNumeric(type))

@@ -75,7 +75,7 @@ function sheetLayout(sheet: SheetCells, request: CsvRequest): TableLayout {
   return layout;
 }
 
-/** The columns to the right of the last title that have values, and the first row in which each has one. */
+/** The columns to the right of the header row that have values, and the first row in which each has one. */
 function marginColumns(sheet: SheetCells, firstRow: number, width: number): [number, number][] {
   const found = new Map<number, number>();
   const { ends, columns, texts } = sheet;
@@ -89,23 +89,23 @@ function marginColumns(sheet: SheetCells, firstRow: number, width: number): [num
 function* dataRows(
   sheet: SheetCells,
   layout: TableLayout,
-  titles: readonly string[],
+  names: readonly string[],
   request: CsvRequest,
   remarks: SheetRemarks,
 ): Generator<number> {
   const keepsEmptyRows = request.options.nulls?.includes('');
-  const mayRepeat = layout.header !== null && layout.doubtful === null && titles.length > 1;
+  const mayRepeat = layout.header !== null && layout.doubtful === null && names.length > 1;
   for (let row = layout.lines[layout.dataFrom]!; row <= sheet.height; row++) {
     const texts = sheet.row(row);
     if (isComment(texts, request)) continue;
-    if (!keepsEmptyRows && titles.every((_, at) => isBlank(texts[at]!)))
+    if (!keepsEmptyRows && names.every((_, at) => isBlank(texts[at]!)))
       remarks.add(
         sheet.address(row),
         usedWidth(texts) === 0
           ? "is empty and is skipped; to read it as a row of NULLs, add --null ''"
           : "has values only beside the table and is skipped; to read it, add --null ''",
       );
-    else if (mayRepeat && titles.every((title, at) => title === texts[at]))
+    else if (mayRepeat && names.every((name, at) => name === texts[at]))
       remarks.add(sheet.address(row), 'repeats the header row and is skipped');
     else {
       if (sheet.hiddenRows.has(row))
@@ -135,20 +135,20 @@ export async function* sheetRows(sheet: SheetCells, request: CsvRequest): RowChu
   const { columns, onRow, note } = request;
   const layout = sheetLayout(sheet, request);
   const firstRow = layout.lines[layout.dataFrom]!;
-  const titles =
+  const names =
     layout.header === null
       ? new Array<string>(sheet.width).fill('')
       : layout.rows[layout.header]!.slice(0, headerWidth(layout));
-  const margin = marginColumns(sheet, firstRow, titles.length);
-  const sources = [...titles.keys(), ...margin.map(([column]) => column)];
-  const indexes = columns.indexesOf(sources.map((at) => titles[at] ?? `column${at + 1}`));
+  const margin = marginColumns(sheet, firstRow, names.length);
+  const sources = [...names.keys(), ...margin.map(([column]) => column)];
+  const indexes = columns.indexesOf(sources.map((at) => names[at] ?? `column${at + 1}`));
   const writers = new Map(sources.map((column, at) => [column, columns.writer(indexes[at]!)]));
   columns.address = (row, index) => sheet.address(row, sources[indexes.indexOf(index ?? -1)]);
   const remarks = new SheetRemarks();
   for (const [column, row] of margin)
     remarks.add(
       sheet.address(row, column),
-      `is in a column without a title, which is read as ${columns.names.all[indexes[titles.length]!]}`,
+      `is in a column without a header, which is read as ${columns.names.all[indexes[names.length]!]}`,
     );
   for (const { top, left, bottom, right } of sheet.merged)
     if (bottom >= firstRow && top <= sheet.height && writers.has(left))
@@ -158,7 +158,7 @@ export async function* sheetRows(sheet: SheetCells, request: CsvRequest): RowChu
       );
   const cells = new Array<string>(Math.max(-1, ...indexes) + 1);
   let chunk = '';
-  for (const row of dataRows(sheet, layout, titles, request, remarks)) {
+  for (const row of dataRows(sheet, layout, names, request, remarks)) {
     columns.position = row;
     onRow?.(row);
     cells.fill('');

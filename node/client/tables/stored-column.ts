@@ -188,7 +188,7 @@ function numberConverter(column: SourceColumn): CellConverter {
     warnAbout(
       column,
       column.evidence.examples.numberAsText,
-      `which is a text cell but is stored as a number; ${textAdvice(column)}`,
+      `which is in a text cell but is stored as a number; ${textAdvice(column)}`,
     );
   let isReported = given.type === 'real';
   return (cell, line) => {

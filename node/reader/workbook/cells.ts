@@ -26,7 +26,7 @@ const formulaPattern = /<(?:\w+:)?f[\s/>]/;
 const mergePattern =
   /<(?:\w+:)?mergeCell\s+ref\s*=\s*["']([A-Z]{1,3})(\d{1,7}):([A-Z]{1,3})(\d{1,7})/g;
 /** Nearly all cells are written like this, and one match is much faster than the patterns above. */
-const usualCell =
+const plainCell =
   /<c r="([A-Z]+)(\d+)"(?: s="(\d+)")?(?: t="(\w+)")?>(?:<v>([\w.+-]{1,99})<\/v>|<is><t>([^<&\r]{1,999})<\/t><\/is>)<\/c>/y;
 
 export type SheetSource = Pick<FormatContext, 'path' | 'note'>;
@@ -158,12 +158,12 @@ export function readCells(
   };
   const shortcut = (offset: number): number => {
     let end = offset;
-    usualCell.lastIndex = offset;
-    for (let cell = usualCell.exec(xml); cell !== null; cell = usualCell.exec(xml)) {
+    plainCell.lastIndex = offset;
+    for (let cell = plainCell.exec(xml); cell !== null; cell = plainCell.exec(xml)) {
       moveTo(cell);
       if (cell[5] === undefined) add(withoutEscapes(cell[6]!));
       else addValue(cell[5], cell[4], cell[3]);
-      end = usualCell.lastIndex;
+      end = plainCell.lastIndex;
     }
     return end;
   };

@@ -36,15 +36,20 @@ function decimalText(text: string): string {
   return `${isExact ? Number(text) : rounded}`;
 }
 
-const twoDigits = (value: number): string => `${value < 10 ? '0' : ''}${Math.floor(value)}`;
-
 function clockText(ms: number): string {
-  const fraction = `${(ms % 1_000) / 1_000}`.slice(1);
-  return `${twoDigits(ms / 3_600_000)}:${twoDigits((ms / 60_000) % 60)}:${twoDigits((ms / 1_000) % 60)}${fraction}`;
+  const hours = `${Math.floor(ms / 3_600_000)}`.padStart(2, '0');
+  return (
+    hours +
+    new Date(ms)
+      .toISOString()
+      .slice(13, 23)
+      .replace(/\.?0{1,3}$/, '')
+  );
 }
 
 /** Several times faster than `toISOString`. */
 function dateText(date: Date): string {
+  const twoDigits = (value: number): string => `${value < 10 ? '0' : ''}${value}`;
   const year = `${date.getUTCFullYear()}`.padStart(4, '0');
   return `${year}-${twoDigits(date.getUTCMonth() + 1)}-${twoDigits(date.getUTCDate())}`;
 }

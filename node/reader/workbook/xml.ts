@@ -96,7 +96,7 @@ export function scanElements(
       if (found.index - start > contentLengthMax)
         throw tooLarge(path, `${contentLengthMax / 2 ** 20} MiB for the XML of one cell`);
       visit(name, opening, plainXml(xml.slice(start, found.index)));
-      start = tags.lastIndex;
+      [opening, start] = ['', tags.lastIndex];
     } else [opening, start] = [tag, tags.lastIndex];
     const next = shortcut?.(tags.lastIndex) ?? 0;
     if (next > tags.lastIndex) start = tags.lastIndex = next;

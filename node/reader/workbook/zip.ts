@@ -95,6 +95,18 @@ type Stored = Readonly<Record<'size' | 'storedSize' | 'offset' | 'method' | 'crc
   readonly isEncrypted: boolean;
 };
 
+/** Node's zlib is faster but stricter than fflate, so fflate decides about what zlib rejects. */
+function inflatedByNode(bytes: Uint8Array, maxOutputLength: number): Uint8Array | undefined {
+  try {
+    return globalThis.process?.getBuiltinModule?.('node:zlib').inflateRawSync(bytes, {
+      maxOutputLength,
+      chunkSize: Math.max(stepBytes, maxOutputLength + 1),
+    });
+  } catch {
+    return undefined;
+  }
+}
+
 async function readEntry(file: SeekableFile, path: string, entry: Stored): Promise<Uint8Array> {
   if (entry.isEncrypted || (entry.method !== 0 && entry.method !== 8))
     throw new SqlError(
@@ -116,9 +128,12 @@ async function readEntry(file: SeekableFile, path: string, entry: Stored): Promi
     end += piece.length;
   };
   try {
-    const stream = entry.method === 0 ? { push: append } : new Inflate(append);
-    for (let at = 0; at < bytes.length; at += stepBytes)
-      stream.push(bytes.subarray(at, at + stepBytes), at + stepBytes >= entry.storedSize);
+    const whole = entry.method === 0 ? bytes : inflatedByNode(bytes, entry.size);
+    const stream = new Inflate(append);
+    if (whole !== undefined) append(whole);
+    else
+      for (let at = 0; at < bytes.length; at += stepBytes)
+        stream.push(bytes.subarray(at, at + stepBytes), at + stepBytes >= entry.storedSize);
   } catch (cause) {
     throw damaged(path, cause);
   }
