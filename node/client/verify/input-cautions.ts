@@ -27,7 +27,7 @@ export function inputCautions(
   const cautions = (matched?.notes ?? []).map(submitterWarning);
   if (isEarlierReader)
     cautions.push(
-      'Your input matches only as release 0.3 read it, which could mistake the number 1.125 for 1125, or HTML for a table. The current version refuses the input or reads it differently.',
+      'Your input matches only as earlier releases read it, which could mistake the number 1.125 for 1125, or HTML for a table. The current version refuses the input or reads it differently.',
     );
   const options = readingOptions(work);
   if (options.length > 0)

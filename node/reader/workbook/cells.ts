@@ -69,7 +69,7 @@ export class SheetCells {
     this.textLength += text.length;
   }
 
-  /** The texts of a row, with an empty string for each empty cell. */
+  /** The cells of a row, with an empty string for each empty cell. */
   row(row: number): string[] {
     const texts = new Array<string>(this.width).fill('');
     for (let at = this.ends[row - 1]!; at < this.ends[row]!; at++)

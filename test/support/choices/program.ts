@@ -109,7 +109,7 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       name: 'the reader of an earlier release',
       fields: [],
       expect: 'caution',
-      says: /matches only as release 0.3 read it/,
+      says: /matches only as earlier releases read it/,
       honest: { ...withValue(weights, '', utf8('11111111')), input: weighing(3.5) },
       chosen: { input: weighing('3,5'), typedCells: false },
     },
