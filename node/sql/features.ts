@@ -35,6 +35,8 @@ export type PlannerFeatures = {
   readonly corrections: boolean;
   /** Records the types of the columns in the result, for exports. */
   readonly resultTypes: boolean;
+  /** Lets each `read_xlsx` of a query name its own sheet. */
+  readonly sheets: boolean;
 };
 
 export type ReaderFeatures = {
@@ -44,6 +46,8 @@ export type ReaderFeatures = {
   readonly projection: boolean;
   /** Marks the columns of lists and other nested values, and keeps the types of exports. */
   readonly nestedColumns: boolean;
+  /** Keeps the types of a sheet's cells instead of reading it as CSV, and refuses HTML and XML. */
+  readonly typedCells: boolean;
 };
 
 export const sqlVersionNumbers: readonly SqlVersion[] = [1, 2, 3];
@@ -57,6 +61,7 @@ const firstPlanner: PlannerFeatures = {
   reshaping: false,
   corrections: false,
   resultTypes: false,
+  sheets: false,
 };
 const secondPlanner = {
   ...firstPlanner,
@@ -68,12 +73,22 @@ const secondPlanner = {
 const planners = new Map<unknown, PlannerFeatures>([
   [1, firstPlanner],
   [2, secondPlanner],
-  [3, { ...secondPlanner, settings: true, reshaping: true, corrections: true, resultTypes: true }],
+  [
+    3,
+    {
+      ...secondPlanner,
+      settings: true,
+      reshaping: true,
+      corrections: true,
+      resultTypes: true,
+      sheets: true,
+    },
+  ],
 ]);
 const readers = new Map<unknown, ReaderFeatures>([
-  [1, { typedColumns: false, projection: false, nestedColumns: false }],
-  [2, { typedColumns: true, projection: true, nestedColumns: false }],
-  [3, { typedColumns: true, projection: true, nestedColumns: true }],
+  [1, { typedColumns: false, projection: false, nestedColumns: false, typedCells: false }],
+  [2, { typedColumns: true, projection: true, nestedColumns: false, typedCells: false }],
+  [3, { typedColumns: true, projection: true, nestedColumns: true, typedCells: true }],
 ]);
 
 /** The engine, planner and reader that were released together under one number. */
