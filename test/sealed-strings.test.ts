@@ -280,7 +280,7 @@ describe('released programs', () => {
     ['primes/source', 'a3e98fab3204f92d26f179b2de31a93b'],
     ['shared-as/source', '212929ac5c9d200da3a55ab2685d4e43'],
     ['shared-c/source', '8c520b7abf6b2fb8fffe20b4bd7baea4'],
-    ['runtime/sql/source', '025faf4d959401d357490d24b4c6f97f'],
+    ['runtime/sql/source', 'c98bbe9f882a883f4eac4161e72a7e45'],
     ['topwords/source', '1912f007c8344e20e103c718aad46939'],
     ['runtime/wasi/source', 'e08e4c305d3546fa86545f1f7c13db6d'],
     ['wordcount/source', 'ae1400c643337d18733e4f50d1575500'],

@@ -24,7 +24,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 2, planner: 2, reader: 2 },
   ],
   [
-    'bafyreibapys2c5y7bnh4yii7waf6cq7cxsnxcxog7od3tnmu3qddkf4buy',
+    'bafyreiepccfo2jnb3eoomjr4d2m47rqckeajsk7j2dfuqa4exih3ulpfwu',
     { name: 'SQLite 3.55.0', version: 3, planner: 3, reader: 3 },
   ],
 ]);

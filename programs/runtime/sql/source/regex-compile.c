@@ -39,7 +39,7 @@ __attribute__((noinline)) static void insert(int place, Instruction instruction)
 static void emit(u8 kind, int a) { insert(size(), (Instruction){kind, .a = a}); }
 
 static void emitCode(u32 code, u32 flags) {
-  if (flags & IGNORES_CASE) emit(FOLDED_CODE, lowerCode(code));
+  if (flags & IGNORES_CASE) emit(FOLDED_CODE, foldedCode(code));
   else emit(CODE, code);
 }
 
@@ -70,7 +70,7 @@ static bool takesShorthand(void) {
   return true;
 }
 
-static bool takesNamedClass(void) {
+static bool takesNamedClass(u32 flags) {
   static const char classes[][2][9] = {
       {"alnum:]", "09AZaz"}, {"alpha:]", "AZaz"},    {"ascii:]", "\1\177"},   {"blank:]", "\t\t  "},
       {"digit:]", "09"},     {"graph:]", "!~"},      {"lower:]", "az"},       {"print:]", " ~"},
@@ -79,6 +79,7 @@ static bool takesNamedClass(void) {
   };
   if (!takes("[:")) return false;
   bool isNegated = takes("^");
+  if (flags & IGNORES_CASE && (takes("lower:]") || takes("upper:]"))) return addRanges("AZaz", isNegated), true;
   for (u32 index = 0; index < sizeof classes / sizeof *classes; index++)
     if (takes(classes[index][0])) return addRanges(classes[index][1], isNegated), true;
   refuse("has an unknown class; write one such as [[:alpha:]], or \\[ for a bracket");
@@ -111,10 +112,12 @@ static void readSet(u32 flags) {
   int first = rangeCount();
   bool isNegated = takes("^");
   do {
-    if (takesShorthand() || takesNamedClass()) continue;
+    if (takesShorthand() || takesNamedClass(flags)) continue;
     u32 low = takeLiteral(), high = end - at >= 2 && at[1] != ']' && takes("-") ? takeLiteral() : low;
     if (high < low) refuse("has a range that ends before it starts; write \\- for a hyphen");
     addRange(low, high);
+    for (u32 index = 0, code; flags & IGNORES_CASE && high > 127 && (code = irregularCode(index)); index++)
+      if (code >= low && code <= high) addRange(foldedCode(code), foldedCode(code));
   } while (!takes("]"));
   emitSet(first, isNegated, flags);
 }
@@ -191,7 +194,7 @@ static void readTerm(u32 *flags, int depth) {
   else if (takes("^") || takes("\\A")) emit(AT_START, at[-1] == '^' && *flags & HAS_LINES);
   else if (takes("$") || takes("\\z")) emit(AT_END, at[-1] == '$' && *flags & HAS_LINES);
   else if (takes("\\b") || takes("\\B")) emit(AT_EDGE, at[-1] == 'b');
-  else if (takesShorthand()) emitSet(firstRange, false, 0);
+  else if (takesShorthand()) emitSet(firstRange, false, *flags);
   else if (takes(".")) addRanges(*flags & DOT_IS_ANY ? "" : "\n\n", false), emitSet(firstRange, true, 0);
   else if (takes("\\Q"))
     while (at < end && !takes("\\E")) first = size(), emitCode(takeCode(&at, end), *flags);

@@ -54,8 +54,9 @@ static bool hasCode(const Instruction *set, u32 code) {
 }
 
 INLINE bool isInSet(const Instruction *set, u32 code) {
-  return set->isNegated !=
-         (hasCode(set, code) || (set->ignoresCase && (hasCode(set, lowerCode(code)) || hasCode(set, upperCode(code)))));
+  if (!set->ignoresCase || isTurkishI(code)) return set->isNegated != hasCode(set, code);
+  code = foldedCode(code);
+  return set->isNegated != (hasCode(set, code) || hasCode(set, upperCode(code)));
 }
 
 INLINE bool isWordAt(const u8 *at) {
@@ -68,7 +69,7 @@ INLINE bool follow(const Instruction *next, const u8 *at) {
     const Instruction *one = next++;
     switch (one->kind) {
     case CODE: holds = at < end && takeCode(&at, end) == one->a; break;
-    case FOLDED_CODE: holds = at < end && lowerCode(takeCode(&at, end)) == one->a; break;
+    case FOLDED_CODE: holds = at < end && foldedCode(takeCode(&at, end)) == one->a; break;
     case SET: holds = at < end && isInSet(one, takeCode(&at, end)); break;
     case AT_START: holds = at == start || (one->a && at[-1] == '\n'); break;
     case AT_END: holds = at == end || (one->a && *at == '\n'); break;

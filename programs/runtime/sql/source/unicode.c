@@ -66,9 +66,23 @@ static const unsigned short variants[][2] = {
     {0x1c88, 0xa64a}, {0x1e9b, 0x1e60}, {0x1fbe, 0x399},
 };
 
+enum { VARIANT_COUNT = sizeof variants / sizeof *variants };
+
+u32 foldedCode(u32 code) {
+  if (isTurkishI(code)) return code;
+  for (u32 at = 0; at < VARIANT_COUNT && variants[at][0] <= code; at++)
+    if (variants[at][0] == code) return lowerCode(variants[at][1]);
+  return lowerCode(code);
+}
+
+u32 irregularCode(u32 index) {
+  static const unsigned short secondCapitals[] = {0x3f4, 0x2126, 0x212a, 0x212b, 0};
+  return index < VARIANT_COUNT ? variants[index][0] : secondCapitals[index - VARIANT_COUNT];
+}
+
 u32 upperCode(u32 code) {
   if (code < 128) return code - 'a' < 26 ? code - 32 : code;
-  for (u32 at = 0; at < sizeof variants / sizeof *variants; at++)
+  for (u32 at = 0; at < VARIANT_COUNT; at++)
     if (variants[at][0] == code) return variants[at][1];
   for (const Capitals *run = capitals; run < capitals + RUN_COUNT; run++)
     if (isAmong(run, code - run->shift)) return code - run->shift;

@@ -14,3 +14,8 @@ INLINE u32 takeCode(const u8 **from, const u8 *end) {
 void putCode(Bytes *out, u32 code);
 u32 lowerCode(u32 code);
 u32 upperCode(u32 code);
+/* Unicode's simple case folding, in which the Turkish İ and ı have no partner. */
+u32 foldedCode(u32 code);
+/* Lists the letters that are neither their folded code nor its capital, such as ς. Returns 0 after the last. */
+u32 irregularCode(u32 index);
+INLINE bool isTurkishI(u32 code) { return code == 0x130 || code == 0x131; }
