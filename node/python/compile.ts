@@ -1,7 +1,7 @@
 /** Compiles Python sources to bytecode once, so that the items of a job do not each compile them. */
 import { readFile } from 'node:fs/promises';
 import { zipSync } from 'fflate';
-import { utf8 } from '../../protocol/bytes.ts';
+import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { plainText } from '../base/text.ts';
@@ -16,7 +16,19 @@ import { requireText, sourceText } from './source.ts';
 type CompileSourcesOptions = PythonBuildOptions & {
   /** The names of files that must compile. */
   readonly required?: readonly string[];
+  /** Whether to compress each .pyc file with zlib. */
+  readonly compress?: boolean;
 };
+
+/** Is appended to the compiler. The engine's own zlib gives the same bytes on every computer. */
+const compression = `
+import zlib
+def bytecode(path, source, plain=bytecode):
+    code = plain(path, source)
+    return code if code[0] == 0 else zlib.compress(code)
+`;
+/** One call has enough fuel and memory to compile and compress this many characters. */
+const batchLength = 2 ** 21;
 
 /**
  * Returns the content of a .pyc file for each .py file, by the name of the source. A file that does not
@@ -41,14 +53,22 @@ export async function compileSources(
   const compiled = new Map<string, Uint8Array>();
   if (sources.length === 0) return compiled;
   const prefix = folder.replace(/[^/]$/, '$&/');
-  const request = utf8(JSON.stringify(sources.map(({ name, text }) => [prefix + name, text])));
-  const compiler = await readFile(
-    new URL('../../programs/runtime/python/compile.py', import.meta.url),
+  const batches: string[][][] = [[]];
+  let length = 0;
+  for (const { name, text } of sources) {
+    if (options.compress && length > batches.length * batchLength) batches.push([]);
+    batches.at(-1)!.push([prefix + name, text!]);
+    length += text!.length;
+  }
+  const requests = batches.map((batch) => utf8(JSON.stringify(batch)));
+  const compiler = concatBytes(
+    await readFile(new URL('../../programs/runtime/python/compile.py', import.meta.url)),
+    utf8(options.compress ? compression : ''),
   );
   const output = await remembered(
     'python-bytecode',
-    [pythonRelease.command, compiler, request],
-    () => runCompiler(compiler, request, options),
+    [pythonRelease.command, compiler, ...requests],
+    () => runCompiler(compiler, requests, options),
   );
   const view = new DataView(output.buffer, output.byteOffset, output.length);
   let end = 0;
@@ -68,7 +88,7 @@ export async function compileSources(
 /** The compiler is a program with a fuel limit, because the sources may come from any receipt. */
 async function runCompiler(
   compiler: Uint8Array,
-  request: Uint8Array,
+  requests: readonly Uint8Array[],
   options: PythonBuildOptions,
 ): Promise<Uint8Array> {
   const { signal = new AbortController().signal } = options;
@@ -78,9 +98,15 @@ async function runCompiler(
   const manifest = { abi: 1, name: 'compile', version: '', cut: { kind: 'whole' } } as const;
   const { files, render } = threadExecutor();
   const path = await files.write(packProgram(await programEngine(archive, options), manifest));
-  const outcome = await render(path, new Uint8Array(), request, fuelCallMax, signal);
-  signal.throwIfAborted();
-  if (outcome.kind === 'ok') return outcome.value;
-  const message = `the modules could not be compiled: ${outcome.reason}`;
-  throw new PythonError({ code: 'PYTHON_MODULE', message });
+  const outputs: Uint8Array[] = [];
+  for (const request of requests) {
+    const outcome = await render(path, new Uint8Array(), request, fuelCallMax, signal);
+    signal.throwIfAborted();
+    if (outcome.kind !== 'ok') {
+      const message = `the modules could not be compiled: ${outcome.reason}`;
+      throw new PythonError({ code: 'PYTHON_MODULE', message });
+    }
+    outputs.push(outcome.value);
+  }
+  return concatBytes(...outputs);
 }

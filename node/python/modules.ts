@@ -6,8 +6,8 @@ import { listZip, type ZipEntry } from '../reader/workbook/zip.ts';
 import type { SideFile } from '../wasi/origin.ts';
 import { PythonError } from './error.ts';
 
-/** The engine fills about half of the largest program. */
-const unpackedBytesMax = 16 * 2 ** 20;
+/** More does not fit beside the engine, even if it is compressed. */
+const unpackedBytesMax = 32 * 2 ** 20;
 /** Every item pays for listing the files. */
 const fileCountMax = 5_000;
 const pathLengthMax = 240;
@@ -16,15 +16,22 @@ const nativeCode = /\.(so(\.\d+)*|pyd|dylib|dll)$/i;
 /** Given bytecode is left out, because it could differ from the source that a reader sees. */
 const bytecode = /(^|\/)__pycache__(\/|$)|\.pyc$/;
 
+export type ModuleFile = SideFile & {
+  /** For a file of a wheel: the wheel's index among the added files, and the file's name in it. */
+  readonly source?: { readonly wheel: number; readonly entry: string };
+};
+
+export const isWheel = ({ name }: SideFile): boolean => name.endsWith('.whl');
+
 /**
  * Returns the files sorted by name. The added files may come from an untrusted receipt.
  * @throws PythonError PYTHON_MODULE
  */
-export async function unpackModules(added: readonly SideFile[]): Promise<SideFile[]> {
-  const files = new Map<string, Uint8Array>();
+export async function unpackModules(added: readonly SideFile[]): Promise<ModuleFile[]> {
+  const files = new Map<string, ModuleFile>();
   let totalBytes = 0;
   let count = 0;
-  for (const file of added) {
+  for (const [wheel, file] of added.entries()) {
     const entries = (await entriesOf(file)).filter(({ name }) => !bytecode.test(name));
     const native = entries.find(({ name }) => nativeCode.test(name));
     if (native !== undefined)
@@ -32,7 +39,7 @@ export async function unpackModules(added: readonly SideFile[]): Promise<SideFil
         file.name.split('/')[0]!,
         `${shown(native.name)} is a native extension, and only pure Python is supported`,
       );
-    for (const { name, bytes, read } of entries) {
+    for (const { name, bytes, read, entry } of entries) {
       if (!isSafe(name)) throw refused(file.name, `the path ${shown(name)} is not allowed`);
       if ((totalBytes += bytes) > unpackedBytesMax || ++count > fileCountMax)
         throw refused(
@@ -40,28 +47,32 @@ export async function unpackModules(added: readonly SideFile[]): Promise<SideFil
           `the added modules exceed ${unpackedBytesMax / 2 ** 20} MiB or ${fileCountMax} files`,
         );
       const content = await read().catch(unreadable(file));
-      if (!sameBytes(files.get(name) ?? content, content))
+      if (!sameBytes(files.get(name)?.bytes ?? content, content))
         throw refused(file.name, `two different files are called ${shown(name)}`);
-      files.set(name, content);
+      files.set(name, { name, bytes: content, ...(entry && { source: { wheel, entry } }) });
     }
   }
   for (const name of files.keys())
     for (const { index } of name.matchAll(/\//g))
       if (files.has(name.slice(0, index)))
         throw refused(name, `${shown(name.slice(0, index))} is both a file and a folder`);
-  return [...files.keys()].sort().map((name) => ({ name, bytes: files.get(name)! }));
+  return [...files.keys()].sort().map((name) => files.get(name)!);
 }
 
-async function entriesOf(file: SideFile): Promise<readonly ZipEntry[]> {
+async function entriesOf(file: SideFile): Promise<readonly (ZipEntry & { entry?: string })[]> {
   const { name, bytes } = file;
-  if (!name.endsWith('.whl')) return [{ name, bytes: bytes.length, read: async () => bytes }];
+  if (!isWheel(file)) return [{ name, bytes: bytes.length, read: async () => bytes }];
   const slice = async (start: number, end: number): Promise<Uint8Array> =>
     bytes.subarray(start, end);
   const entries = await listZip({ bytes: bytes.length, slice }, name).catch(unreadable(file));
   // A wheel's `.data` folder may have modules, but also scripts and headers, which nothing imports.
   return entries
     .filter((entry) => !/\/$|^[^/]+\.data\/(?!(pure|plat)lib\/)/.test(entry.name))
-    .map((entry) => ({ ...entry, name: entry.name.replace(/^[^/]+\.data\/\w+\//, '') }));
+    .map((entry) => ({
+      ...entry,
+      entry: entry.name,
+      name: entry.name.replace(/^[^/]+\.data\/\w+\//, ''),
+    }));
 }
 
 function isSafe(path: string): boolean {

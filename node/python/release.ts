@@ -16,7 +16,8 @@ export const addedFolder = '.python';
 
 /**
  * The versions of the engine for scripts. They have the same interpreter. Version 2 has its own shim,
- * which fails an item whose path is in a folder that Python imports from.
+ * which sets the clock, keeps input out of the folders that Python imports from, and runs
+ * programs/runtime/python/start.py before the script.
  */
 export const engineVersions = [1, 2] as const;
 export type EngineVersion = (typeof engineVersions)[number];

@@ -3,6 +3,10 @@
  *
  * The linker puts the setting and the files last, but their size also appears earlier in the module.
  * A padding file rounds that size up, so that only a few prefixes exist and all of them can be pinned.
+ *
+ * Large added modules are *packed*: their bytecode is compressed, and wheels are linked as they are,
+ * with an index from which programs/runtime/python/start.py unpacks them for each item.
+ *
  * Receipts depend on these bytes, so they must not change once released.
  */
 
@@ -32,12 +36,12 @@ import { tooLarge } from '../wasi/error.ts';
 import { linkCommand, linkedFiles } from '../wasi/link.ts';
 import { type CommandSetting, programOrigin, type SideFile } from '../wasi/origin.ts';
 import { PythonError } from './error.ts';
-import { unpackModules } from './modules.ts';
+import { isWheel, unpackModules } from './modules.ts';
 import { addedFolder, pythonRelease } from './release.ts';
 
 export const commandName = 'python';
 
-export type LinkedSetting = Required<Omit<CommandSetting, 'name' | 'linker'>>;
+export type LinkedSetting = Required<Omit<CommandSetting, 'name' | 'linker' | 'time'>>;
 
 /** Everything in the program of a script besides the engine. The source is in the job's parameters. */
 export type ScriptParts = {
@@ -60,7 +64,12 @@ export const settingSizes = [1, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 11_26
   (kibibytes) => kibibytes * 1024,
 );
 
+/** The largest size leaves room for the list of thousands of files that follows the setting. */
+export const packedSizes = settingSizes.with(-1, 13_056 * 1024);
+
 const paddingName = `${addedFolder}/.padding`;
+/** Added files in `__pycache__` are left out, so none can pose as the index. */
+const wheelFolder = `${addedFolder}/__pycache__/wheels`;
 const addedSection = 'anwansi.added';
 const bytecodeEnding = '.cpython-314.pyc';
 
@@ -72,6 +81,18 @@ const addedCodec = codec('added files', largeProgramBytesMax, filesShape, 2 ** 1
 
 const isReserved = ({ name }: SideFile): boolean => `${name}/`.startsWith(`${addedFolder}/`);
 
+/** A zlib stream starts with this byte, and a .pyc file never does. */
+export function isPacked({ bytecode }: Pick<ScriptParts, 'bytecode'>): boolean {
+  return bytecode.some(({ bytes }) => bytes[0] === 0x78);
+}
+
+export function filesTooLarge(bytes: number): Error {
+  return tooLarge(
+    `the files of --with and --file take ${(bytes / 2 ** 20).toFixed(1)} MiB with their bytecode and padding, which does not fit beside Python. ` +
+      'About 5 MB of wheels fit: leave out those that the script does not import, and give large packages as wheels, not folders',
+  );
+}
+
 /** The files that the script finds. Bytecode without a source is left out. */
 async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<SideFile[]> {
   const reserved = files.find(isReserved);
@@ -80,15 +101,21 @@ async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<Si
     throw new PythonError({ code: 'PYTHON_MODULE', message });
   }
   const compiled = new Map(bytecode.map(({ name, bytes }) => [name, bytes]));
-  const modules = (await unpackModules(added)).flatMap((file) => {
-    const bytes = file.name.endsWith('.py') ? compiled.get(file.name) : undefined;
-    const name = file.name.replace(/([^/]*)\.py$/, `__pycache__/$1${bytecodeEnding}`);
-    return bytes === undefined ? [file] : [file, { name, bytes }];
-  });
-  return [
-    ...files,
-    ...modules.map(({ name, bytes }) => ({ name: `${addedFolder}/${name}`, bytes })),
-  ];
+  const packs = isPacked({ bytecode });
+  const visible = [...files];
+  const index: string[][] = [];
+  for (const { name, bytes, source } of await unpackModules(added)) {
+    const path = `${addedFolder}/${name}`;
+    if (packs && source) index.push([`/${wheelFolder}/${source.wheel}`, source.entry, `/${path}`]);
+    else visible.push({ name: path, bytes });
+    const code = name.endsWith('.py') ? compiled.get(name) : undefined;
+    const cached = path.replace(/([^/]*)\.py$/, `__pycache__/$1${bytecodeEnding}`);
+    if (code !== undefined) visible.push({ name: cached, bytes: code });
+  }
+  if (!packs) return visible;
+  for (const [at, file] of added.entries())
+    if (isWheel(file)) visible.push({ name: `${wheelFolder}/${at}`, bytes: file.bytes });
+  return [...visible, { name: `${wheelFolder}/index`, bytes: utf8(JSON.stringify(index)) }];
 }
 
 /** @throws PythonError, CommandError */
@@ -103,16 +130,17 @@ export async function linkScript(
     (sum, { name, bytes }) => sum + 8 + utf8(name).length + bytes.length,
     56 + 4 + utf8(parts.setting.extension).length,
   );
-  const settingBytes = settingSizes.find((size) => size >= used);
-  if (settingBytes === undefined)
-    throw tooLarge(
-      `its files and compiled modules have ${used} bytes; the limit for a script is ${settingSizes.at(-1)}`,
-    );
+  const packs = isPacked(parts);
+  const settingBytes = (packs ? packedSizes : settingSizes).find((size) => size >= used);
+  if (settingBytes === undefined) throw filesTooLarge(used);
   const files = [...visible, { name: paddingName, bytes: new Uint8Array(settingBytes - used) }];
   const setting = { ...parts.setting, name: commandName, linker: 2 };
+  const added = parts.added.map((file) =>
+    packs && isWheel(file) ? { ...file, bytes: new Uint8Array() } : file,
+  );
   const bytes = concatBytes(
     linkCommand({ module, shims, setting, files }),
-    customSection(addedSection, addedCodec.encode(parts.added)),
+    customSection(addedSection, addedCodec.encode(added)),
   );
   return { bytes: parts.isKept ? withKeeper(bytes, keeper) : bytes, settingBytes };
 }
@@ -218,11 +246,17 @@ export function claimedParts(program: Uint8Array): ScriptParts | null {
       const stem = name.slice(addedFolder.length + 1, -bytecodeEnding.length);
       return { name: stem.replace(/__pycache__\/([^/]*)$/, '$1.py'), bytes };
     });
+  const wheels = new Map(
+    isPacked({ bytecode }) ? linked.map(({ name, bytes }) => [name, bytes]) : [],
+  );
   return {
     setting: scriptSetting(origin),
     isKept: programOutput(program) === 'kept',
     files: linked.filter((file) => !isReserved(file)),
-    added,
+    added: added.map(({ name, bytes }, at) => ({
+      name,
+      bytes: wheels.get(`${wheelFolder}/${at}`) ?? bytes,
+    })),
     bytecode,
   };
 }

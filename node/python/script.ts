@@ -7,17 +7,20 @@ import { type LinkedModules, readLinkedModules } from '../program/linked-modules
 import type { Program } from '../program/program.ts';
 import { tooLarge } from '../wasi/error.ts';
 import { type CommandSetting, commandParameters, type SideFile } from '../wasi/origin.ts';
+import { withTime } from './clock.ts';
 import { commandEngine, type PythonBuildOptions } from './engine.ts';
 import { linkedPins } from './linked-pins.ts';
 import { unpackModules } from './modules.ts';
 import { addedFolder, currentEngine, type EngineVersion, sourceVariable } from './release.ts';
 import {
   commandName,
+  filesTooLarge,
   linkScript,
   linkStandIn,
   type ScriptVariant,
   scriptSetting,
   scriptVariants,
+  tailOf,
   variantOf,
   withEngine,
 } from './script-layout.ts';
@@ -38,7 +41,12 @@ export type ScriptJob = {
   readonly keepsFiles?: boolean;
   /** Default: the current version. */
   readonly engine?: EngineVersion;
+  /** When the clock starts, in seconds since 1970. It needs version 2. */
+  readonly time?: number | undefined;
 };
+
+/** Larger modules might not fit with their bytecode, so version 2 packs them. */
+const unpackedBytesMax = 3 * 2 ** 20;
 
 /** The caller checks the size of the parameters. @throws PythonError, CommandError */
 export async function scriptProgram(
@@ -48,13 +56,16 @@ export async function scriptProgram(
   const { files, added, keepsFiles = false } = job;
   const setting = scriptSetting(job.setting);
   const isKept = keepsFiles && setting.cut === 'each' && setting.combine === 'files';
-  const parts = { setting, isKept, files, added, bytecode: await compileAdded(added, options) };
+  const parts = {
+    setting,
+    isKept,
+    files,
+    added,
+    bytecode: await compileAdded(added, options, job.engine),
+  };
   const standIn = await linkStandIn(parts, await readLinkedModules());
   const bytes = withEngine(standIn, await linkedEngine(variantOf(parts), options, job.engine));
-  if (bytes.length > largeProgramBytesMax)
-    throw tooLarge(
-      `Python and the files have ${bytes.length} bytes; the limit for a program is ${largeProgramBytesMax}`,
-    );
+  if (bytes.length > largeProgramBytesMax) throw filesTooLarge(tailOf(standIn).length);
   // The released engine is admissible, and the stand-in has everything else.
   const { exports, manifest } = admittedParts(standIn.bytes, ({ reason }) => tooLarge(reason));
   const firstRefusal = (advice: string): Error =>
@@ -63,7 +74,10 @@ export async function scriptProgram(
   const env = [...new Map(variables.map((one) => [one.split('=', 1)[0], one])).values()];
   return {
     program: { name: commandName, bundled: false, bytes, exports, manifest, firstRefusal },
-    parameters: commandParameters({ args: [commandName, job.name, ...job.args], env }),
+    parameters: commandParameters({
+      args: [commandName, job.name, ...job.args],
+      env: withTime(env, job.time),
+    }),
   };
 }
 
@@ -71,10 +85,14 @@ export async function scriptProgram(
 export async function compileAdded(
   added: readonly SideFile[],
   options: PythonBuildOptions,
+  engine: EngineVersion = currentEngine,
 ): Promise<SideFile[]> {
   if (added.length === 0) return [];
   const { compileSources } = await import('./compile.ts');
-  const compiled = await compileSources(await unpackModules(added), `/${addedFolder}`, options);
+  const modules = await unpackModules(added);
+  const compress =
+    engine > 1 && modules.reduce((sum, { bytes }) => sum + bytes.length, 0) > unpackedBytesMax;
+  const compiled = await compileSources(modules, `/${addedFolder}`, { ...options, compress });
   return [...compiled].map(([name, bytes]) => ({ name, bytes }));
 }
 

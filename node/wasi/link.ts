@@ -14,6 +14,7 @@
  * The linked bytes tie receipts to modules, so the output of this folder, the shim and `../linker/` must
  * never change. Different bytes need a new `LinkerVersion`. Version 2 adds header rows, decompression
  * and commands without input, and creates no file for an input for which the command writes nothing.
+ * Version 3 has the shim of version 2, and starts its clock at a given time.
  */
 
 import { assert } from '../../protocol/assert.ts';
@@ -53,6 +54,7 @@ import {
 } from '../linker/sections.ts';
 import type { Shims } from '../program/linked-modules.ts';
 import { packOutput } from '../program/output.ts';
+import { defaultTime } from './clock.ts';
 import { CommandError, notWasi, tooLarge } from './error.ts';
 import { type Guest, guestBodies, openGuest } from './guest.ts';
 import {
@@ -74,6 +76,8 @@ const shimBase = 2 ** 30;
  * command's instance for the next item, which is many times cheaper than creating a new one.
  */
 const sparePages = { guest: 8, arena: 4 };
+/** The place of the variable `elapsed` in the data of shim 2. */
+const elapsedOffset = 3_384;
 /** The errno of a call that the shim does not implement. */
 const notImplemented = 52;
 
@@ -100,7 +104,7 @@ export function linkCommand({ module, shims, setting, files }: CommandParts): Ui
     );
   const linked = assemble(
     guest,
-    openModule(shims[linker]),
+    openModule(shims[linker === 1 ? 1 : 2]),
     settingBytes(guest, setting, files),
     setting,
   );
@@ -194,9 +198,15 @@ function assemble(
   guest: Guest,
   shim: OpenedModule,
   setting: Uint8Array,
-  { cut, header }: CommandSetting,
+  { cut, header, time }: CommandSetting,
 ): Uint8Array {
-  const data = shimData(shim);
+  const data = new Uint8Array(shimData(shim));
+  if (time !== undefined)
+    new DataView(data.buffer).setBigInt64(
+      elapsedOffset,
+      BigInt(time - defaultTime) * 10n ** 9n,
+      true,
+    );
   const dataAt = (guest.pages + sparePages.guest) * pageBytes;
   const settingOffset = (data.length + shimStackBytes + 15) & ~15;
   const pages = Math.ceil((dataAt + settingOffset + setting.length) / pageBytes) + sparePages.arena;

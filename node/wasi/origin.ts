@@ -2,6 +2,7 @@
 import { hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sectionText, withSection } from '../program/output.ts';
+import { timeMax } from './clock.ts';
 
 /** In the order of their numbers in the shim. */
 export const combiners = ['concat', 'sum', 'json', 'files'] as const;
@@ -24,6 +25,8 @@ export type CommandSetting = {
   readonly header?: boolean;
   /** Whether gzip and zstd inputs are decompressed. */
   readonly decompress?: boolean;
+  /** When the clock starts, in seconds since 1970. Version 3 always has it, and earlier ones never do. */
+  readonly time?: number;
 };
 
 /** A file that the command finds in its folder. */
@@ -39,10 +42,10 @@ export type CommandOrigin = CommandSetting & {
 /** Range of a command's memory limit. Together with its files, it stays within a program's limit. */
 export const memoryMiBRange = { min: 1, max: 256 } as const;
 
-export type LinkerVersion = 1 | 2;
+export type LinkerVersion = 1 | 2 | 3;
 
 export function isLinkerVersion(linker: number): linker is LinkerVersion {
-  return linker === 1 || linker === 2;
+  return linker === 1 || linker === 2 || linker === 3;
 }
 
 /** Whether an input may have no output file. Version 1 of the linker gives an empty one instead. */
@@ -70,6 +73,7 @@ export function packOrigin(
     okStatuses,
     extension,
     ...(linker > 1 && { header, decompress }),
+    ...(linker > 2 && { time: setting.time! }),
     files: files.map((file) => ({
       name: file.name,
       bytes: file.bytes.length,
@@ -108,6 +112,9 @@ export function programOrigin(program: Uint8Array): CommandOrigin | null {
     [origin.header, origin.decompress].every(
       (flag) => flag === undefined || (origin.linker > 1 && typeof flag === 'boolean'),
     ) &&
+    (origin.time === undefined
+      ? origin.linker !== 3
+      : origin.linker > 2 && isWhole(origin.time, 0, timeMax)) &&
     (origin.cut !== 'none' || origin.linker > 1) &&
     (!origin.header || origin.cut === 'lines' || origin.cut === 'whole') &&
     isWhole(origin.memoryMiB, memoryMiBRange.min, memoryMiBRange.max) &&

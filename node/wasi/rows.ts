@@ -1,5 +1,6 @@
 /** Describes the command that a receipt's job ran, for `verify` and the web pages. */
 import { oneLine, shellWord } from '../base/text.ts';
+import { timeText } from './clock.ts';
 import { type CommandSetting, commandCall, programOrigin } from './origin.ts';
 
 export type CommandRow = {
@@ -30,6 +31,7 @@ export function settingWords(setting: Omit<CommandSetting, 'name'>): string {
     ...(extension === '' ? [] : [`--extension ${shown(extension)}`]),
     ...(header ? ['--header'] : []),
     ...(decompress ? ['--decompress'] : []),
+    ...(setting.time === undefined ? [] : [`--time ${timeText(setting.time)}`]),
   ].join(' ');
 }
 

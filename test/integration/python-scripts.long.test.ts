@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { enableMemo } from '../../node/cache/cache.ts';
 import { pythonOn } from '../../node/cli/job/python.ts';
-import { python } from '../../node/client/index.ts';
+import { python, verify } from '../../node/client/index.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import { pythonRelease } from '../../node/python/release.ts';
@@ -71,6 +71,15 @@ describe('failures', () => {
     ['import pandas as pd', /pandas is not supported/],
     ['open("zipcodes.csv")', /FileNotFoundError.*--each PATH.*--file PATH/s],
     ['\nprint "a"', /job.py failed\n {2}File "job.py", line 2\n {4}print "a"\n.*SyntaxError/s],
+    ['import signal\nsignal.alarm(1)', /sandbox lacks, such as signals/],
+    ['open(__file__)', /not a file in the sandbox.*--file job.py/s],
+    ['import pathlib\npathlib.Path.home()', /no users.*--env HOME/s],
+    ['import hashlib\nhashlib.new("ripemd160")', /no OpenSSL/],
+    [
+      'import sqlite3\nsqlite3.connect("a").executescript("pragma journal_mode=wal; create table t(a)")',
+      /WAL mode/,
+    ],
+    ['# /// script\n# dependencies = ["a", "b"]\n# ///\nimport a', /not added: a, b/],
     ['raise SystemExit(3)', /exit status 3.*--ok-status 0,3/s],
   ])('%j is refused before payment', async (source, message) => {
     const { exitCode, err } = await runSource(source);
@@ -134,6 +143,19 @@ test('warns about a mean that is added up, but not about a sum of floats', async
   expect(perFile.err).toMatch(/warning .*once per file.*`mean`/);
 });
 
+test.each(['--cut whole --header --input', '--cut whole --input', '--each'])(
+  'with %s and two files, warns about a maximum but not about a sum',
+  async (options) => {
+    put('parts/a.csv', 'n\n10\n20\n5\n7\n');
+    put('parts/b.csv', 'n\n30\n1\n');
+    for (const name of ['max', 'sum']) {
+      const source = `import sys\nprint(${name}(map(int, sys.stdin.readlines()[1:])))`;
+      const { err, exitCode } = await runSource(source, `${options} parts --combine sum`);
+      expect([exitCode, /warning .*once per file/.test(err)], err).toEqual([0, name === 'max']);
+    }
+  },
+);
+
 test('runs a long UTF-16 script that imports a package folder', async () => {
   put('words/__init__.py', Buffer.from('# coding: cp1252\r\nword = "\x80"\r\n', 'latin1'));
   const source = `\ufeff${'# comment\r\n'.repeat(4_000)}import sys, words\r\nprint(ascii("é" + words.word), __name__, *sys.argv)`;
@@ -156,18 +178,67 @@ test('the library runs content, and its errors have the lines of added modules',
   });
 });
 
-const packWheel = `
-import importlib.metadata, zipfile
-with zipfile.ZipFile("markdown.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
-    for file in importlib.metadata.files("markdown"):
-        if file.parts[0] != ".." and file.suffix != ".pyc":
-            wheel.write(file.locate(), str(file))`;
+const workbookPackages = ['openpyxl', 'et_xmlfile', 'python-dateutil', 'six'];
+/** With these, there are twenty wheels of about 5 MB. */
+const otherPackages =
+  'markdown pygments docutils pytz tzdata rich markdown-it-py mdurl attrs click packaging pyparsing sqlparse tabulate xlsxwriter mpmath'.split(
+    ' ',
+  );
+const wheelsOf = (names: readonly string[]): string => names.map((name) => `${name}.whl`).join(' ');
 
-// These tests need native CPython with the `markdown` package.
+const packWheels = `
+import importlib.metadata, sys, zipfile
+for name in sys.argv[1:]:
+    with zipfile.ZipFile(name + ".whl", "w", zipfile.ZIP_DEFLATED) as wheel:
+        for file in importlib.metadata.files(name):
+            if file.parts[0] != ".." and file.suffix != ".pyc":
+                wheel.write(file.locate(), str(file))`;
+
+// These tests need native CPython with glibc and the packages above.
 describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
   const runNative = (words: readonly string[], input = new Uint8Array()): string =>
-    `${execFileSync(native!, ['-X', 'utf8', ...words], { cwd: directory, input })}`;
-  beforeAll(() => void runNative(['-c', packWheel]));
+    `${execFileSync(native!, ['-X', 'utf8', ...words], { cwd: directory, input, env: { TZ: 'UTC' } })}`;
+  beforeAll(() => void runNative(['-c', packWheels, ...workbookPackages, ...otherPackages]));
+
+  test('strftime gives the native output for every directive and flag', async () => {
+    const { out, err } = await run('time-formats.py');
+    expect(out, err).toBe(runNative(['time-formats.py']));
+  });
+
+  test('a script converts a workbook with openpyxl and dateutil', async () => {
+    runNative([
+      '-c',
+      `import openpyxl
+book = openpyxl.Workbook()
+for row in ("03/15/24", 1.125), ("31-Jan-25 7:08 pm", 4), ("2024-01-31", -0.1): book.active.append(row)
+book.save("orders.xlsx")`,
+    ]);
+    const { document, err } = await run(
+      `due-dates.py --each orders.xlsx --out due --with ${wheelsOf(workbookPackages)} --json -- {}`,
+    );
+    expect(document, err).toMatchObject({ success: true, warnings: [] });
+    runNative(['due-dates.py', 'orders.xlsx']);
+    const cells = (path: string) =>
+      runNative(['-c', `import openpyxl; print(*openpyxl.load_workbook("${path}").active.values)`]);
+    expect(cells('due/due.xlsx')).toBe(cells('due.xlsx'));
+    expect(cells('due/due.xlsx')).toContain('15 APR 2024');
+  });
+
+  test('twenty wheels give the native output, and their receipt verifies', async () => {
+    const { out, err } = await runSource(
+      `import attrs, click, datetime, dateutil.parser, docutils.core, importlib.metadata, markdown, mpmath
+import openpyxl, packaging.version, pyparsing, pytz, rich.markdown, sqlparse, tabulate, xlsxwriter, zoneinfo
+day = datetime.datetime(2024, 7, 1)
+print(day.astimezone(zoneinfo.ZoneInfo("America/New_York")), day.astimezone(pytz.timezone("Asia/Tokyo")))
+print(importlib.metadata.version("rich"), mpmath.zeta(3), markdown.markdown("# a"))`,
+      `--with ${wheelsOf([...workbookPackages, ...otherPackages])} --receipt wheels.receipt`,
+    );
+    expect(out, err).toBe(runNative(['job.py']));
+    expect(await verify(readFileSync(at('wheels.receipt')), { trust: 'dev' })).toMatchObject({
+      code: null,
+      warnings: [],
+    });
+  });
 
   test.each([
     ['costs.py', 'birdstrikes.csv', '--header --combine json'],

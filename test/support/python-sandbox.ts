@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { createExecutor } from '../../node/executor/pool.ts';
+import { withTime } from '../../node/python/clock.ts';
 import { sourceVariable } from '../../node/python/release.ts';
 import { scriptProgram } from '../../node/python/script.ts';
 import { scriptVariants } from '../../node/python/script-layout.ts';
@@ -14,6 +15,7 @@ import { numberedItem } from '../../protocol/input/numbered.ts';
 export type ScriptRun = {
   readonly input?: Uint8Array;
   readonly args?: readonly string[];
+  readonly time?: number;
   readonly fuel?: bigint;
 };
 export type PythonSandbox = {
@@ -33,10 +35,16 @@ export async function pythonSandbox(files: readonly SideFile[] = []): Promise<Py
   const { signal } = new AbortController();
   let written: Uint8Array | undefined;
   return {
-    run: async (source, { input = new Uint8Array(), args = [], fuel: limit = 2n ** 37n } = {}) => {
+    run: async (
+      source,
+      { input = new Uint8Array(), args = [], time, fuel: limit = 2n ** 37n } = {},
+    ) => {
       if (input !== written) writeFileSync(path, numberedItem(0, input));
       written = input;
-      const call = { args: ['python', 'script.py', ...args], env: [`${sourceVariable}=${source}`] };
+      const call = {
+        args: ['python', 'script.py', ...args],
+        env: withTime([`${sourceVariable}=${source}`], time),
+      };
       const parameters = utf8(commandParameters(call));
       const items = [{ kind: 'file', path } as const];
       const fuel = { item: limit, combine: limit, fold: limit };

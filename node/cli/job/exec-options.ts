@@ -47,6 +47,11 @@ export const execOptions = {
       'Extra files or folders for the working directory of each run. The receipt discloses them.',
   },
   env: { kind: 'texts', placeholder: 'NAME=VALUE', describe: 'Environment variables to set.' },
+  time: {
+    kind: 'text',
+    placeholder: 'TIME',
+    describe: 'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: 1970.',
+  },
   memory: {
     kind: 'text',
     placeholder: 'SIZE',

@@ -44,6 +44,11 @@ export function pythonOn(networks: JobNetworks): Command {
         describe: 'Modules, package folders or pure-Python wheels that the script imports.',
       },
       ...otherOptions,
+      time: {
+        ...otherOptions.time,
+        describe:
+          'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: 00:00 UTC today.',
+      },
       memory: { ...otherOptions.memory, describe: 'Memory limit of the script, including Python.' },
     },
     misnamed: { '--params': 'Put the arguments of the script after --.' },

@@ -91,14 +91,14 @@ export type JobOptions = {
   /** Anwansi generated the program's `combine`, and the cut is part of the query, so neither is tested. */
   readonly isLawful?: boolean;
   /**
-   * An engine's own preflight check, which returns a warning or null.
+   * An engine's own preflight check, which returns warnings.
    * @param isPart - Whether other jobs run further items of the input.
    */
   readonly preflight?: (
     sandboxed: SandboxedProgram,
     job: { readonly items: JobItems; readonly measured: Measured },
     isPart: boolean,
-  ) => Promise<string | null>;
+  ) => Promise<readonly string[]>;
   /** Asks whether the network stores outputs that do not fit into the result. Default: it does not. */
   readonly keepsOutputs?: () => Promise<boolean>;
 };
@@ -172,12 +172,12 @@ export async function prepareJob(
     const isTried = read !== null && !(program.bundled || options.unchecked || options.isLawful);
     const cutFault = isTried ? await trySmallerCut(sandboxed, items, measured) : null;
     const preflight = options.unchecked ? undefined : options.preflight;
-    const warning = await preflight?.(
+    const warnings = await preflight?.(
       sandboxed,
       { items, measured },
       options.supplied?.isPart ?? false,
     );
-    return { parameters, items, measured, cutFault, warnings: warning == null ? [] : [warning] };
+    return { parameters, items, measured, cutFault, warnings: warnings ?? [] };
   };
   let measuring: ReturnType<typeof measure> | undefined;
   const list =

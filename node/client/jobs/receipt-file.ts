@@ -15,9 +15,9 @@ export async function receiptFiles(
   program: Uint8Array | undefined,
 ): Promise<ReceiptFiles> {
   if (program === undefined || program.length <= programBytesMax) return { receipt: proof };
-  const { recipeOf } = await import('../../python/receipt/receipt.ts');
+  const { envelopeVersion, recipeOf } = await import('../../python/receipt/receipt.ts');
   const recipe = await recipeOf(program, readLinkedModules);
   return recipe === null
     ? { receipt: proof, supplied: program }
-    : { receipt: encodeEnvelope({ proof, recipe }) };
+    : { receipt: encodeEnvelope({ proof, recipe }, envelopeVersion(recipe)) };
 }

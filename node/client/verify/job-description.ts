@@ -46,7 +46,7 @@ export type JobDescription<Fields> = InputComparison &
     readonly findings?: (audited: readonly Finding[]) => readonly Finding[];
     readonly warnings?: readonly string[];
     /** Further warnings. It may run the program, so it is called only if the audit has verified a result. */
-    readonly cautions?: (work: FoldWork) => Promise<readonly string[]>;
+    readonly cautions?: (work: FoldWork, question: Question) => Promise<readonly string[]>;
     readonly resultRows?: (result: Uint8Array) => SqlResult | null;
     /** The result is the input of a later stage, so it is not shown as files. */
     readonly isIntermediate?: boolean;

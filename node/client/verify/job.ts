@@ -86,7 +86,7 @@ async function jobEvidence(
     isSound && conclusion.result !== null
       ? [
           ...(await countCautions(audit, host)),
-          ...((await described.cautions?.(audit.work!)) ?? []),
+          ...((await described.cautions?.(audit.work!, audit.question!)) ?? []),
         ]
       : [];
   const warnings = (): readonly string[] => [

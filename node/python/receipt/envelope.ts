@@ -7,7 +7,6 @@ import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 
 const magics = { receipt: 'anwansi-python-receipt', bundle: 'anwansi-python-bundle' } as const;
-const envelopeVersion = 1;
 
 export type RecipeEnvelope = { readonly proof: Uint8Array; readonly recipe: Uint8Array };
 
@@ -16,7 +15,7 @@ const envelopeCodec = codec(
   bundleBytesMax + 2 * largeProgramBytesMax,
   struct({
     magic: text(magics.receipt.length),
-    version: uint(envelopeVersion, envelopeVersion),
+    version: uint(2, 1),
     proof: bytesUpTo(bundleBytesMax),
     recipe: bytesUpTo(largeProgramBytesMax),
   }),
@@ -30,8 +29,9 @@ export function envelopeKind(bytes: Uint8Array): keyof typeof magics | null {
   return frontVersion(bytes, magics.bundle) === null ? null : 'bundle';
 }
 
-export function encodeEnvelope({ proof, recipe }: RecipeEnvelope): Uint8Array {
-  return envelopeCodec.encode({ magic: magicFor(proof), version: envelopeVersion, proof, recipe });
+/** @param version - 2 for packed modules, which a verifier that knows only 1 would take for damage. */
+export function encodeEnvelope({ proof, recipe }: RecipeEnvelope, version: 1 | 2 = 1): Uint8Array {
+  return envelopeCodec.encode({ magic: magicFor(proof), version, proof, recipe });
 }
 
 /** Null if the bytes do not start like an envelope. */
@@ -39,8 +39,8 @@ export function readEnvelope(bytes: Uint8Array): CheckOutcome<RecipeEnvelope> | 
   const kind = envelopeKind(bytes);
   if (kind === null) return null;
   const version = frontVersion(bytes, magics[kind]);
-  if (version !== envelopeVersion)
-    return cannotTell('RECEIPT_VERSION', `the file has version ${version}, not ${envelopeVersion}`);
+  if (version !== 1 && version !== 2)
+    return cannotTell('RECEIPT_VERSION', `the file has version ${version}, not 1 or 2`);
   const envelope = tryDecode(envelopeCodec, bytes);
   return envelope === null || envelope.magic !== magicFor(envelope.proof)
     ? fails('RECEIPT_MALFORMED', 'the file is truncated or damaged')

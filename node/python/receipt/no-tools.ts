@@ -5,7 +5,11 @@ import type { ScriptVariant } from '../script-layout.ts';
 
 /** Each throws a PythonError, for example if the engine is not installed. */
 export type PythonTools = {
-  readonly compileAdded: (added: readonly SideFile[], signal: AbortSignal) => Promise<SideFile[]>;
+  readonly compileAdded: (
+    added: readonly SideFile[],
+    version: EngineVersion,
+    signal: AbortSignal,
+  ) => Promise<SideFile[]>;
   readonly linkedEngine: (
     variant: ScriptVariant,
     version: EngineVersion,

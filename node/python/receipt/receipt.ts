@@ -33,6 +33,7 @@ import { type EngineVersion, engineVersions } from '../release.ts';
 import {
   claimedParts,
   filesShape,
+  isPacked,
   type LinkedScript,
   linkStandIn,
   type ScriptParts,
@@ -73,6 +74,11 @@ export function readScriptRecipe(bytes: Uint8Array): ScriptRecipe | null {
   const { cut, combine, header } = recipe.setting;
   if (header && cut !== 'lines' && cut !== 'whole') return null;
   return recipe.isKept && (cut !== 'each' || combine !== 'files') ? null : recipe;
+}
+
+export function envelopeVersion(recipe: Uint8Array): 1 | 2 {
+  const script = readScriptRecipe(recipe);
+  return script !== null && isPacked(script) ? 2 : 1;
 }
 
 /** The released engine that the recipe's prefix is, linked in the way that its tail needs; otherwise null. */

@@ -2,8 +2,8 @@
 import type { PythonTools } from './no-tools.ts';
 
 export const pythonTools: PythonTools | undefined = {
-  compileAdded: async (added, signal) =>
-    (await import('../script.ts')).compileAdded(added, { signal }),
+  compileAdded: async (added, version, signal) =>
+    (await import('../script.ts')).compileAdded(added, { signal }, version),
   linkedEngine: async (variant, version, signal) =>
     (await import('../script.ts')).linkedEngine(variant, { signal }, version),
   buildProgram: async (recipe, signal) =>

@@ -3,8 +3,10 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { cached } from '../../../node/cache/cache.ts';
 import { buildEngine } from '../../../node/python/build/build.ts';
+import { compileSources } from '../../../node/python/compile.ts';
 import { findPyodide } from '../../../node/python/engine.ts';
 import { openGuest } from '../../../node/wasi/guest.ts';
 import { buildShim, buildSideModule } from '../wasi/build.ts';
@@ -20,8 +22,24 @@ export function buildSystem(): Promise<Uint8Array> {
 }
 
 /** With clang and lld 14 this gives the bytes of shim-2.wasm in this folder. */
-export function buildScriptShim(): Promise<Uint8Array> {
-  return buildShim(2, ['../python/shim']);
+export async function buildScriptShim(): Promise<Uint8Array> {
+  const name = '_anwansi_start.py';
+  const bytes = readFileSync(new URL('start.py', import.meta.url));
+  const compiled = await compileSources([{ name, bytes }], '', { required: [name] });
+  // Without the header of a .pyc file.
+  const code = compiled.get(name)!.subarray(16);
+  const folder = temporaryFolder('start');
+  try {
+    writeFileSync(
+      join(folder, 'start.c'),
+      `#include "${join(import.meta.dirname, '../wasi/source/shim.h')}"\n` +
+        `static u8 code[] = {${code.join()}};\n` +
+        'Bytes startBytecode(void) { return span(code, code + sizeof code); }\n',
+    );
+    return await buildShim(2, ['../python/shim', folder]);
+  } finally {
+    await removeTemporaryFolder(folder);
+  }
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

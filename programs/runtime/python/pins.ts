@@ -9,6 +9,7 @@ import { engineModules } from '../../../node/python/script.ts';
 import {
   linkScript,
   linkStandIn,
+  packedSizes,
   scriptVariants,
   settingSizes,
   tailOf,
@@ -28,9 +29,12 @@ for (const version of engineVersions)
       await engineModules(version),
     );
     examples.push(`  '${version} ${variant}': '${pinOf(example)}',\n`);
-    for (const size of settingSizes) {
+    for (const size of new Set([...settingSizes, ...(version > 1 ? packedSizes : [])])) {
       const files = [{ name: 'filler', bytes: new Uint8Array(size - settingSizes[0]!) }];
-      const standIn = await linkStandIn({ ...parts, files }, modules);
+      const bytecode = settingSizes.includes(size)
+        ? []
+        : [{ name: 'packed', bytes: Uint8Array.of(0x78) }];
+      const standIn = await linkStandIn({ ...parts, files, bytecode }, modules);
       const prefix = withEngine(standIn, example).subarray(0, -tailOf(standIn).length);
       prefixes.push(`  '${version} ${variant} ${size}': '${pinOf(summarizePrefix(prefix))}',\n`);
     }

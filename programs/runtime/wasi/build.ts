@@ -1,10 +1,9 @@
 /** Builds the latest shim of WASI commands from its source: `node programs/runtime/wasi/build.ts`. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import type { LinkerVersion } from '../../../node/wasi/origin.ts';
 
 /** The source folders of each version. A file in a later folder replaces one of the same name. */
 const sourceFolders = { 1: ['source'], 2: ['source', 'source-2'] } as const;
@@ -14,12 +13,12 @@ const sourceFolders = { 1: ['source'], 2: ['source', 'source-2'] } as const;
  * @param more - Further source folders, relative to this one.
  */
 export function buildShim(
-  version: LinkerVersion = 1,
+  version: keyof typeof sourceFolders = 1,
   more: readonly string[] = [],
 ): Promise<Uint8Array> {
   const paths = new Map<string, string>();
   for (const source of [...sourceFolders[version], ...more].map((name) =>
-    join(import.meta.dirname, name),
+    resolve(import.meta.dirname, name),
   ))
     for (const name of readdirSync(source)) paths.set(name, join(source, name));
   const names = [...paths.keys()].filter((name) => name.endsWith('.c'));

@@ -228,6 +228,45 @@ test('a file that cannot be finished fails the item', async () => {
   expect(await python.run(source)).toMatch(/exit status 1.*left open/);
 });
 
+test('the time reaches the clock and the files, but not the random numbers', async () => {
+  const source = `import datetime, os, random, sqlite3, zipfile
+with zipfile.ZipFile("a.zip", "w") as archive: archive.write("shlex.py"), archive.writestr("b", "")
+print(datetime.date.today(), [one.date_time[0] for one in archive.filelist], list(os.environ))
+print(random.random(), *sqlite3.connect("").execute("select random(), randomblob(4)"))`;
+  const [first, drawn] = (await python.run(source, { time: 1_700_000_000 })).split('\n');
+  expect(first).toBe('2023-11-14 [2023, 2023] []');
+  expect(await python.run(source, { time: 3_500_000_000 })).toBe(
+    `2080-11-28 [2080, 2080] []\n${drawn}\n`,
+  );
+});
+
+test.each([
+  ['print(f"{datetime.datetime(2024, 3, 5, 7):%l|%-k|%P|%^b|%Q|%}")', /^ 7\|7\|am\|MAR\|%Q\|%\n/],
+  ['time.strftime("%-z")', /strftime does not support %-z/],
+  ['locale.setlocale(locale.LC_ALL, "de_DE.UTF-8")', /only the C locale, not de_DE/],
+  ['os.environ["LC_TIME"] = "de_DE"; locale.setlocale(locale.LC_ALL, "")', /only the C locale/],
+  [
+    'for name in "", "C", locale.setlocale(locale.LC_ALL): locale.setlocale(locale.LC_ALL, name)',
+    /^$/,
+  ],
+  ['os.environ["TZ"] = "EST5"', /TZ=EST5 is not supported/],
+  ['os.environ["TZ"] = "UTC"; time.tzset()', /^$/],
+  [
+    'print(0 < time.process_time() < 1, datetime.date(5, 1, 1).strftime("%Y %e"))',
+    /^True 0005 {2}1/,
+  ],
+  [
+    'import asyncio, threading; asyncio.run(asyncio.sleep(9)); threading.Event().wait(0.1); os.times()',
+    /^$/,
+  ],
+  ['os.dup(1)', /duplicated file descriptors/],
+  ['import multiprocessing.pool as p; p.ThreadPool()', /needs threads/],
+])('the C library is right or says why not: %s', async (source, output) => {
+  expect(
+    await python.run(`import datetime, locale, os, time\n${source}`, { time: 1_700_000_000 }),
+  ).toMatch(output);
+});
+
 test('random numbers depend on the item only', async () => {
   const draw = (text: string) =>
     python.run('import random\nprint(random.random())', { input: Buffer.from(text) });

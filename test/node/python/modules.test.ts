@@ -46,7 +46,7 @@ test('extracts modules and metadata, without bytecode and scripts', async () => 
     'a-1.data/scripts/a',
   );
   const files = await unpackModules([{ name: 'c.py', bytes: code }, packed]);
-  expect(files).toEqual(
+  expect(files).toMatchObject(
     ['a-1.dist-info/METADATA', 'a/B.py', 'a/b.py', 'c.py'].map((name) => ({ name, bytes: code })),
   );
 });
@@ -62,7 +62,7 @@ test.each([
   ['path .py is not allowed', [{ name: '.py', bytes: code }, wheel('py.py')]],
   ['two different files', [wheel('a.py'), { name: 'a.py', bytes: utf8('') }]],
   ['both a file and a folder', [wheel('a.py', 'a.py/b.py')]],
-  ['exceed 16 MiB', [{ name: 'a.whl', bytes: oversized }]],
+  ['exceed 32 MiB', [{ name: 'a.whl', bytes: oversized }]],
   ['not a wheel', [{ name: 'a.whl', bytes: code }]],
 ])('refuses added files: %s', async (reason, added) => {
   await expect(unpackModules(added)).rejects.toThrow(reason);

@@ -1,12 +1,15 @@
 // Goal: the warning about scripts ignores rounding errors and data, and a web page gets a typed error.
 // Method: compare outputs that differ in known ways, and prepare a script with the host of web pages.
 import fc from 'fast-check';
+import { zipSync } from 'fflate';
 import { expect, test } from 'vitest';
 import { invocationOf } from '../../../node/client/engines/exec/library.ts';
 import { firstDifference, statisticIn } from '../../../node/client/engines/python/cut-check.ts';
+import { missingDependencies } from '../../../node/client/engines/python/dependencies.ts';
 import { problemsOf } from '../../../node/client/engines/python/input-check.ts';
-import { clockWarning, scriptWork } from '../../../node/client/engines/python/work.ts';
+import { scriptWork } from '../../../node/client/engines/python/work.ts';
 import { openHost } from '../../../node/client/jobs/page-host.ts';
+import { parseTime } from '../../../node/wasi/clock.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
 test('short outputs differ exactly if their text does', () => {
@@ -30,13 +33,19 @@ test('finds the label of a statistic, unless the input has that word', () => {
   expect(statisticIn('{"minutes":1,"max":2}', 'Max and Moritz')).toBeNull();
 });
 
-test('a web page is told that scripts need Node', async () => {
+test.each([
+  [{}, 'Python scripts need Node'],
+  [{ env: { TZ: 'UTC' }, time: new Date(0) }, 'Python scripts need Node'],
+  [{ env: { TZ: 'America/New_York' } }, 'always UTC'],
+  [{ env: { ANWANSI_TIME: '1' } }, 'reserved'],
+  [{ time: new Date(Number.NaN) }, 'not a date'],
+])('a web page with the options %j is told: %s', async (options, message) => {
   const events = { signal: new AbortController().signal, emit: () => undefined };
   const context = { ...events, host: openHost(events), option: String, openTable: Promise.reject };
-  const request = { ...invocationOf({}), script: utf8('print(1)'), with: [] };
+  const request = { ...invocationOf(options), script: utf8('print(1)'), with: [] };
   await expect(scriptWork(request, context)).rejects.toMatchObject({
     code: 'USAGE',
-    message: expect.stringContaining('Python scripts need Node'),
+    message: expect.stringContaining(message),
   });
 });
 
@@ -61,9 +70,25 @@ test.each(['', 'a\n1\n', ',b\n0,2\n1,3\n', 'a,b\n"x;\ny",2\n', 'a,b\n1,\xc3', '\
   (text) => expect(problemsOf('csv.reader', Buffer.from(text, 'latin1'))).toEqual([]),
 );
 
-test('warns about a script that asks for the current date', () => {
-  for (const source of ['date.today()', 'dt.now(UTC)', 'time.gmtime()'])
-    expect(clockWarning(source)).toContain('1970');
-  for (const source of ['args.today', 'time.gmtime(stamp)'])
-    expect(clockWarning(source)).toBeNull();
+test('reads a time as UTC unless it has an offset, and refuses an impossible one', () => {
+  for (const text of ['1970-01-02', '1970-01-02 00:00', '1970-01-02T01:00:00.5+01:00'])
+    expect(parseTime(text), text).toBe(86_400);
+  for (const text of ['', '03/15/24', '2024-02-30', '2024-13-01', '1969-12-31', '2200-01-01'])
+    expect(parseTime(text), text).toBeNull();
+});
+
+test('names the dependencies of a PEP 723 header that were not added', async () => {
+  const source = `# /// script
+# dependencies = [
+#   "rich[jupyter]>=13",  # don't use "plain"
+#   'Python.DateUtil', "six",
+#   "tomli; python_version < '3.11'",
+# ]
+# other = ["a"]
+# ///`;
+  const bytes = zipSync({ 'python_dateutil-2.9.dist-info/METADATA': utf8('') });
+  const added = ['a.whl', 'six.py'].map((name) => ({ name, bytes }));
+  expect(await missingDependencies(source, [])).toEqual(['rich', 'Python.DateUtil', 'six']);
+  expect(await missingDependencies(source, added)).toEqual(['rich']);
+  expect(await missingDependencies(source.replace('script', 'notes'), [])).toEqual([]);
 });

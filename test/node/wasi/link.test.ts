@@ -22,6 +22,7 @@ import {
   number,
   out,
   resultOn,
+  slotsOf,
   standardImports,
   type WasiCall,
   writes,
@@ -249,13 +250,27 @@ describe('what a verifier can check', async () => {
     expect(await again(windingGuest, lie)).not.toBe(hash('sha256', lie));
   });
 
+  test('version 3 of the linker starts the clock at the time that it claims', async () => {
+    const guest = callsGuest([['clock_time_get', 0, 0n, out]]);
+    const setting = { ...defaultSetting, linker: 3, time: 1_700_000_000 };
+    const [slot] = slotsOf(resultOn(await linked(guest, setting), ['']));
+    expect(slot!.readBigUInt64LE(out.at)).toBe(1_700_000_000_000_001_000n);
+    const { bytes } = await commandProgram(guest, setting, []);
+    expect(await again(guest, bytes)).toBe(hash('sha256', bytes));
+    const lie = Buffer.from(bytes);
+    lie.write('"time":18', lie.indexOf('"time":17'));
+    expect(await again(guest, lie)).not.toBe(hash('sha256', lie));
+    lie.write('"linker":2', lie.indexOf('"linker":3'));
+    expect(programOrigin(lie)).toBeNull();
+  });
+
   test('relinking reproduces the program only from the original module and a true claim', async () => {
     expect(await again(windingGuest)).toBe(hash('sha256', ran));
     expect(await again(catGuest)).not.toBe(hash('sha256', ran));
     for (const lie of [replaced('"okStatuses":[0]', '"okStatuses":[1]'), replaced('one', 'two')])
       expect(await again(windingGuest, lie)).not.toBe(hash('sha256', lie));
     await expect(again(ran)).rejects.toThrow('give the original module');
-    await expect(again(windingGuest, replaced('"linker":1', '"linker":3'))).rejects.toThrow(
+    await expect(again(windingGuest, replaced('"linker":1', '"linker":4'))).rejects.toThrow(
       'update',
     );
   });

@@ -1,4 +1,6 @@
 /** The choices of a submitter of a WASI command. */
+
+import { daySeconds } from '../../../node/wasi/clock.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import { type CommandSetting, commandParameters } from '../../../node/wasi/origin.ts';
 import {
@@ -8,6 +10,7 @@ import {
   standardImports,
   writes,
 } from '../execution/wasi-guests.ts';
+import { startMs } from '../ledger/world.ts';
 import type { Choice } from './choice.ts';
 import {
   type ChoiceCase,
@@ -21,6 +24,7 @@ export type CommandOptions = Partial<Submission> & {
   readonly setting?: Partial<CommandSetting>;
   readonly args?: readonly string[];
   readonly env?: readonly string[];
+  readonly time?: number;
   readonly file?: NamedFiles;
 };
 
@@ -64,6 +68,23 @@ export const commandCases: readonly ChoiceCase<CommandOptions>[] = [
     says: /set TZ in the environment/,
     chosen: { env: ['TZ=EST5'] },
   },
+  {
+    name: 'a time near the date of the job',
+    fields: ['--time'],
+    expect: 'shown',
+    says: /2023-11-13T22:13:20Z/,
+    chosen: { time: startMs / 1_000 - daySeconds },
+  },
+  ...[-3, 3].map(
+    (days): ChoiceCase<CommandOptions> => ({
+      name: `a time that is off by ${days} days`,
+      fields: ['--time'],
+      expect: 'caution',
+      says: /clock started at 2023.*far from/,
+      honest: { time: startMs / 1_000 },
+      chosen: { time: startMs / 1_000 + days * daySeconds },
+    }),
+  ),
   {
     name: 'accepting failed runs',
     fields: ['--ok-status'],
@@ -160,8 +181,14 @@ export const commandCases: readonly ChoiceCase<CommandOptions>[] = [
 const constantGuest = guestOf(standardImports, [{ name: '_start', body: writes('1') }]);
 
 async function submit(options: CommandOptions): Promise<Submission> {
-  const { program = catGuest, args = [], env = [], file } = options;
-  const setting = { ...defaultSetting, memoryMiB: 256, linker: 2, ...options.setting };
+  const { program = catGuest, args = [], env = [], file, time } = options;
+  const setting = {
+    ...defaultSetting,
+    memoryMiB: 256,
+    linker: 2,
+    ...options.setting,
+    ...(time && { linker: 3, time }),
+  };
   return {
     input: twoFiles,
     parameters: commandParameters({ args: [setting.name, ...args], env }),

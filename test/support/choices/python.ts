@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { zipSync } from 'fflate';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
+import { withTime } from '../../../node/python/clock.ts';
 import { contentIdOf } from '../../../node/python/receipt/prefix.ts';
 import { scriptRecipeCodec } from '../../../node/python/receipt/receipt.ts';
 import { currentEngine, type EngineVersion, sourceVariable } from '../../../node/python/release.ts';
@@ -14,6 +15,7 @@ import {
 import { commandParameters } from '../../../node/wasi/origin.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { largeRewriterVersion, paidJobVersion } from '../../../protocol/params.ts';
+import { startMs } from '../ledger/world.ts';
 import type { Choice } from './choice.ts';
 import { type CommandOptions, commandCases, twoFiles } from './exec.ts';
 import { choicesOf, type NamedFiles, type Submission, sideFilesOf } from './submission.ts';
@@ -33,6 +35,7 @@ const wheelWith = (name: string): NamedFiles => ({
 
 async function submit(options: ScriptOptions): Promise<Submission> {
   const { source = script, engine = currentEngine, args = [], env = [] } = options;
+  const time = options.time ?? (engine === 1 ? undefined : startMs / 1_000);
   const parts = {
     ...scriptVariants.plain,
     setting: { ...scriptVariants.plain.setting, ...options.setting },
@@ -47,7 +50,7 @@ async function submit(options: ScriptOptions): Promise<Submission> {
     input: twoFiles,
     parameters: commandParameters({
       args: ['python', 'a.py', ...args],
-      env: [...env, `${sourceVariable}=${source}`],
+      env: withTime([...env, `${sourceVariable}=${source}`], time),
     }),
     ...options,
     program: standIn.bytes,
@@ -63,6 +66,20 @@ async function submit(options: ScriptOptions): Promise<Submission> {
 
 export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
   ...commandCases,
+  {
+    name: 'a time that the first engine ignores',
+    fields: [],
+    expect: 'caution',
+    says: /set ANWANSI_TIME.*clock started at 1970/s,
+    chosen: { engine: 1, time: startMs / 1_000 },
+  },
+  {
+    name: 'a time that the shim cannot read',
+    fields: [],
+    expect: 'caution',
+    says: /set ANWANSI_TIME.*clock started at 1970/s,
+    chosen: { time: startMs },
+  },
   {
     name: 'line endings, which seed the random numbers',
     fields: [],

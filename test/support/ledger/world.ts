@@ -108,7 +108,7 @@ export type WorldProgram = {
 
 const lies: { readonly [K in SeatRole]?: Lie } = { lie: 'value', miscount: 'fuel' };
 
-const startMs = 1_700_000_000_000;
+export const startMs = 1_700_000_000_000;
 
 /** One chain, which the caller extends block by block. */
 export class LedgerWorld {

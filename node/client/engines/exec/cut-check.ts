@@ -2,7 +2,7 @@
 import { concatBytes, joinBytes, lineFeed, sameBytes } from '../../../../protocol/bytes.ts';
 import { numberedItem } from '../../../../protocol/input/numbered.ts';
 import { RowScanner } from '../../../../protocol/input/row-cutter.ts';
-import { fuelCallMax, itemBytesMax } from '../../../../protocol/params.ts';
+import { fuelCallMax, itemBytesMax, itemBytesTarget } from '../../../../protocol/params.ts';
 import type { FuelLimits } from '../../../program/fuel.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
 import { resultOf } from '../../../program/smaller-cut.ts';
@@ -23,7 +23,8 @@ export function hasSeveralParts({ header }: CommandSetting, itemCount: number): 
 
 /** Returns a warning if the result depends on the cut. */
 export async function checkCut(setting: CommandSetting, trial: CutTrial): Promise<string | null> {
-  if (setting.cut !== 'lines' || (await compareCuts(setting, trial)) === null) return null;
+  const results = setting.cut === 'lines' ? await compareCuts(setting, trial) : null;
+  if (results === null || sameBytes(results.whole, results.cut)) return null;
   const { name, combine } = setting;
   const remedy = combine === 'concat' ? 'Use --combine sum or json for totals, or give' : 'Give';
   return (
@@ -33,13 +34,19 @@ export async function checkCut(setting: CommandSetting, trial: CutTrial): Promis
   );
 }
 
-/** Runs the largest item as one item and as several. Returns the results if they differ. */
+/**
+ * Runs the largest item as one item and as several. Returns null if either run has no result.
+ * @param repeatsFirstRow - Whether each part begins with the item's first row.
+ */
 export async function compareCuts(
-  { header = false }: CommandSetting,
+  { header = false, cut: rule }: CommandSetting,
   trial: CutTrial,
+  repeatsFirstRow = header,
 ): Promise<Readonly<Record<'whole' | 'cut', Uint8Array>> | null> {
   const largest = await trial.item();
-  const sample = largest && sampleOf(largest, header);
+  const sample =
+    largest &&
+    sampleOf(rule === 'lines' ? largest : largest.subarray(0, itemBytesTarget), repeatsFirstRow);
   const sandboxed = sample && (await trial.sandbox());
   if (sample === null || sandboxed === null) return null;
   // The measured limits may not cover a sample that has other values than the job.
@@ -48,14 +55,14 @@ export async function compareCuts(
   const limits = { ...trial.limits, item: fuel, combine: fuel, render: fuel };
   const run = (parts: readonly Uint8Array[]): ReturnType<typeof resultOf> => {
     const all = header ? [new Uint8Array(), ...parts] : parts;
-    const numbered = all.map((part, at) => numberedItem(at, concatBytes(sample.header, part)));
+    const numbered = all.map((part, at) =>
+      numberedItem(at, concatBytes(sample.header, part), sample.path),
+    );
     return resultOf(sandboxed, numbered, { limits });
   };
   const [whole, cut] = await Promise.all([run([joinBytes(sample.parts)]), run(sample.parts)]);
   // A command that fails on a part fails the job, which needs no warning.
-  if (!(whole instanceof Uint8Array && cut instanceof Uint8Array) || sameBytes(whole, cut))
-    return null;
-  return { whole, cut };
+  return whole instanceof Uint8Array && cut instanceof Uint8Array ? { whole, cut } : null;
 }
 
 /**
@@ -65,7 +72,11 @@ export async function compareCuts(
 function sampleOf(
   item: Uint8Array,
   hasHeader: boolean,
-): { readonly header: Uint8Array; readonly parts: readonly Uint8Array[] } | null {
+): {
+  readonly path: string | undefined;
+  readonly header: Uint8Array;
+  readonly parts: readonly Uint8Array[];
+} | null {
   const scanner = new RowScanner();
   const rowEnd = (from: number): number | null =>
     hasHeader ? scanner.rowEnd(item, from) : item.indexOf(lineFeed, from) + 1 || null;
@@ -80,6 +91,7 @@ function sampleOf(
   const half = (count >> 1) | 1;
   const parts = [rows(0, half), rows(half, count), concatBytes(rows(count - 1, count), rows(0, 1))];
   return {
+    path: / (.+)\n/s.exec(new TextDecoder().decode(item.subarray(0, start)))?.[1],
     header: item.subarray(start, starts[0]),
     parts: parts.filter(({ length }) => length > 0),
   };

@@ -33,6 +33,8 @@ export type ExecOptions = CallOptions & {
   readonly decompress?: boolean | undefined;
   /** With `each`, the extension of the files that hold the standard output. */
   readonly extension?: string | undefined;
+  /** When the clock starts, as a Date or in ISO 8601 (default: 1970, but 00:00 UTC today for Python). */
+  readonly time?: Date | string | undefined;
   /** The most memory that the command may take (default: the maximum). */
   readonly memoryMiB?: number | undefined;
   /** Exit statuses that count as success (default: 0). */
@@ -53,6 +55,7 @@ export const execOptionNames = [
   'header',
   'decompress',
   'extension',
+  'time',
   'memoryMiB',
   'okStatus',
   'out',
@@ -91,6 +94,7 @@ export function invocationOf(options: Omit<ExecOptions, 'node'>): InvocationRequ
     header: options.header,
     decompress: options.decompress,
     extension: options.extension,
+    time: options.time instanceof Date ? `${options.time.toJSON()}` : options.time,
     memoryMiB,
     okStatuses: okStatus,
     out: options.out,

@@ -22,6 +22,7 @@ import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { Program } from '../../../program/program.ts';
 import { withoutEnvelope } from '../../../python/receipt/envelope.ts';
+import { parseTime } from '../../../wasi/clock.ts';
 import { commandProgram } from '../../../wasi/command.ts';
 import { tooLarge } from '../../../wasi/error.ts';
 import { hidesDevice } from '../../../wasi/link.ts';
@@ -56,6 +57,8 @@ export type InvocationRequest = InputRequest &
     readonly header?: boolean | undefined;
     readonly decompress?: boolean | undefined;
     readonly extension?: string | undefined;
+    /** When the clock starts, in ISO 8601. */
+    readonly time?: string | undefined;
   };
 
 export type CommandRequest = InvocationRequest & {
@@ -64,7 +67,7 @@ export type CommandRequest = InvocationRequest & {
 };
 
 /** A linked command, and what its engine tells the user about it. */
-type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'>> & {
+export type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'>> & {
   /** The name in messages. */
   readonly name: string;
   readonly setting: CommandSetting;
@@ -72,6 +75,8 @@ type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'
   readonly checkInput?: (files: readonly InputFile[]) => Promise<readonly string[]>;
   /** Runs if the input has several items. Returns a warning or null. */
   readonly checkCut: typeof checkCut;
+  /** Runs if the measured items succeeded. */
+  readonly checkOutput?: JobWork['preflight'];
 };
 
 /** @throws JobError, CommandError, ClientError */
@@ -122,20 +127,25 @@ export async function linkedWork(
   // The files of a data set may be in a remote store.
   const problems = data === undefined ? await command.checkInput?.(files) : undefined;
   for (const text of problems ?? []) emit({ kind: 'warning', text });
-  // An incremental run has several jobs, and one warning is enough.
-  let hasWarned = false;
-  const preflight: JobWork['preflight'] = async (sandboxed, { items, measured }, isPart) => {
-    const isCut = isPart || hasSeveralParts(setting, items.count);
-    if (!isCut || hasWarned) return null;
-    if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return null;
+  // An incremental run has several jobs, and one warning of each kind is enough.
+  let cutWarning: string | null = null;
+  let outputWarnings: readonly string[] = [];
+  const preflight: JobWork['preflight'] = async (sandboxed, job, isPart) => {
+    const { items, measured } = job;
+    if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return [];
+    const warnings: string[] = [];
+    if (outputWarnings.length === 0) {
+      outputWarnings = (await command.checkOutput?.(sandboxed, job, isPart)) ?? [];
+      warnings.push(...outputWarnings);
+    }
+    if (cutWarning !== null || !(isPart || hasSeveralParts(setting, items.count))) return warnings;
     const item = async (): Promise<Uint8Array | null> => {
       const source = await items.source(items.largest ?? 0);
       return source.kind === 'file' ? sandboxed.files.read(source.path) : null;
     };
     const trial = { item, limits: measured.limits, sandbox: async () => sandboxed };
-    const warning = await command.checkCut({ ...setting, name }, trial);
-    hasWarned = warning !== null;
-    return warning;
+    cutWarning = await command.checkCut({ ...setting, name }, trial);
+    return cutWarning === null ? warnings : [cutWarning, ...warnings];
   };
   const paths = named.map((file) => file.name);
   return {
@@ -151,7 +161,7 @@ export async function linkedWork(
 }
 
 /**
- * Links with version 1 wherever both versions behave alike, so that older verifiers can compare the
+ * Links with version 1 wherever all versions behave alike, so that older verifiers can compare the
  * module. A receipts file of version 1 continues with that version.
  */
 async function programOf(
@@ -164,6 +174,7 @@ async function programOf(
   const files = await sideFiles(file, 'file', context);
   const link = (linker: LinkerVersion): Promise<Program> =>
     commandProgram(module, { ...setting, linker }, files);
+  if (setting.time !== undefined) return link(3);
   if (header || decompress || cut === 'none') return link(2);
   if (!mayOmitFiles(setting)) return link(1);
   const earlier = await earlierReceipts(since, context);
@@ -190,7 +201,7 @@ export async function earlierReceipts(
   return earlier === null || earlier === 'too-long' ? null : withoutEnvelope(earlier);
 }
 
-export function hasRun(bundle: Uint8Array, { bytes }: Program): boolean {
+function hasRun(bundle: Uint8Array, { bytes }: Program): boolean {
   const ran = claimedJob(bundle, [bytes])?.program;
   return ran !== undefined && sameBytes(ran, bytes);
 }
@@ -234,7 +245,14 @@ export function settingOf(
       `${option('extension')} ${extension} is not a valid extension`,
       'Use an extension such as html.',
     );
+  const time = request.time === undefined ? undefined : parseTime(request.time);
+  if (time === null)
+    throw invalidOptions(
+      `${option('time')} ${request.time} is not a date or time from 1970 to 2199`,
+      'Write it like 2024-03-15, 2024-03-15T09:30Z or 2024-03-15T09:30:00+01:00.',
+    );
   return {
+    ...(time !== undefined && { time }),
     name,
     combine,
     cut: isEach ? 'each' : (cut ?? (hasInput ? 'lines' : 'none')),

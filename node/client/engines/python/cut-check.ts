@@ -12,22 +12,29 @@ const statisticName =
 
 /** Returns the check for a script whose input has several items. */
 export function scriptCutCheck(option: (name: string) => string): typeof checkCut {
-  const advice =
-    `Give the input as one file with ${option('cut')} whole, or print only sums and counts, ` +
-    `which ${option('combine')} json adds up correctly`;
   return async (setting, trial) => {
     const { name, cut, combine } = setting;
     const addsUp = combine === 'sum' || combine === 'json';
     const lead = `${name} seems to expect the whole input, but it runs once per ${cut === 'lines' ? 'item' : 'file'}, and its outputs are ${addsUp ? 'added up' : 'joined'}`;
-    if (cut === 'lines') {
-      const results = await compareCuts(setting, trial);
-      const found = results && firstDifference(textOf(results.whole), textOf(results.cut));
-      return (
-        found &&
-        `${lead}. A sample gave \`${found[0]}\` as one item, but \`${found[1]}\` as several. ${advice}`
-      );
+    const advice =
+      `${cut === 'lines' ? 'Give the input as one file' : 'Join the files into one, and give it'} with ${option('cut')} whole, ` +
+      `or print only sums and counts, which ${option('combine')} json adds up correctly` +
+      (cut === 'whole' && !addsUp
+        ? `. If you want one result per file, use ${option('each')}`
+        : '');
+    if (cut === 'each' && !addsUp) return null;
+    // A whole file may have a header row that no option mentions. One matching comparison clears the script.
+    let found: ReturnType<typeof firstDifference> = null;
+    for (const hasHeader of cut === 'lines' || setting.header ? [setting.header] : [false, true]) {
+      const results = await compareCuts(setting, trial, hasHeader);
+      if (results === null) continue;
+      found = firstDifference(textOf(results.whole), textOf(results.cut));
+      if (found === null) return null;
     }
-    // A file of unknown format cannot be cut for a comparison, so only the output's labels are checked.
+    if (found !== null)
+      return `${lead}. A sample gave \`${found[0]}\` as one item, but \`${found[1]}\` as several. ${advice}`;
+    if (cut === 'lines') return null;
+    // A file that does not consist of rows cannot be cut, so only the output's labels are checked.
     const item = addsUp ? await trial.item() : null;
     const sandboxed = item && (await trial.sandbox());
     if (item === null || sandboxed === null) return null;

@@ -6,33 +6,37 @@
  *
  * - This file reads the script and its *added modules*: .py files, package folders and wheels.
  * - `cut-check.ts` warns about a script that seems to expect the whole input.
+ * - `discarded.ts` warns about output that is lost, and `dependencies.ts` about missing packages.
  * - `explain.ts` shows the traceback of a failure, with advice for common exceptions.
  *
  * The source is public: validators and readers of the receipt see it.
  */
 import { joinBytes } from '../../../../protocol/bytes.ts';
+import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { ClientError } from '../../../program/error.ts';
-import type { InputFile } from '../../../program/input.ts';
-import { invalidOptions } from '../../../program/job-error.ts';
+import { invalidOptions, JobError } from '../../../program/job-error.ts';
+import { timedCall, timeVariable, withTime } from '../../../python/clock.ts';
 import { passedSource } from '../../../python/loader.ts';
-import { sourceVariable } from '../../../python/release.ts';
-import type { ScriptJob } from '../../../python/script.ts';
+import { currentEngine, type EngineVersion, sourceVariable } from '../../../python/release.ts';
 import { requireText } from '../../../python/source.ts';
-import type { SideFile } from '../../../wasi/origin.ts';
+import { daySeconds, timeText } from '../../../wasi/clock.ts';
+import { type CommandSetting, commandCall, type SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
 import {
   checkLength,
   earlierReceipts,
-  hasRun,
   type InvocationRequest,
+  type LinkedCommand,
   linkedWork,
   settingOf,
   sideFiles,
   variablesOf,
 } from '../exec/work.ts';
 import { scriptCutCheck } from './cut-check.ts';
+import { missingDependencies } from './dependencies.ts';
+import { discardedWarnings } from './discarded.ts';
 import { explainScript, unsupportedPackage } from './explain.ts';
 import { inputWarnings } from './input-check.ts';
 
@@ -51,57 +55,83 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
   const script = await readScript(request.script, context);
   const { name } = script;
   const env = variablesOf(request, context);
-  if (env.some((one) => one.startsWith(`${sourceVariable}=`)))
-    throw invalidOptions(`${option('env')}: ${sourceVariable} is reserved`, 'Choose another name.');
+  for (const reserved of [sourceVariable, timeVariable])
+    if (env.some((one) => one.startsWith(`${reserved}=`)))
+      throw invalidOptions(`${option('env')}: ${reserved} is reserved`, 'Choose another name.');
   const files = await sideFiles(request.file, 'file', context);
   const added = await readAdded(request.with, context);
   const { args } = request;
   const text = requireText(name, script.bytes);
-  const warning = clockWarning(text);
-  if (warning !== null) context.emit({ kind: 'warning', text: warning });
-  const source = passedSource(text, { args: [setting.name, name, ...args], env });
+  const missing = await missingDependencies(text, added);
+  if (missing.length > 0)
+    context.emit({
+      kind: 'warning',
+      text: [
+        `${name} declares dependencies that were not added: ${missing.join(', ')}. Give their wheels with ${option('with')}; \`pip download\` fetches them.`,
+        ...missing.flatMap((one) => unsupportedPackage(one) ?? []),
+      ].join(' '),
+    });
+  const version = await versionOf(setting, request, context);
+  // Version 1 accepted any zone, and its receipts files must continue.
+  const zone = env.find((one) => /^TZ=(?!(:?(Etc\/)?UTC0?)?$)/.test(one));
+  if (zone !== undefined && version.engine > 1)
+    throw invalidOptions(
+      `${option('env')} ${zone} is not supported, because the local time of a script is always UTC`,
+      `Convert times with zoneinfo, and add the tzdata wheel with ${option('with')}.`,
+    );
+  const source = passedSource(text, {
+    args: [setting.name, name, ...args],
+    env: withTime(env, version.time),
+  });
   if (source !== text) added.push(script);
   const job = { name, source, args, env, setting, files, added, keepsFiles: keepsFiles(request) };
-  const { program, parameters } = await linkedScript(job, request, context);
+  const { program, parameters } = await context.host.linkScript({ ...job, ...version });
   checkLength(parameters, context);
-  const command = {
+  const command: LinkedCommand = {
     program,
     parameters,
     name,
     setting,
-    checkInput: (input: readonly InputFile[]) => inputWarnings(text, input),
+    checkInput: (input) => inputWarnings(text, input),
     checkCut: scriptCutCheck(option),
+    checkOutput: (sandboxed, sample) =>
+      discardedWarnings({ ...setting, name }, sandboxed, sample, option),
     explain: explainScript({ ...setting, name }, context),
   };
   return linkedWork(command, request, context);
 }
 
-/** A receipts file of version 1 of the engine continues with that version. */
-async function linkedScript(
-  job: ScriptJob,
+/** A receipts file continues with the engine and the time of its first run. Only version 1 has no time. */
+async function versionOf(
+  setting: CommandSetting,
   { since }: ScriptRequest,
   context: EngineContext,
-): Promise<Pick<JobWork, 'program' | 'parameters'>> {
-  const current = await context.host.linkScript(job);
+): Promise<{ readonly engine: EngineVersion; readonly time?: number }> {
   const earlier = await earlierReceipts(since, context);
-  if (earlier === null || hasRun(earlier, current.program)) return current;
-  const first = await context.host.linkScript({ ...job, engine: 1 });
-  if (!hasRun(earlier, first.program)) return current;
+  const job = earlier && claimedJob(earlier);
+  const call = job && commandCall(job.parameters, setting);
+  if (call === null) {
+    const today = Math.floor(Date.now() / 1_000 / daySeconds) * daySeconds;
+    return { engine: currentEngine, time: setting.time ?? today };
+  }
+  const { time, env } = timedCall(call, currentEngine);
+  const kept = `${since} keeps the time of its first run, so the script's clock starts at ${timeText(time)}`;
+  if ((setting.time ?? time) !== time)
+    throw new JobError({
+      code: 'SINCE_OTHER_JOB',
+      message: `${kept}. Leave out ${context.option('time')}, or start a new receipts file`,
+    });
+  if (env.length < call.env.length) {
+    context.emit({ kind: 'note', text: kept });
+    return { engine: currentEngine, time };
+  }
   context.emit({
     kind: 'warning',
     text:
-      `${since} was started with version 1 of the Python engine, so readers who do not compare ` +
-      'the input get a caution. Start a new receipts file to change that',
+      `${kept}. It also keeps version 1 of the Python engine, which ignores TZ and locales, and for ` +
+      'which readers get cautions. Start a new receipts file to change that',
   });
-  return first;
-}
-
-/** `time.time()` is left out, because scripts mostly use it to measure durations. */
-export function clockWarning(source: string): string | null {
-  const call = /\.((?:today|now|utcnow)(?=\()|(?:localtime|gmtime)(?=\(\)))/.exec(source)?.[1];
-  return call === undefined
-    ? null
-    : `the script calls ${call}(), but the sandbox's clock starts in 1970: pass the date as an argument`;
+  return { engine: 1 };
 }
 
 async function readScript(script: JobFile, { host }: EngineContext): Promise<SideFile> {

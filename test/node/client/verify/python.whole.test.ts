@@ -24,6 +24,7 @@ import { openProgram } from '../../../../node/executor/program.ts';
 import { threadExecutor } from '../../../../node/executor/thread.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { readLinkedModules } from '../../../../node/program/linked-modules.ts';
+import { withTime } from '../../../../node/python/clock.ts';
 import { commandEngine } from '../../../../node/python/engine.ts';
 import { programFromRecipe } from '../../../../node/python/program.ts';
 import { encodeEnvelope, readEnvelope } from '../../../../node/python/receipt/envelope.ts';
@@ -59,12 +60,14 @@ import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
 import { largeRewriterVersion, paidJobVersion } from '../../../../protocol/params.ts';
 import { auditReceipt } from '../../../../protocol/receipt/job/audit.ts';
+import { frontVersion } from '../../../../protocol/receipt/magic.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { twoFiles } from '../../../support/choices/exec.ts';
 import { signedReceipt } from '../../../support/choices/submission.ts';
 import { anwansi, newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { resultOn } from '../../../support/execution/wasi-guests.ts';
+import { startMs } from '../../../support/ledger/world.ts';
 import { lacksChromium, pageReports } from '../../../support/pages/audit-page.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
@@ -167,7 +170,7 @@ describe('the pins', () => {
 describe('a script', () => {
   test('verifies, compares and runs again without a side file', async () => {
     expect(existsSync(at('late.receipt.wasm'))).toBe(false);
-    expect(submitted.err).not.toContain('--program');
+    expect(submitted.err).not.toMatch(/--program|discarded/);
     expect(submitted.err).toMatch(/receipt will disclose.*notes.txt.*--each/s);
     expect(receipt.length).toBeLessThan(20_000);
     const { exitCode, out } = await command(
@@ -242,6 +245,24 @@ describe('a script', () => {
     expect(await withoutTools(job.receipt)).toMatchObject({ result: job.result, warnings: [] });
   });
 
+  test('unpacks a large wheel, and warns about the output that is discarded', async () => {
+    const code = utf8('import os\nsize = os.path.getsize(__path__[0] + "/data")');
+    put('large.whl', zipSync({ 'large/__init__.py': code, 'large/data': new Uint8Array(17e6) }));
+    put(
+      'large.py',
+      'import large, sys\nopen("a.txt", "w"), open("/tmp/b", "w")\nprint(large.size)\nprint("bad row", file=sys.stderr)',
+    );
+    const { out, err } = await command(
+      'python large.py --nodes 4 --with large.whl --receipt large.receipt',
+    );
+    expect(out, err).toBe('17000000\n');
+    expect(err).toMatch(/discarded: `a.txt`\. .*--combine files.*standard error.*`bad row`/s);
+    expect(await withTools(read('large.receipt'))).toMatchObject({ code: null, warnings: [] });
+    expect(
+      [receipt, read('large.receipt')].map((one) => frontVersion(one, 'anwansi-python-receipt')),
+    ).toEqual([1, 2]);
+  });
+
   test('shows a source that is too long for the parameters', async () => {
     const long = `${'# A comment.\n'.repeat(3_000)}print(1)\n`;
     const job = await python(utf8(long), on);
@@ -253,16 +274,24 @@ describe('a script', () => {
     expect((await withoutTools(job.receipt, { program })).code).toBe('AUDIT_PYTHON_NEEDED');
   });
 
-  test('gets a caution if its means were added up', async () => {
-    const input = Object.values(twoFiles).map(utf8);
-    const mean = 'import statistics, sys\nprint(statistics.mean(map(int, sys.stdin)))';
-    const setting = { ...scriptVariants.plain.setting, name: 'python', combine: 'sum' } as const;
-    const job = { name: 'a.py', source: mean, args: [], env: [], setting, files: [], added: [] };
-    const { program, parameters } = await scriptProgram(job);
-    expect(
-      (await withTools(await unrunReceipt(program.bytes, parameters), { input })).warnings,
-    ).toEqual([expect.stringContaining('expect the whole input')]);
-  });
+  test.each(['lines', 'whole'] as const)(
+    'gets a caution if its means were added up, with the cut %s',
+    async (cut) => {
+      const input = Object.values(twoFiles).map(utf8);
+      const mean = 'import statistics, sys\nprint(statistics.mean(map(int, sys.stdin)))';
+      const setting = {
+        ...scriptVariants.plain.setting,
+        name: 'python',
+        combine: 'sum',
+        cut,
+      } as const;
+      const job = { name: 'a.py', source: mean, args: [], env: [], setting, files: [], added: [] };
+      const { program, parameters } = await scriptProgram({ ...job, time: startMs / 1_000 });
+      expect(
+        (await withTools(await unrunReceipt(program.bytes, parameters), { input })).warnings,
+      ).toEqual([expect.stringContaining('expect the whole input')]);
+    },
+  );
 
   test.each([1, 2] as const)('continues a file of receipts of engine %i', async (engine) => {
     const dataDir = at(`data-${engine}`);
@@ -275,13 +304,20 @@ describe('a script', () => {
     const first = await runVerified(options, ['data'], ({ host, ...context }) =>
       scriptWork(request, {
         ...context,
-        host: { ...host, linkScript: (job) => host.linkScript({ ...job, engine }) },
+        host: {
+          ...host,
+          linkScript: (job) =>
+            host.linkScript({ ...job, engine, time: engine === 1 ? undefined : 86_400 }),
+        },
       }),
     );
     expect(first.jobs).toHaveLength(1);
     expect((await python(utf8('print(input())'), options)).jobs).toHaveLength(0);
+    await expect(python(request.script, { ...options, time: '2024-01-01' })).rejects.toThrow(
+      'keeps the time of its first run',
+    );
     expect(await withoutTools(read(`${engine}.receipts`))).toMatchObject({
-      python: { engine },
+      python: { engine, time: engine === 1 ? '1970-01-01T00:00:01Z' : '1970-01-02T00:00:00Z' },
       kind: 'bundle',
       result: utf8('name\n'),
     });
@@ -362,7 +398,10 @@ describe('a dishonest submitter', () => {
       env: [],
     });
     const env = sources.map((text) => `${sourceVariable}=${text}`);
-    const parameters = commandParameters({ args: ['python', 'a.py'], env });
+    const parameters = commandParameters({
+      args: ['python', 'a.py'],
+      env: withTime(env, Math.floor(Date.now() / 1_000)),
+    });
     return runVerified(on, [], async () => ({
       program: { ...program, bytes },
       parameters,

@@ -5,6 +5,7 @@
  * also chooses things of which the reader has no copy, and these become cautions:
  *
  * - the environment, the accepted exit statuses and the memory limit, unless they are the defaults;
+ * - a clock that is far from the job's date;
  * - a cut for which the checks of `../input.ts` and `../cut-check.ts` warn, given the reader's input.
  *
  * The check of the cut runs the command on a sample, and a host that cannot do so says that instead.
@@ -14,7 +15,9 @@ import { isNumberedForm, programForm } from '../../../../../protocol/input/form.
 import { fuelCallMax } from '../../../../../protocol/params.ts';
 import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
 import { programInput } from '../../../../reader/program-input.ts';
+import { daySeconds, timeText } from '../../../../wasi/clock.ts';
 import {
+  type CommandCall,
   type CommandSetting,
   commandCall,
   mayOmitFiles,
@@ -37,6 +40,10 @@ import { commandInput } from '../input.ts';
 /** A verified job of a command or script. */
 export type ProvedCommand = {
   readonly work: FoldWork;
+  /** When the job ended. */
+  readonly timeMs: number;
+  /** What the command sees of the parameters; null if that is unknown. */
+  readonly call: CommandCall | null;
   readonly setting: CommandSetting;
   readonly files: readonly { readonly name: string }[];
   /** Those of `files` that are in the working folder, in the order in which it lists them. */
@@ -68,8 +75,17 @@ export async function describeCommandJob(
   };
   return {
     ...compared,
-    cautions: (work) =>
-      commandCautions({ ...command, work, program: async () => work.program }, request.host),
+    cautions: (work, { timeMs }) =>
+      commandCautions(
+        {
+          ...command,
+          work,
+          timeMs,
+          call: commandCall(work.parameters, setting),
+          program: async () => work.program,
+        },
+        request.host,
+      ),
   };
 }
 
@@ -92,8 +108,16 @@ export async function commandCautions(
   ];
 }
 
-function settingCautions({ work, setting, linked, ownVariable }: ProvedCommand): readonly string[] {
-  const call = commandCall(work.parameters, setting);
+/** The default time of a script is up to a day before its job starts. */
+const clockDistanceMax = 2 * daySeconds;
+
+function settingCautions({
+  call,
+  timeMs,
+  setting,
+  linked,
+  ownVariable,
+}: ProvedCommand): readonly string[] {
   const variables = (call?.env ?? [])
     .map((one) => one.split('=', 1)[0]!)
     .filter((name) => name !== ownVariable);
@@ -103,6 +127,9 @@ function settingCautions({ work, setting, linked, ownVariable }: ProvedCommand):
       'Anwansi did not write the parameters of this job, so its arguments and environment are unknown.',
     variables.length > 0 &&
       `The submitter set ${fewNames(variables)} in the environment, which can change what the program and its libraries do.`,
+    setting.time !== undefined &&
+      Math.abs(setting.time - timeMs / 1_000) > clockDistanceMax &&
+      `The program's clock started at ${timeText(setting.time)}, far from the date of the job. That can change ages, deadlines and the century of two-digit years.`,
     failures.length > 0 &&
       `The submitter accepted exit status ${fewNames(failures.map(String))} as success, so the result may lack the output of runs that failed.`,
     linked.some(({ name }, at) => at > 0 && name <= linked[at - 1]!.name) &&
@@ -130,11 +157,13 @@ async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<str
   let isSkipped = false;
   let programPath: string | undefined;
   const sandbox: CutTrial['sandbox'] = async () => {
-    const program = executor && (await command.program());
-    isSkipped = !program;
-    if (!executor || !program) return null;
+    if (executor && programPath === undefined) {
+      const program = await command.program();
+      if (program) programPath = await executor.files.write(program);
+    }
+    isSkipped = programPath === undefined;
+    if (!executor || programPath === undefined) return null;
     const { files } = executor;
-    programPath = await files.write(program);
     return { executor, files, programPath, parameters: work.parameters, signal: host.signal };
   };
   // With the job's own limits, the submitter could make the trial fail.

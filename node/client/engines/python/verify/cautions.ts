@@ -1,6 +1,7 @@
 /** Cautions about a verified Python job in which other code may have run than the reader expects. */
 
 import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
+import { timedCall } from '../../../../python/clock.ts';
 import { passedSource } from '../../../../python/loader.ts';
 import { unpackModules } from '../../../../python/modules.ts';
 import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
@@ -8,7 +9,7 @@ import type { RecipeParts } from '../../../../python/recipe.ts';
 import { isImportPath, sourceVariable } from '../../../../python/release.ts';
 import { commandName } from '../../../../python/script-layout.ts';
 import { standardModules } from '../../../../python/standard-modules.ts';
-import { commandCall, type SideFile } from '../../../../wasi/origin.ts';
+import { type CommandCall, commandCall, type SideFile } from '../../../../wasi/origin.ts';
 import { submitterWarning } from '../../../verify/input-cautions.ts';
 import type { InputComparison, JobCopies } from '../../../verify/job-copies.ts';
 import { movedFileCautions } from '../../../verify/linked-files.ts';
@@ -22,6 +23,7 @@ import type { ConfirmedProgram } from './recipe.ts';
 
 type ProvedPython = {
   readonly work: FoldWork;
+  readonly timeMs: number;
   readonly program: ConfirmedProgram;
   readonly source: string | null;
   readonly copies: JobCopies;
@@ -40,9 +42,12 @@ export async function pythonCautions(
       ...movedFileCautions(recipe.files, copies.linked),
       ...(await programCautions(job, request)),
     ];
+  const passed = commandCall(work.parameters, { name: commandName });
+  const call = passed && timedCall(passed, program.engine);
   const command = {
     ...job,
-    setting: { ...recipe.setting, name: commandName },
+    call,
+    setting: { ...recipe.setting, name: commandName, ...(call && { time: call.time }) },
     files: [...recipe.added, ...recipe.files],
     linked: recipe.files,
     ownVariable: sourceVariable,
@@ -54,7 +59,7 @@ export async function pythonCautions(
   return [
     ...(source === null
       ? ['The job does not have exactly one script, so its code is unknown.']
-      : seedCautions(source, work)),
+      : seedCautions(source, passed!)),
     ...roleCautions(recipe),
     ...importCautions(recipe, job),
     ...(await moduleCautions(recipe.added)),
@@ -64,8 +69,7 @@ export async function pythonCautions(
 }
 
 /** The parameters seed the random numbers, so they must follow from what the report shows. */
-function seedCautions(source: string, { parameters }: FoldWork): readonly string[] {
-  const { args, env } = commandCall(parameters, { name: commandName })!;
+function seedCautions(source: string, { args, env }: CommandCall): readonly string[] {
   const expected = passedSource(source, { args, env: env.slice(0, -1) });
   if (env.at(-1) === `${sourceVariable}=${expected}`) return [];
   return ['The script was not passed as Anwansi passes it, which changes its random numbers.'];

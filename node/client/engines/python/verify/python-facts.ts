@@ -3,12 +3,14 @@ import { hex, sameBytes } from '../../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../../protocol/crypto/hash.ts';
 import { moduleMagic } from '../../../../../protocol/wasm/sections.ts';
 import { oneLine, shellWord } from '../../../../base/text.ts';
+import { timedCall } from '../../../../python/clock.ts';
 import { loaderSource } from '../../../../python/loader.ts';
 import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
 import type { RecipeParts } from '../../../../python/recipe.ts';
 import { type EngineVersion, pythonRelease, sourceVariable } from '../../../../python/release.ts';
 import { commandName } from '../../../../python/script-layout.ts';
 import { sourceText } from '../../../../python/source.ts';
+import { timeText } from '../../../../wasi/clock.ts';
 import { commandCall, type SideFile } from '../../../../wasi/origin.ts';
 import { settingWords } from '../../../../wasi/rows.ts';
 import {
@@ -34,6 +36,8 @@ export type PythonQuestion = {
   readonly kind: 'script' | 'program';
   readonly version: string;
   readonly engine: EngineVersion;
+  /** When the clock of a script started, in ISO 8601. */
+  readonly time?: string;
   /** The file name and the unescaped text of the script or entry file; null unless there is exactly one. */
   readonly name: string | null;
   readonly source: string | null;
@@ -57,6 +61,7 @@ type PythonCode = {
   readonly added: readonly SideFile[];
   readonly files: readonly SideFile[];
   readonly call: Fact;
+  readonly time?: string;
 };
 
 const shownLineCountMax = 5_000;
@@ -72,10 +77,12 @@ export async function pythonFacts(
   if (recipe === null) return { question: null, rows: [], warnings: [] };
   const kind = 'summary' in recipe ? 'script' : 'program';
   const code =
-    'summary' in recipe ? scriptCode(recipe, parameters) : programCode(recipe, parameters);
+    'summary' in recipe
+      ? scriptCode(recipe, parameters, program?.engine ?? 1)
+      : programCode(recipe, parameters);
   const added = code.added.map(hashed);
   if (program === null) return { question: null, rows: claimedRows(code, added), warnings: [] };
-  const { name, source, isCompiled } = code;
+  const { name, source, isCompiled, time } = code;
   const { unchecked, engine } = program;
   const copy = given && (await readCopy(given, kind, program));
   const isWhole = kind === 'program' && copy !== undefined && isModule(copy);
@@ -106,6 +113,7 @@ export async function pythonFacts(
       kind,
       version: pythonRelease.python,
       engine,
+      ...(time && { time }),
       name,
       source,
       added,
@@ -119,6 +127,7 @@ export async function pythonFacts(
       },
       isCompiled ? asBytecode(own, program) : own,
       code.call,
+      ...(time ? [{ name: 'clock', text: `started at ${time} for each item` }] : []),
       ...sourceRows(source, isCompiled && !isBytecodeChecked),
       ...files.map((row, at) => (at < added.length ? asBytecode(row, program) : row)),
     ],
@@ -198,8 +207,10 @@ function sourceRows(source: string | null, isClaimed: boolean): readonly Fact[] 
 function scriptCode(
   { setting, added, files, bytecode }: ScriptRecipe,
   parameters: Uint8Array,
+  engine: EngineVersion,
 ): PythonCode {
-  const { args = [], env = [] } = commandCall(parameters, { name: commandName }) ?? {};
+  const passed = commandCall(parameters, { name: commandName }) ?? { args: [], env: [] };
+  const { args, env, time } = timedCall(passed, engine);
   const start = `${sourceVariable}=`;
   const [variable, second] = env.filter((one) => one.startsWith(start));
   const name = args[1];
@@ -223,6 +234,7 @@ function scriptCode(
     details.push(`the script is long, so it is also the added module ${shown([long!.name])}`);
   return {
     name,
+    time: timeText(time),
     source: loaded ?? text,
     isCompiled: loaded !== null,
     added: added.filter((file) => loaded === null || file !== long),

@@ -58,10 +58,10 @@ export async function describePythonJob(
     fields: ({ question }) => (question && facts.question ? { python: facts.question } : {}),
     findings: (audited) => withRecipe(audited, findingOf('program', job.program)),
     warnings: facts.warnings,
-    cautions: async (work) => {
+    cautions: async (work, { timeMs }) => {
       if (facts.question === null) return [];
       const { source } = facts.question;
-      const proved = { work, program: job.program.value!, source, copies, compared };
+      const proved = { work, timeMs, program: job.program.value!, source, copies, compared };
       return pythonCautions(job.recipe!, proved, request);
     },
   };

@@ -95,7 +95,7 @@ async function confirmScript(
       'this version of Anwansi does not know that Python engine',
     );
   if (!sameBytes(contentIdOf(recipe.summary, tailOf(standIn)), id)) return changed;
-  const bytecode = await checkBytecode(recipe, host);
+  const bytecode = await checkBytecode(recipe, engine, host);
   const because = 'the released Python engine, with the options and files in the receipt';
   const link = (): Promise<CheckOutcome<ConfirmedProgram>> =>
     usingEngine(host, async ({ linkedEngine }) => {
@@ -111,13 +111,14 @@ async function confirmScript(
 
 async function checkBytecode(
   { added, bytecode }: ScriptRecipe,
+  engine: EngineVersion,
   host: VerifyHost,
 ): Promise<CheckOutcome<true>> {
   const hasCode = added.some(({ name }) => /\.(py|whl)$/.test(name));
   if (bytecode.length === 0 && !hasCode) return holds('there is no bytecode', true);
   return usingEngine(host, async ({ compileAdded }) => {
     const own = new Map(
-      (await compileAdded(added, host.signal)).map((one) => [one.name, one.bytes]),
+      (await compileAdded(added, engine, host.signal)).map((one) => [one.name, one.bytes]),
     );
     // A script can tell whether a module was compiled, so leaving bytecode out can change a result.
     const given = new Set(bytecode.map(({ name }) => name));

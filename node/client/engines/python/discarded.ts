@@ -1,0 +1,52 @@
+/** Warns about output of a script that is not part of the result: files and standard error. */
+import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { cutText, oneLine } from '../../../base/text.ts';
+import type { JobItems, Measured } from '../../../program/measure.ts';
+import type { SandboxedProgram } from '../../../program/program.ts';
+import type { CommandSetting } from '../../../wasi/origin.ts';
+
+/** No further item is started after this much fuel, which takes about a second. */
+const trialFuelMax = 2n ** 32n;
+const shownLength = 200;
+
+/**
+ * Runs the measured items again. With `?` after the parameters, the shim ends each run with a trap
+ * that lists the discarded output (programs/runtime/python/shim/abi.c).
+ */
+export async function discardedWarnings(
+  { name, header }: CommandSetting,
+  { executor, programPath, parameters, signal }: SandboxedProgram,
+  { items, measured }: { readonly items: JobItems; readonly measured: Measured },
+  option: (name: string) => string,
+): Promise<string[]> {
+  const run = {
+    programPath,
+    parameters: concatBytes(parameters, utf8('?')),
+    plan: [0],
+    fuel: measured.limits,
+  };
+  let files: string | undefined;
+  let errors: string | undefined;
+  let used = 0n;
+  for (const { index, fuel } of measured.items) {
+    // A script may fail on the item that has only the header row.
+    if (header && index === 0 && items.count > 1) continue;
+    const outcome = await executor.runSubtask(
+      { ...run, items: [await items.source(index)] },
+      signal,
+    );
+    signal.throwIfAborted();
+    const said = outcome.kind === 'local' ? '' : (outcome.said ?? '');
+    const report = /discarded files: \[(.*?)\](?:;.*?standard error: (.*)|;.*)?$/s.exec(said);
+    files ||= report?.[1];
+    errors ||= report?.[2]?.trim();
+    if ((used += fuel) > trialFuelMax) break;
+  }
+  const keep = `${option('combine')} files ${option('out')} FOLDER`;
+  return [
+    files &&
+      `${name} writes files that will be discarded: ${oneLine(files)}. To keep them, use ${keep}. Write temporary files to /tmp`,
+    errors &&
+      `${name} prints to standard error, which will be discarded: \`${oneLine(cutText(errors, shownLength))}\`. To keep it, set sys.stderr = sys.stdout, or write it to a file and use ${keep}`,
+  ].flatMap((warning) => warning || []);
+}
