@@ -5,7 +5,7 @@
  * A padding file rounds that size up, so that only a few prefixes exist and all of them can be pinned.
  *
  * Large added modules are *packed*: their bytecode is compressed, and wheels are linked as they are,
- * with an index from which programs/runtime/python/start.py unpacks them for each item.
+ * with an index from which programs/runtime/python/start.py extracts them for each item.
  *
  * Receipts depend on these bytes, so they must not change once released.
  */

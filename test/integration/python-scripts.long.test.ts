@@ -201,8 +201,8 @@ describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
   beforeAll(() => void runNative(['-c', packWheels, ...workbookPackages, ...otherPackages]));
 
   test('strftime gives the native output for every directive and flag', async () => {
-    const { out, err } = await run('time-formats.py');
-    expect(out, err).toBe(runNative(['time-formats.py']));
+    const { err } = await run('time-formats.py --out times');
+    expect(readFileSync(at('times'), 'utf8'), err).toBe(runNative(['time-formats.py']));
   });
 
   test('a script converts a workbook with openpyxl and dateutil', async () => {

@@ -8,6 +8,8 @@ import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/r
 
 const magics = { receipt: 'anwansi-python-receipt', bundle: 'anwansi-python-bundle' } as const;
 
+const envelopeVersions = [1, 2];
+
 export type RecipeEnvelope = { readonly proof: Uint8Array; readonly recipe: Uint8Array };
 
 const envelopeCodec = codec(
@@ -39,7 +41,7 @@ export function readEnvelope(bytes: Uint8Array): CheckOutcome<RecipeEnvelope> | 
   const kind = envelopeKind(bytes);
   if (kind === null) return null;
   const version = frontVersion(bytes, magics[kind]);
-  if (version !== 1 && version !== 2)
+  if (!envelopeVersions.includes(version!))
     return cannotTell('RECEIPT_VERSION', `the file has version ${version}, not 1 or 2`);
   const envelope = tryDecode(envelopeCodec, bytes);
   return envelope === null || envelope.magic !== magicFor(envelope.proof)

@@ -245,7 +245,7 @@ describe('a script', () => {
     expect(await withoutTools(job.receipt)).toMatchObject({ result: job.result, warnings: [] });
   });
 
-  test('unpacks a large wheel, and warns about the output that is discarded', async () => {
+  test('extracts a large wheel, and warns about the output that is discarded', async () => {
     const code = utf8('import os\nsize = os.path.getsize(__path__[0] + "/data")');
     put('large.whl', zipSync({ 'large/__init__.py': code, 'large/data': new Uint8Array(17e6) }));
     put(
