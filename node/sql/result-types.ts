@@ -20,6 +20,7 @@ const letters = {
   list: 'L',
 } as const;
 
+/** The name of a type in the result of a query. */
 export type ResultTypeName = keyof typeof letters;
 
 /** The type that the planner expects. In the SQLite dialect, a cell can still have another. */
