@@ -1,6 +1,8 @@
 /**
- * The types in Parquet files that `sql --out` has written. Other files get their types from their cells,
- * because many tools save dates as strings. An export keeps its types, even if it has no rows.
+ * The types in Parquet files that `sql --out` has written.
+ *
+ * Other files get their types from their cells, because many tools save dates as strings.
+ * An export keeps its types, even if it has no rows.
  */
 import { type DecidedColumn, decideColumn } from './column-type.ts';
 import { type ColumnType, columnTypes } from './options.ts';

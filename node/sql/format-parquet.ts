@@ -1,6 +1,8 @@
 /**
- * Encodes the result of a query as Parquet. A verifier encodes a result again to recognize its file, so the
- * bytes for a released version of SQL never change.
+ * Encodes the result of a query as Parquet.
+ *
+ * A verifier encodes a result again to recognize its file, so the bytes for a released version of SQL
+ * never change.
  */
 import type { SchemaElement } from 'hyparquet-writer';
 import { ByteWriter, ParquetWriter } from 'hyparquet-writer';

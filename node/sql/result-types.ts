@@ -1,6 +1,8 @@
 /**
- * The types of a result's columns. The planner writes them as a short code, such as `TIDdN2`, which the
- * engine copies into the result. Each column has a capital letter, and perhaps a detail after it.
+ * The types of a result's columns.
+ *
+ * The planner writes them as a short code, such as `TIDdN2`, which the engine copies into the result.
+ * Each column has a capital letter, and perhaps a detail after it.
  */
 import { type DateOrder, dateOrders } from '../reader/options.ts';
 
