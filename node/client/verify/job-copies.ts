@@ -14,6 +14,7 @@ import {
   compareInput,
   compareItems,
   type InputCandidate,
+  isUnreadable,
   mismatch,
 } from './input.ts';
 import type { LinkedCopies } from './linked-files.ts';
@@ -150,7 +151,7 @@ async function compareFiles(
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
   // A program's receipt does not record the version of the reader. A stream cannot be read again.
   const mayBeEarlier =
-    programForm(work.program).kind === 'rows-2' &&
+    takesTypedRows(work.program) &&
     tables.length === 0 &&
     files.every(({ bytes }) => bytes !== null);
   const compare = (opener: InputOpener, keep?: ClaimedWork['keep']) =>
@@ -163,6 +164,16 @@ async function compareFiles(
   // Only the items that match are kept.
   const kept = work.keep ? await compare(current.matched ? open : openEarlier, work.keep) : found;
   return { ...kept, isEarlierReader: !current.matched };
+}
+
+/** False for a damaged program, which the comparison itself reports. */
+function takesTypedRows(program: Uint8Array): boolean {
+  try {
+    return programForm(program).kind === 'rows-2';
+  } catch (error) {
+    if (isUnreadable(error)) return false;
+    throw error;
+  }
 }
 
 async function compareOpened(
