@@ -4,6 +4,14 @@ import { expect, test } from 'vitest';
 import { duckdbFunctions } from '../../../../node/sql/planner/duckdb/functions.ts';
 import { openGenerated } from './generated.ts';
 
+/** The numbers of the queries that DuckDB 2.0 answers wrongly. */
+const duckdbFaults = [
+  // Its `format` prints wrong digits of 1e308.
+  47_387,
+  // Its optimizer drops a day from `date_trunc('second', day) < timestamp`.
+  49_596,
+];
+
 const compared = new Set<string>();
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
@@ -16,7 +24,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
     ).finally(close);
     for (const name of names) compared.add(name);
     console.info({ seed, answered, refused: refused.length });
-    expect([different, silent]).toEqual([[], []]);
+    const unexplained = different.filter((one) => !duckdbFaults.includes(Number.parseInt(one, 10)));
+    expect([unexplained, silent]).toEqual([[], []]);
     expect(refused.length).toBeLessThanOrEqual(0.02 * answered);
   },
 );
