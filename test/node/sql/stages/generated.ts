@@ -1,7 +1,7 @@
 /** Compares random plans of generated queries with `node:sqlite`, and with one another. */
 import type { SqlResult } from '../../../../node/sql/result.ts';
 import {
-  convertsLiteral,
+  convertsString,
   drawing,
   inputTable,
   linkedTables,
@@ -47,7 +47,7 @@ export async function tryStages(
       shown(found) === shown(expected)
         ? null
         : `${kind} ${seed}: ${text}\n${shown(found)}\ninstead of\n${shown(expected)}`;
-    if (fault !== null && convertsLiteral(text, tables)) return { rowCount: null, fault: null };
+    if (fault !== null && convertsString(text, tables)) return { rowCount: null, fault: null };
     return { rowCount: found.rows.length, fault };
   } catch (error) {
     // Some queries compare strings with numbers, and some plans have more than 100 stages.
