@@ -1,13 +1,6 @@
 /** Compares random plans of generated queries with `node:sqlite`, and with one another. */
 import type { SqlResult } from '../../../../node/sql/result.ts';
-import {
-  convertsString,
-  drawing,
-  inputTable,
-  linkedTables,
-  mixed,
-  queryOf,
-} from '../generated.ts';
+import { convertsString, drawing, inputTable, linkedTables, mixed, queryOf } from '../generated.ts';
 import { sqliteAnswer } from '../oracle.ts';
 import { runRandom, scanned } from './local.ts';
 import { nestedQuery, nestedTables } from './nested-queries.ts';
