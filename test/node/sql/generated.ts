@@ -287,15 +287,11 @@ function divided(draw: Draw, rows: Rows): Uint8Array[] {
   return items.map(rowBytes);
 }
 
-/**
- * Whether the planner reads a string as a number where SQLite does not: a literal such as '1', or a text
- * column that is compared with a number. The reader allows the latter only for codes such as 04109.
- */
-export function convertsString(text: string, tables: readonly Table[]): boolean {
+/** Whether the planner reads a string such as '1' as a number, which SQLite does only beside a column. */
+export function convertsLiteral(text: string, tables: readonly Table[]): boolean {
   const count = (query: string) =>
     query.replace(/ as "(""|[^"])*"/g, '').match(/' ?[\d.e]+'/g)?.length ?? 0;
-  const lowered = lowerQuery(parseQuery(text), tables, null, currentVersions).text;
-  return count(lowered) < count(text) || lowered.includes('ifnull(cast_real(');
+  return count(lowerQuery(parseQuery(text), tables, null, currentVersions).text) < count(text);
 }
 
 export type Trial = {
@@ -346,7 +342,7 @@ export function tryQuery(
   let fault: string | null = null;
   if (
     !isDeepStrictEqual(comparable(first!.result), comparable(expected)) &&
-    !convertsString(text, [input, ...linked])
+    !convertsLiteral(text, [input, ...linked])
   )
     fault = `${shown(first!.result)}\ninstead of\n${shown(expected)}`;
   else if (second && !sameBytes(first!.value, second.value))

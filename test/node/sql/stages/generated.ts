@@ -1,6 +1,13 @@
 /** Compares random plans of generated queries with `node:sqlite`, and with one another. */
 import type { SqlResult } from '../../../../node/sql/result.ts';
-import { convertsString, drawing, inputTable, linkedTables, mixed, queryOf } from '../generated.ts';
+import {
+  convertsLiteral,
+  drawing,
+  inputTable,
+  linkedTables,
+  mixed,
+  queryOf,
+} from '../generated.ts';
 import { sqliteAnswer } from '../oracle.ts';
 import { runRandom, scanned } from './local.ts';
 import { nestedQuery, nestedTables } from './nested-queries.ts';
@@ -40,7 +47,7 @@ export async function tryStages(
       shown(found) === shown(expected)
         ? null
         : `${kind} ${seed}: ${text}\n${shown(found)}\ninstead of\n${shown(expected)}`;
-    if (fault !== null && convertsString(text, tables)) return { rowCount: null, fault: null };
+    if (fault !== null && convertsLiteral(text, tables)) return { rowCount: null, fault: null };
     return { rowCount: found.rows.length, fault };
   } catch (error) {
     // Some queries compare strings with numbers, and some plans have more than 100 stages.
