@@ -9,6 +9,8 @@ import type { CellWriter } from './source.ts';
 import { type CellTally, cellKinds, isNumeric } from './tally.ts';
 
 const scratch = new Uint8Array(65);
+/** A telephone number, or a code such as 12E3. Scientific notation has one digit before the E. */
+const codePattern = /^(\+\d{7,}|\d{2,}e\d+)$/i;
 
 export class TallyingWriter implements CellWriter {
   readonly index: number;
@@ -16,9 +18,8 @@ export class TallyingWriter implements CellWriter {
   readonly #strings: CellCounter;
   readonly #numbers: CellCounter;
   readonly #hasOwnNulls: boolean;
-  /** The numbers of decimal places in the text cells of a sheet, and whether one has a trailing zero. */
-  readonly #textScales = new Set<number>();
-  #hasTrailingZero = false;
+  /** How the text cells of a sheet spell each number. */
+  readonly #spellings = new Map<string, string>();
 
   /** @param hasOwnNulls - Whether the user has named the NULL markers, which then apply to strings. */
   constructor(index: number, tally: CellTally, hasOwnNulls: boolean) {
@@ -48,10 +49,7 @@ export class TallyingWriter implements CellWriter {
     return cell;
   }
 
-  /**
-   * A text cell of a sheet. People type numbers into these, so it counts as a number unless that loses
-   * its spelling. A trailing zero is lost only if the column has no fixed number of decimal places.
-   */
+  /** A text cell of a sheet. People type numbers into these, so it is one unless that loses information. */
   sheetText(text: string): string {
     const tally = this.#tally;
     const { counts } = tally.evidence;
@@ -60,12 +58,21 @@ export class TallyingWriter implements CellWriter {
     if (counts[cellKinds.number] === numbers) return cell;
     tally.note('numberAsText', text);
     if (/[.,]/.test(text)) tally.note('separatedText', text);
-    const fraction = /^\d+\.(\d+)$/.exec(text)?.[1];
-    if (fraction !== undefined) this.#textScales.add(fraction.length);
-    this.#hasTrailingZero ||= fraction?.at(-1) === '0';
-    if (/^(\+|\d+e)\d+$/i.test(text) || (this.#hasTrailingZero && this.#textScales.size > 1))
+    if (!tally.evidence.examples.spelledText && (codePattern.test(text) || this.#collides(text)))
       tally.note('spelledText', text);
     return cell;
+  }
+
+  /** Whether an earlier text cell is another spelling of this number: 1.1 and 1.10, or 1000 and 1E3. */
+  #collides(text: string): boolean {
+    if (!/^\d+([.e]\d+)?$/i.test(text)) return false;
+    // The point stays in the key, because 5 beside 5.00 is an amount.
+    const key = text.includes('.')
+      ? text.replace(/0+$/, '')
+      : text.replace(/e(\d+)/i, (_, zeros) => '0'.repeat(Number(zeros)));
+    const earlier = this.#spellings.get(key) ?? text;
+    this.#spellings.set(key, text);
+    return earlier !== text;
   }
 
   /** A time or a duration, as `-?hours:mm:ss[.fff]`. In a column of numbers, it is its hours. */

@@ -46,6 +46,11 @@ function sheetLayout(sheet: SheetCells, request: CsvRequest): TableLayout {
     const reason = `${sheet.address(headerLine)} is empty; choose another row with --header-line`;
     throw new InputError({ code: 'INPUT_HEADER', reason });
   }
+  const above = headerLine ? sheet.texts.slice(0, sheet.ends[headerLine - 1]) : [];
+  if (above.some((text) => /[\r\n]/.test(text)))
+    note(
+      `${sheet.address(headerLine!)} ("${shownCells(sheet.row(headerLine!))}") is read as the header row; --header-line counts rows, not the line breaks in the cells above it`,
+    );
   const first = Math.max(1, headerLine ?? sheet.ends.findIndex((end) => end > 0));
   const length = Math.min(sampleRowCount, sheet.height - first + 1);
   const lines = Array.from({ length: length + 1 }, (_, at) => first + at);

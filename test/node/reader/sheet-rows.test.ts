@@ -71,6 +71,7 @@ test('a decimal comma among number cells is refused with its address', async () 
 test.each([
   ['1.1', '1.10'],
   ['12000', '12E3'],
+  ['1000', '1E3'],
   ['+4930123', '4930123'],
 ])('the text cells %s and %s stay distinct strings', async (...texts) => {
   const t = column(...texts);
@@ -87,6 +88,22 @@ test('amounts in text cells are numbers, with a warning', async () => {
   expect([text, ...notes]).toEqual(['10.25', expect.stringMatching(/Orders!B3 .*text cell/)]);
   expect((await select('max(x)', column(0.5, '1,250'))).notes.join()).toMatch(/B3 .*thousands/);
   expect((await select('max(x)', column(1, 9.5))).notes).toEqual([]);
+});
+
+test.each([
+  ['12.5', ['12.5', '3.20', '3.20']],
+  ['12.0', ['12', '5', '5.00']],
+  ['12', ['+12', '-3', '+5']],
+  ['1000.0', ['1E3', '9']],
+])('%s is the maximum of the text cells %j, as in version 2', async (expected, texts) => {
+  for (const version of [2, 3] as const)
+    expect((await select('max(x)', column(...texts), {}, version)).text).toBe(expected);
+});
+
+test('sorting text cells that would collide as numbers gives a warning with a remedy', async () => {
+  const t = column('12.5', '3.20', '12.50');
+  expect((await select('max(x)', t)).notes.join()).toMatch(/B4 .*--type x=decimal/);
+  expect((await select('max(x)', t, { types: { x: 'decimal' } })).text).toBe('12.5');
 });
 
 test('durations are shown as in the sheet, and are hours as numbers', async () => {
@@ -129,6 +146,11 @@ test.each<[TestSheet, string, RegExp, ((xml: string) => string)?]>([
 test('the header line is a row number', async () => {
   const bytes = workbook({ S: [['a\nb'], ...sales] });
   expect((await readWorkbook(bytes, { headerLine: 2 })).positions).toEqual([3, 4]);
+  expect((await readWorkbook(bytes, { headerLine: 3 })).notes.join()).toMatch(
+    /S!3:3 .*counts rows/,
+  );
+  const plain = workbook({ S: [['a b'], ...sales] });
+  expect((await readWorkbook(plain, { headerLine: 3 })).notes).toEqual([]);
   expect(await outcomeOf(readWorkbook(bytes, { headerLine: 9 }))).toMatch(/^INPUT_HEADER .*S!9:9/);
 });
 
