@@ -125,6 +125,11 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
       examples.likelyMarker,
       'which is read as a string; if it means a missing value, name it with --null',
     );
+    if (given.type === undefined)
+      add(
+        examples.declaredBoolean,
+        `which is a boolean among strings, and is read as "1" or "0": for booleans, add --type ${shellWord(name)}=boolean, and declare other values missing with --null`,
+      );
     const isSorted = demands.includes('order') && given.type === undefined && !obstacle;
     const warning = isSorted && sortWarning(column);
     if (warning) remarks.push(warning);

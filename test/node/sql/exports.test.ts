@@ -13,6 +13,7 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { openDuckdb } from './dialect/duckdb.ts';
 import { differenceOf, loadQuery, resultOf } from './duckdb/run.ts';
 import { drawing } from './generated.ts';
+import { queryFiles } from './query-files.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-exports-'));
 const duckdb = await openDuckdb();
@@ -30,6 +31,11 @@ const ask = async (query: string, files: Files, options = {}, draw?: (count: num
   );
 const parquet = (result: SqlResult) => parquetOf(result, (warning) => expect.fail(warning));
 const typesOf = ({ types }: SqlResult) => types!.map(({ name }) => name);
+/** The JSON values of the only column, `v`. */
+const valuesOf = (result: SqlResult) =>
+  formatResult(result, 'jsonl')
+    .match(/(?<=^\{"v":).*(?=\}$)/gm)!
+    .join();
 const iso = { dialect: 'duckdb' };
 
 let fileCount = 0;
@@ -160,6 +166,78 @@ test('infinite dates, computed integers and long list elements keep their values
   expect((await inDuckdb('parquet', parquet(result))).types).toEqual(['DATE', 'BIGINT', 'JSON']);
   const again = await ask("select * from 'b.parquet'", { 'b.parquet': parquet(result) });
   expect(formatResult(again, 'jsonl')).toBe(text);
+});
+
+test.each([
+  [
+    'v\n12/31/2024\n01/02/2024',
+    'v\n31/12/2023\n01/02/2023',
+    'v',
+    '"2023-02-01","2023-12-31","2024-01-02","2024-12-31"',
+  ],
+  ['v\n12/31/2024', 'v\n2024-01-01 10:00:00', 'date(v)', '"2024-01-01","2024-12-31"'],
+  ['v\n1.125', 'v;w\n3,5;a', 'v', '1.125,3.5'],
+  ['v\n1', 'v\n0.25', 'v', '0.25,1.0'],
+  ['v\n0.10\n0.20', 'v\n-0.30', 'sum(v)', '0.0'],
+  ['v\nyes', 'v\nno', 'v', 'false,true'],
+  ['v\nyes', 'v\n2', 'v', '1,2'],
+  ['{"v":[1]}', '{"v":[2.5]}', 'v', '[1],[2.5]'],
+])('the export of %j forms one table with %j', async (first, other, what, expected) => {
+  const result = await ask("select * from 'a'", { a: `${first}\n` });
+  for (const exported of [parquet(result), formatResult(result, 'json')])
+    for (const [a, b] of [
+      [exported, other],
+      [other, exported],
+    ]) {
+      const both = await queryFiles(`select ${what} as v from t order by 1`, {
+        t: { a: a!, b: b! },
+      });
+      expect(valuesOf(both)).toBe(expected);
+    }
+});
+
+test('an empty export does not impose its types on another file', async () => {
+  const empty = parquet(await ask("select n as v from 'a.csv' where n > 9", days));
+  expect(valuesOf(await queryFiles('select v from t', { t: { empty, other: 'v\n007\n' } }))).toBe(
+    '"007"',
+  );
+});
+
+test.each([
+  ['007', '012', { types: { v: 'text' } }, /--type v=text/, '"007","012"'],
+  ['yes', 'N', { types: { v: 'boolean' } }, /among strings.*--type v=boolean/, 'false,true'],
+  [
+    'yes',
+    'maybe',
+    { types: { v: 'boolean' }, nulls: ['maybe'] },
+    /among strings.*--null/,
+    'null,true',
+  ],
+] as const)(
+  'an exported %s beside %s gets a message with a remedy',
+  async (first, other, remedy, message, expected) => {
+    const result = await ask("select * from 'a'", { a: `v\n${first}\n` });
+    for (const a of [parquet(result), formatResult(result, 'json')]) {
+      const read = (options = {}) =>
+        queryFiles('select * from t order by 1', { t: { a, b: `v\n${other}\n` } }, options);
+      expect(await read().then(({ notes }) => notes.join(), String)).toMatch(message);
+      const fixed = await read(remedy);
+      expect([valuesOf(fixed), fixed.notes]).toEqual([expected, []]);
+    }
+  },
+);
+
+const counting = (last: number) =>
+  `with recursive c(v) as (select min(n) > 1 from 'a.csv' union all select v + 1 from c where v < ${last}) select v from c`;
+
+test.each([
+  ["select n > 1 as v from 'a.csv' union all select null", 'false,true,null'],
+  [counting(2), '0,1,2'],
+  ["select n > 1 as v from 'a.csv' union all select 7", '0,1,7'],
+  ["select n > 1 as v from 'a.csv' union all select 'maybe'", '0,1,"maybe"'],
+  ["select iif(n > 1, n > 0, 'n') as v from 'a.csv'", '1,"n"'],
+])('JSON has booleans only if all values are booleans: %s', async (query, expected) => {
+  expect(valuesOf(await ask(query, days))).toBe(expected);
 });
 
 test('a result without types is exported with the bytes of release 0.3', () => {

@@ -129,5 +129,10 @@ async function versionsFor(
       kind: 'warning',
       text: `${since} continues with reader version ${versions.reader}, which compares dates and booleans as strings and adds decimals in floating point; start a new file to use the current reader`,
     });
+  else if (!readerFeatures(versions).typedCells)
+    emit({
+      kind: 'warning',
+      text: `${since} continues with SQL version ${versions.reader}, which has known faults: for example, it can misread the numbers of a workbook, and its exports lose their types. Start a new file to use the current version, or set ${option('sqlVersion')} to ${versions.reader} to turn this warning off`,
+    });
   return versions;
 }

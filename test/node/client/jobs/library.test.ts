@@ -27,6 +27,7 @@ import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-netwo
 import { eightByteProgram } from '../../../fixtures/programs/lawless.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { catGuest } from '../../../support/execution/wasi-guests.ts';
+import { workbook } from '../../../support/formats/workbook.ts';
 
 const slow = { timeout: 180_000 };
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-library-'));
@@ -129,6 +130,37 @@ test('a program over a data set pays only once with `since`', slow, async () => 
   expect([first.jobs.length, second.jobs.length]).toEqual([1, 0]);
   expect((await verify(readFileSync(options.since), { trust: 'dev' })).verdict).toBe('verified');
 });
+
+test(
+  'a data set of workbooks keeps reader 2 only for a receipts file that began with it',
+  slow,
+  async () => {
+    const book = put('books/a.xlsx', workbook({ S: [['x'], ['1.1'], ['1.10']] }));
+    const environment = { ANWANSI_DATA_DIR: on.dataDir! };
+    await runWords(dataSetCommands, ['data', 'add', 'books', book], { environment });
+    const groups = async (file: string, version: { sqlVersion?: 2 } = {}) => {
+      const updates: JobUpdate[] = [];
+      const { rows, jobs } = await sql('select x, count(*) from books group by x', {
+        ...on,
+        ...version,
+        data: 'books',
+        since: join(folder, file),
+        onProgress: (update) => void updates.push(update),
+      });
+      const isWarned = updates.some(
+        (one) => one.kind === 'warning' && /SQL version 2/.test(one.text),
+      );
+      return { rows: rows.length, jobs: jobs.length, isWarned };
+    };
+    expect(await groups('old.receipts', { sqlVersion: 2 })).toEqual({
+      rows: 1,
+      jobs: 1,
+      isWarned: false,
+    });
+    expect(await groups('new.receipts')).toEqual({ rows: 2, jobs: 1, isWarned: false });
+    expect(await groups('old.receipts')).toEqual({ rows: 1, jobs: 0, isWarned: true });
+  },
+);
 
 test('a batch changes a table, a row is proved, and a query reads the table', slow, async () => {
   const tables = await openTables({ node: on.node });
