@@ -14,7 +14,7 @@ const shownLength = 200;
  * that lists the discarded output (programs/runtime/python/shim/abi.c).
  */
 export async function discardedWarnings(
-  { name, header }: CommandSetting,
+  { name, header, cut, combine }: CommandSetting,
   { executor, programPath, parameters, signal }: SandboxedProgram,
   { items, measured }: { readonly items: JobItems; readonly measured: Measured },
   option: (name: string) => string,
@@ -43,10 +43,19 @@ export async function discardedWarnings(
     if ((used += fuel) > trialFuelMax) break;
   }
   const keep = `${option('combine')} files ${option('out')} FOLDER`;
+  // With --each, two items must not write to the same path.
+  const redirect =
+    cut === 'each'
+      ? 'pass {} as the last argument, set sys.stderr = open(sys.argv[-1] + ".log", "w"),'
+      : 'set sys.stderr = open("errors.log", "w")';
+  const when =
+    combine === 'sum' || combine === 'json'
+      ? ' in a separate job, because that option does not add up the outputs'
+      : '';
   return [
     files &&
       `${name} writes files that will be discarded: ${oneLine(files)}. To keep them, use ${keep}. Write temporary files to /tmp`,
     errors &&
-      `${name} prints to standard error, which will be discarded: \`${oneLine(cutText(errors, shownLength))}\`. To keep it, set sys.stderr = sys.stdout, or write it to a file and use ${keep}`,
+      `${name} prints to standard error, which will be discarded: \`${oneLine(cutText(errors, shownLength))}\`. To keep it, ${redirect} and use ${keep}${when}`,
   ].flatMap((warning) => warning || []);
 }

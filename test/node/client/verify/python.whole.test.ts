@@ -256,7 +256,9 @@ describe('a script', () => {
       'python large.py --nodes 4 --with large.whl --receipt large.receipt',
     );
     expect(out, err).toBe('17000000\n');
-    expect(err).toMatch(/discarded: `a.txt`\. .*--combine files.*standard error.*`bad row`/s);
+    expect(err).toMatch(
+      /discarded: `a.txt`\. .*--combine files.*standard error.*`bad row`.*errors.log.*--combine files/s,
+    );
     expect(await withTools(read('large.receipt'))).toMatchObject({ code: null, warnings: [] });
     expect(
       [receipt, read('large.receipt')].map((one) => frontVersion(one, 'anwansi-python-receipt')),
