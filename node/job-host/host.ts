@@ -57,6 +57,8 @@ export function openHost(options: HostOptions): JobHost {
         warn: user.warn,
         tell: (text) => emit({ kind: 'note', text }),
       }),
+    preparePython: async (program, earlier) =>
+      (await import('./python-program.ts')).preparePython(program, earlier, user),
     readCommand: async (path) =>
       (await import('../wasi/read-command.ts')).readCommand(resolvePath(path), path),
     linkScript: async (job) =>

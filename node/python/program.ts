@@ -12,8 +12,10 @@ import { type PythonBuildOptions, programEngine } from './engine.ts';
 import { PythonError } from './error.ts';
 import { unpackModules } from './modules.ts';
 import { type PythonSources, packRecipe, recipeSources } from './recipe.ts';
+import { currentEngine, type EngineVersion } from './release.ts';
 
 const runtimeFile = new URL('../../programs/runtime/python/program.py', import.meta.url);
+const libcFile = new URL('../../programs/runtime/python/libc.py', import.meta.url);
 
 /** The entry file is imported under this name, because its own may not be that of a module. */
 const entryModule = '__program__';
@@ -25,6 +27,7 @@ export async function sourcesModule(
   { entry, files }: PythonSources,
   form: InputForm,
   options?: PythonBuildOptions,
+  engine = currentEngine,
 ): Promise<Uint8Array> {
   const modules = await unpackModules(files);
   const reserved = modules.find(({ name }) => reservedPattern.test(name));
@@ -36,7 +39,8 @@ export async function sourcesModule(
     input: isRowsForm(form) ? 'rows' : form.kind,
     modules: names.filter((name) => `${name}.py` !== entry),
   };
-  const runtime = `${await readFile(runtimeFile, 'utf8')}SETTINGS = ${JSON.stringify(settings)}\n`;
+  const libc = engine === 1 ? '' : await readFile(libcFile, 'utf8');
+  const runtime = `${libc}${await readFile(runtimeFile, 'utf8')}SETTINGS = ${JSON.stringify(settings)}\n`;
   // Packages may contain files that nothing imports, so only top-level modules must compile.
   const required = files.map(({ name }) => name).filter((name) => /^[^/]+\.py$/.test(name));
   const compiled = await compileSources(
@@ -57,10 +61,16 @@ export async function sourcesModule(
 export async function programFromRecipe(
   recipe: Uint8Array,
   options?: PythonBuildOptions,
+  engine = currentEngine,
 ): Promise<Uint8Array> {
   const parts = recipeSources(recipe);
   if (parts === null) throw invalid('the sources of the Python program are damaged');
-  return packRecipe(parts, await sourcesModule(parts, parts.form, options));
+  return packRecipe(parts, await sourcesModule(parts, parts.form, options, engine));
+}
+
+/** Looks for a name in the bytecode of libc.py. Only a new build proves the version to a verifier. */
+export function claimedEngine({ buffer, byteOffset, length }: Uint8Array): EngineVersion {
+  return Buffer.from(buffer, byteOffset, length).includes('c_setlocale') ? 2 : 1;
 }
 
 function invalid(message: string): PythonError {

@@ -15,9 +15,9 @@ export const sourceVariable = 'ANWANSI_SCRIPT';
 export const addedFolder = '.python';
 
 /**
- * The versions of the engine for scripts. They have the same interpreter. Version 2 has its own shim,
- * which sets the clock, keeps input out of the folders that Python imports from, and runs
- * programs/runtime/python/start.py before the script.
+ * The versions of the engine. They have the same interpreter. Version 2 corrects the C library with
+ * programs/runtime/python/libc.py. For scripts, it also has its own shim, which sets the clock, keeps
+ * input out of the folders that Python imports from, and runs start.py.
  */
 export const engineVersions = [1, 2] as const;
 export type EngineVersion = (typeof engineVersions)[number];

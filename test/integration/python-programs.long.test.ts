@@ -13,16 +13,19 @@ import { testLaws } from '../../node/authoring/laws-test.ts';
 import { runLocally } from '../../node/authoring/local-job.ts';
 import { openItems, sandboxProgram } from '../../node/authoring/workspace.ts';
 import { enableMemo } from '../../node/cache/cache.ts';
+import { dataSetCommands } from '../../node/cli/data/data-set-commands.ts';
 import { untestedLines } from '../../node/cli/job/print-laws.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { programBench } from '../../node/cli/program/bench.ts';
 import { programBuild, programNew, programTest } from '../../node/cli/program/program.ts';
+import { verify as verifyCommand } from '../../node/cli/verify/verify.ts';
 import { machineProgram } from '../../node/program/admitted.ts';
 import { findFiles } from '../../node/program/find-files.ts';
 import { tableProgram } from '../../node/program/kind.ts';
 import { forgetful, lawsBefore } from '../../node/program/laws/cache.ts';
 import type { SandboxedProgram } from '../../node/program/program.ts';
 import { programFromRecipe } from '../../node/python/program.ts';
+import { withoutEnvelope } from '../../node/python/receipt/envelope.ts';
 import { programRecipe } from '../../node/python/recipe.ts';
 import { programInput } from '../../node/reader/program-input.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
@@ -56,9 +59,9 @@ cleanUps.push(() => network?.stop());
 
 const anwansi = (line: string, ...more: string[]) =>
   runWords(
-    [run, programNew, programBuild, programTest, programBench],
+    [run, programNew, programBuild, programTest, programBench, verifyCommand, ...dataSetCommands],
     [...line.split(' '), ...more],
-    { directory },
+    { directory, environment: { ANWANSI_DATA_DIR: at('data') } },
   );
 
 // The name of the file is not that of a module, and its sibling hides a preloaded one.
@@ -149,6 +152,16 @@ describe('in the sandbox', () => {
       /any-program\.py.*line 7.*statistics\.py.*line 2.*1 \/ x.*ZeroDivisionError/,
     ],
   ])('the value %s is explained', async (map, expected) => {
+    expect(await resultOf(map)).toMatch(expected);
+  });
+
+  test.each([
+    ['format(__import__("datetime").time(19, 8), "%l:%M %P")', /^ 7:08 pm$/],
+    ['__import__("locale").setlocale(0, "C")', /^C$/],
+    ['__import__("locale").setlocale(0, "de_DE.UTF-8")', /unsupported locale/],
+    ['__import__("os").environ.setdefault("TZ", "UTC")', /^UTC$/],
+    ['__import__("os").environ.setdefault("TZ", "EST5")', /TZ=EST5 is not supported/],
+  ])('the C library computes %s or raises an error', async (map, expected) => {
     expect(await resultOf(map)).toMatch(expected);
   });
 
@@ -270,6 +283,40 @@ def map(text, parameters, data, path):
       'a b.txt': ['HI\n', 6],
       'deep/c.bin': ['not text', 1],
     });
+  });
+
+  test('keep engine 1 for a receipts file that began with it, and compare its sources', async () => {
+    put(
+      'year/program.json',
+      JSON.stringify({ name: 'year', version: '1', language: 'python', cut: { kind: 'lines' } }),
+    );
+    const source = 'import time\ncombine = max\ndef map(): return "in " + time.strftime("%Y %P")\n';
+    put('year/source/program.py', source);
+    await anwansi('program build year');
+    const recipe = programRecipe(new Uint8Array(readFileSync(at('year/year.wasm'))))!;
+    writeFileSync(at('first.wasm'), await programFromRecipe(recipe, {}, 1));
+    await anwansi('data add amounts amounts.csv');
+    const runSince = (program: string, file: string) =>
+      anwansi(`run ${program} --data amounts --since ${file} --unchecked`);
+    const warnings = /clock \(program.py:3\).*version 1 of the Python/s;
+    for (const program of ['first.wasm', 'year']) {
+      const { out, err } = await runSince(program, 'first.receipts');
+      expect([out.trim(), err]).toEqual(['in', expect.stringMatching(warnings)]);
+    }
+    const { out, err } = await runSince('year', 'second.receipts');
+    expect([out.trim(), err]).toEqual(['in 1970 am', expect.stringContaining('read the clock')]);
+    expect(err).not.toContain('version 1');
+
+    const compare = (file: string) => anwansi(`verify ${file} --trust dev --program year --json`);
+    const report = await compare('first.receipts');
+    expect([report.exitCode, report.out]).toEqual([0, expect.stringMatching(warnings)]);
+    writeFileSync(
+      at('bare.receipts'),
+      withoutEnvelope(new Uint8Array(readFileSync(at('first.receipts')))),
+    );
+    expect((await compare('bare.receipts')).exitCode).toBe(0);
+    put('year/source/program.py', source.replace('max', 'min'));
+    expect((await compare('first.receipts')).out).toContain('AUDIT_OTHER_PROGRAM');
   });
 
   test('report a syntax error with its line', async () => {

@@ -20,6 +20,8 @@ export type JobHost = {
   readonly findLinkedFiles: (paths: readonly string[]) => Promise<readonly InputFile[]>;
   /** Loads an example program by its name, a project's folder, or a .wasm file. */
   readonly loadProgram: (name: string) => Promise<Program>;
+  /** Warns about the sources of a Python program, and gives it the engine of the bundle that it continues. */
+  readonly preparePython: (program: Program, earlier: Uint8Array | null) => Promise<Program>;
   readonly readCommand: (path: string) => Promise<Uint8Array>;
   /** Links a Python script with the engine, which is built on first use. */
   readonly linkScript: (job: ScriptJob) => Promise<Pick<JobOptions, 'program' | 'parameters'>>;

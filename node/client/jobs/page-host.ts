@@ -23,6 +23,7 @@ export function openHost({ emit }: HostOptions): JobHost {
     findTable: unavailable,
     findLinkedFiles: unavailable,
     loadProgram: unavailable,
+    preparePython: async (program) => program,
     readCommand: unavailable,
     linkScript: async () => {
       throw invalidOptions(

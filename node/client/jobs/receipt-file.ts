@@ -1,7 +1,9 @@
 /** What a submitter keeps of a job, so that others can verify it. */
 import { programBytesMax } from '../../../protocol/params.ts';
+import { bundleBytesMax } from '../../../protocol/receipt/job/bundle.ts';
 import { readLinkedModules } from '../../program/linked-modules.ts';
-import { encodeEnvelope } from '../../python/receipt/envelope.ts';
+import { encodeEnvelope, withoutEnvelope } from '../../python/receipt/envelope.ts';
+import type { EngineContext } from './engine.ts';
 
 export type ReceiptFiles = {
   readonly receipt: Uint8Array;
@@ -20,4 +22,15 @@ export async function receiptFiles(
   return recipe === null
     ? { receipt: proof, supplied: program }
     : { receipt: encodeEnvelope({ proof, recipe }, envelopeVersion(recipe)) };
+}
+
+/** The bundle that an incremental run continues; null if there is none. */
+export async function earlierReceipts(
+  since: string | undefined,
+  { host }: EngineContext,
+): Promise<Uint8Array | null> {
+  if (since === undefined) return null;
+  const read = (path: string) => host.readFile(path, bundleBytesMax);
+  const earlier = (await read(since)) ?? (await read(`${since}.part`));
+  return earlier === null || earlier === 'too-long' ? null : withoutEnvelope(earlier);
 }

@@ -1,11 +1,13 @@
 /** Finds the program that a job ran, and compares it with the reader's copy. */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
 import { keptLike } from '../../outputs/link.ts';
 import { programOutput } from '../../program/output.ts';
+import { programRecipe } from '../../python/recipe.ts';
 import { linkedAgain } from '../../wasi/link.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
@@ -52,7 +54,10 @@ export async function jobProgram(
   const ran = claimed.program;
   if (claimed.lacking !== null) {
     // A folder may still build it. If not, the audit says that another program was given.
-    const copy = source && file === undefined ? await built(source, ran, host) : undefined;
+    const copy =
+      source && file === undefined
+        ? await withEngineOf(lacking, await built(source, ran, host), host)
+        : undefined;
     const offered = copy?.bytes ?? file ?? supplied[0];
     return { ran: claimedJob(bytes, [offered])!.program, supplied: offered, copy };
   }
@@ -76,6 +81,17 @@ async function built(
     return source.build(ran, (module) => module);
   const { shims, keeper } = await host.linkedModules();
   return source.build(ran, (module) => keptLike(ran, linkedAgain(module, ran, shims), keeper));
+}
+
+/** A Python project is built with the current engine, but version 1 may have run it. */
+async function withEngineOf(
+  id: Cid,
+  copy: FileContent,
+  { python, signal }: VerifyHost,
+): Promise<FileContent> {
+  const recipe = programRecipe(copy.bytes);
+  if (recipe === null || python === undefined || sameBytes(blobCid(copy.bytes), id)) return copy;
+  return { ...copy, bytes: await python.buildProgram(recipe, 1, signal) };
 }
 
 export function compareProgramCopy(ran: Uint8Array, copy: FileContent | undefined): CopyComparison {

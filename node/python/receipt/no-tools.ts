@@ -15,7 +15,11 @@ export type PythonTools = {
     version: EngineVersion,
     signal: AbortSignal,
   ) => Promise<Uint8Array>;
-  readonly buildProgram: (recipe: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
+  readonly buildProgram: (
+    recipe: Uint8Array,
+    version: EngineVersion,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array>;
 };
 
 export const pythonTools: PythonTools | undefined = undefined;

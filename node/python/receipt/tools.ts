@@ -6,6 +6,6 @@ export const pythonTools: PythonTools | undefined = {
     (await import('../script.ts')).compileAdded(added, { signal }, version),
   linkedEngine: async (variant, version, signal) =>
     (await import('../script.ts')).linkedEngine(variant, { signal }, version),
-  buildProgram: async (recipe, signal) =>
-    (await import('../program.ts')).programFromRecipe(recipe, { signal }),
+  buildProgram: async (recipe, version, signal) =>
+    (await import('../program.ts')).programFromRecipe(recipe, { signal }, version),
 };

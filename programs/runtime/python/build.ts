@@ -24,7 +24,9 @@ export function buildSystem(): Promise<Uint8Array> {
 /** With clang and lld 14 this gives the bytes of shim-2.wasm in this folder. */
 export async function buildScriptShim(): Promise<Uint8Array> {
   const name = '_anwansi_start.py';
-  const bytes = readFileSync(new URL('start.py', import.meta.url));
+  const bytes = Buffer.concat(
+    ['libc.py', 'start.py'].map((file) => readFileSync(new URL(file, import.meta.url))),
+  );
   const compiled = await compileSources([{ name, bytes }], '', { required: [name] });
   // Without the header of a .pyc file.
   const code = compiled.get(name)!.subarray(16);

@@ -16,12 +16,11 @@
 import { joinBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { decompressedPath } from '../../../../protocol/input/numbered.ts';
 import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
-import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
+import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
 import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { Program } from '../../../program/program.ts';
-import { withoutEnvelope } from '../../../python/receipt/envelope.ts';
 import { parseTime } from '../../../wasi/clock.ts';
 import { commandProgram } from '../../../wasi/command.ts';
 import { tooLarge } from '../../../wasi/error.ts';
@@ -37,6 +36,7 @@ import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
+import { earlierReceipts } from '../../jobs/receipt-file.ts';
 import { fewNames } from '../../verify/text.ts';
 import { checkCut, hasSeveralParts } from './cut-check.ts';
 import { explainCommand } from './explain.ts';
@@ -188,17 +188,6 @@ async function programOf(
       'nothing still gives an empty file. Start a new receipts file to change that',
   });
   return first;
-}
-
-/** The bundle that an incremental run continues; null if there is none. */
-export async function earlierReceipts(
-  since: string | undefined,
-  { host }: EngineContext,
-): Promise<Uint8Array | null> {
-  if (since === undefined) return null;
-  const read = (path: string) => host.readFile(path, bundleBytesMax);
-  const earlier = (await read(since)) ?? (await read(`${since}.part`));
-  return earlier === null || earlier === 'too-long' ? null : withoutEnvelope(earlier);
 }
 
 function hasRun(bundle: Uint8Array, { bytes }: Program): boolean {

@@ -17,13 +17,14 @@ import { admittedProgram } from '../../../program/admitted.ts';
 import { ClientError } from '../../../program/error.ts';
 import { filesInput } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
-import { refuseTableProgram } from '../../../program/kind.ts';
+import { isPythonProgram, refuseTableProgram } from '../../../program/kind.ts';
 import { programOutput, takesFiles } from '../../../program/output.ts';
 import type { Program } from '../../../program/program.ts';
 import { programInput } from '../../../reader/program-input.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
+import { earlierReceipts } from '../../jobs/receipt-file.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
 import { pageFiles } from '../../tables/input.ts';
 
@@ -55,11 +56,14 @@ export async function programWork(
       `${option('table')} cannot be combined with other inputs`,
       'Remove the input files or the data set.',
     );
-  const program =
+  const loaded =
     typeof request.program === 'string'
       ? await host.loadProgram(request.program)
       : // A copy, because the slices of a Node Buffer share its memory.
         admittedProgram(new Uint8Array(request.program));
+  const program = isPythonProgram(loaded)
+    ? await host.preparePython(loaded, await earlierReceipts(request.since, context))
+    : loaded;
   refuseTableProgram(program, 'a job');
   const work = {
     ...(await withOutputs(program, request, context)),

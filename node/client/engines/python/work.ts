@@ -24,9 +24,9 @@ import { type CommandSetting, commandCall, type SideFile } from '../../../wasi/o
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
+import { earlierReceipts } from '../../jobs/receipt-file.ts';
 import {
   checkLength,
-  earlierReceipts,
   type InvocationRequest,
   type LinkedCommand,
   linkedWork,

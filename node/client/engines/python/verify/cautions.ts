@@ -4,6 +4,7 @@ import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
 import { timedCall } from '../../../../python/clock.ts';
 import { passedSource } from '../../../../python/loader.ts';
 import { unpackModules } from '../../../../python/modules.ts';
+import { programWarnings } from '../../../../python/program-warnings.ts';
 import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
 import type { RecipeParts } from '../../../../python/recipe.ts';
 import { isImportPath, sourceVariable } from '../../../../python/release.ts';
@@ -39,6 +40,7 @@ export async function pythonCautions(
   if (!('summary' in recipe))
     return [
       ...(await moduleCautions(recipe.files)),
+      ...(await programWarnings(recipe.files, program.engine)),
       ...movedFileCautions(recipe.files, copies.linked),
       ...(await programCautions(job, request)),
     ];

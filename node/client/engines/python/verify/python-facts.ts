@@ -271,10 +271,13 @@ const isModule = ({ bytes }: FileContent): boolean =>
 async function readCopy(
   given: ProgramSource,
   kind: PythonQuestion['kind'],
-  { bytes }: ConfirmedProgram,
+  { bytes, currentBuild = bytes }: ConfirmedProgram,
 ): Promise<FileContent> {
   const file = kind === 'script' ? await given.read() : null;
-  return file === null ? given.build(bytes, (module) => module) : { name: given.name, bytes: file };
+  // The reader's sources are built with the current engine, but an earlier one may have run them.
+  const asRun = (module: Uint8Array): Uint8Array =>
+    sameBytes(module, currentBuild) ? bytes : module;
+  return file === null ? given.build(bytes, asRun) : { name: given.name, bytes: file };
 }
 
 function compareSource(source: string | null, copy: FileContent | undefined): CopyComparison {

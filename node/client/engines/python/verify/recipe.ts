@@ -19,14 +19,15 @@ import {
   type ScriptRecipe,
 } from '../../../../python/receipt/receipt.ts';
 import { type RecipeParts, recipeSources } from '../../../../python/recipe.ts';
-import { type EngineVersion, pythonRelease } from '../../../../python/release.ts';
+import { type EngineVersion, engineVersions, pythonRelease } from '../../../../python/release.ts';
 import { linkStandIn, tailOf, variantOf, withEngine } from '../../../../python/script-layout.ts';
 import type { VerifyHost, VerifyRequest } from '../../../verify/request.ts';
 
 export type ConfirmedProgram = {
   readonly bytes: Uint8Array;
-  /** A `map`/`combine` program has no shim and no input files, so it always has version 1. */
   readonly engine: EngineVersion;
+  /** For a `map`/`combine` program: what the current engine builds from its recipe. */
+  readonly currentBuild?: Uint8Array;
   /** Set for a stand-in: links the real program, which needs the engine. */
   readonly link?: () => Promise<CheckOutcome<ConfirmedProgram>>;
   /** Set if the bytes are the stand-in of a script: the content id of the real program. */
@@ -137,22 +138,28 @@ async function checkBytecode(
   });
 }
 
+/** A recipe does not name the version of the engine, so each is tried, starting with the current one. */
 function confirmProgram(
   recipe: Uint8Array,
   id: Cid,
   host: VerifyHost,
 ): Promise<CheckOutcome<ConfirmedProgram>> {
   return usingEngine(host, async ({ buildProgram }) => {
-    const bytes = await buildProgram(recipe, host.signal);
-    return sameBytes(blobCid(bytes), id)
-      ? holds('built from the sources in the receipt, with the released Python engine', {
+    let currentBuild: Uint8Array | undefined;
+    for (const engine of engineVersions.toReversed()) {
+      const bytes = await buildProgram(recipe, engine, host.signal);
+      currentBuild ??= bytes;
+      if (sameBytes(blobCid(bytes), id))
+        return holds('built from the sources in the receipt, with the released Python engine', {
           bytes,
-          engine: 1,
-        })
-      : cannotTell(
-          'AUDIT_OTHER_ENGINE',
-          'the program that ran does not match the released engine and the sources in the receipt',
-        );
+          engine,
+          currentBuild,
+        });
+    }
+    return cannotTell(
+      'AUDIT_OTHER_ENGINE',
+      'the program that ran does not match the released engine and the sources in the receipt',
+    );
   });
 }
 
