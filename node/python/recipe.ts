@@ -98,3 +98,10 @@ export function recipeSources(recipe: Uint8Array): RecipeParts | null {
   const parts = readParts(recipe);
   return parts !== null && sameBytes(packRecipe(parts), recipe) ? parts : null;
 }
+
+/** Whether both are Python programs, with different recipes. `compareProgram` sees only their common engine. */
+export function recipesDiffer(a: Uint8Array, b: Uint8Array): boolean {
+  const first = programRecipe(a);
+  const second = programRecipe(b);
+  return first !== null && second !== null && !sameBytes(first, second);
+}

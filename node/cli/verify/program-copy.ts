@@ -9,6 +9,7 @@ import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import type { FileContent } from '../../client/verify/request.ts';
 import { AuthoringError } from '../../program/error.ts';
+import { recipesDiffer } from '../../python/recipe.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import { readCommand } from '../../wasi/read-command.ts';
 import type { Context } from '../frame/command.ts';
@@ -47,7 +48,7 @@ export async function programCopy(
   };
   try {
     const bytes = asRun(await buildProgram(project.recipe, { signal }));
-    if (isKept && compareProgram(ran, bytes).value === 'other-build')
+    if (isKept && !recipesDiffer(ran, bytes) && compareProgram(ran, bytes).value === 'other-build')
       return unconfirmed(`this version builds a different module from the source in ${name}`);
     return { name: `a new build of ${name}`, bytes };
   } catch (error) {

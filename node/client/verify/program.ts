@@ -7,7 +7,7 @@ import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
 import { keptLike } from '../../outputs/link.ts';
 import { programOutput } from '../../program/output.ts';
-import { programRecipe } from '../../python/recipe.ts';
+import { programRecipe, recipesDiffer } from '../../python/recipe.ts';
 import { linkedAgain } from '../../wasi/link.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
@@ -96,6 +96,10 @@ async function withEngineOf(
 
 export function compareProgramCopy(ran: Uint8Array, copy: FileContent | undefined): CopyComparison {
   if (copy === undefined) return notCompared;
+  if (recipesDiffer(ran, copy.bytes)) {
+    const reason = 'the job ran a different program from yours';
+    return { status: 'different', copy: copy.name, code: 'AUDIT_OTHER_PROGRAM', reason };
+  }
   const { code, because } = compareProgram(ran, copy.bytes);
   if (code === null) return { status: 'same', copy: copy.name };
   return { status: 'different', copy: copy.name, code, reason: because };
