@@ -9,6 +9,8 @@ const campaignShares = 8;
 
 /** A file belongs to the first part that matches it, so the last part takes all the others. */
 const patterns = {
+  search: 'model/*-search',
+  model: 'model/*',
   large: '**/{havoc,lake,replacement,large-network,collectors}',
   internet: 'integration/internet',
   windows: 'integration/windows',

@@ -16,6 +16,8 @@ jobs:
         # The parts of vitest.long.config.ts.
         part:
           - seeds
+          - search
+          - model
           - large
           - internet
           - windows
