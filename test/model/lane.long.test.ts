@@ -1,0 +1,19 @@
+// Goal: spec/model/lane.qnt keeps its invariants, and the lane logic behaves like it.
+// Method: simulate the model with and without weakened rules, replay fresh traces, and plant bugs in the code.
+
+import { expect, test } from 'vitest';
+import { checkModel } from './check-model.ts';
+import { bugs, model } from './lane.ts';
+import { laneMismatch } from './lane-replay.ts';
+import { callWithBug } from './planted-bug.ts';
+import { freshTraces, hasQuint } from './quint.ts';
+
+checkModel(model);
+
+test.skipIf(!hasQuint)('the lane logic follows fresh traces (needs Quint)', () => {
+  expect(laneMismatch(freshTraces(model, 300))).toBeNull();
+});
+
+test.each(Object.values(bugs))('the replay of the stored traces fails if $name', (bug) => {
+  expect(callWithBug(bug, 'lane-replay.ts', 'laneMismatch')).toContain('differs in');
+});
