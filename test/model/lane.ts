@@ -31,8 +31,8 @@ export const model: Model = {
     },
     {
       name: 'other slots do not raise the threshold (H12)',
-      original: 'needed(i + 1 - votes)',
-      replacement: 'needed(0)',
+      original: 'l.plan.fillsPrefix(slots)',
+      replacement: 'slots.size() >= l.plan.needed(0)',
       violates: 'correctResult',
     },
     {
