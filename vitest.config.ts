@@ -46,7 +46,7 @@ export default defineConfig({
         test: {
           name: 'quick',
           include: ['test/**/*.test.ts'],
-          exclude: ['test/**/*.long.test.ts', apart, whole],
+          exclude: ['**/node_modules/**', 'test/**/*.long.test.ts', apart, whole],
           ...shared,
         },
       },

@@ -183,7 +183,7 @@ module epochs {
   // D6: a block with Final votes, which a receipt could cite, is discarded only if it changes nothing.
   val nothingLost = decided.forall(id => blocks[id].item == "none" or finals.forall(f => onOneChain(id, f)))
   // D1: a replica counts the votes of the seats that the chain records for its epoch.
-  val sameSeats = REPLICAS.forall(name => history.forall(id =>
+  val sameSeats = REPLICAS.forall(name => history.union(decided).forall(id =>
     blocks[id].epoch == replicas.get(name).epoch implies blocks[id].seats == replicas.get(name).seats))
   // D5: seats and rules change in one step, at the boundary, and the version never decreases.
   val atomicChange = history.forall(id => {
