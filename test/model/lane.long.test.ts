@@ -10,6 +10,7 @@ import { freshTraces, hasQuint } from './quint.ts';
 
 checkModel(model);
 
+// Quint is installed separately.
 test.skipIf(!hasQuint)('the lane logic follows fresh traces (needs Quint)', () => {
   expect(laneMismatch(freshTraces(model, 300))).toBeNull();
 });

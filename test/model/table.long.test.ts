@@ -10,6 +10,7 @@ import { tableMismatch } from './table-replay.ts';
 
 checkModel(model);
 
+// Quint is installed separately.
 test.skipIf(!hasQuint)('the table ledger follows fresh traces (needs Quint)', () => {
   expect(tableMismatch(freshTraces(model, 80))).toBeNull();
 });
