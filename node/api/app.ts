@@ -22,6 +22,7 @@ import type { Context } from 'hono';
 import { routes as declared } from '../api-schema/routes/routes.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
+import { attestationRoutes } from './attestations.ts';
 import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
@@ -68,6 +69,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...tableRoutes(parts),
     ...blobRoutes(parts),
     ...chainRoutes(parts),
+    ...attestationRoutes(parts),
     ...pageRoutes(),
   ];
   const app = guardedApp(parts, parts.log, routes);

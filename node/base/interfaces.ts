@@ -27,7 +27,8 @@ export type StreamProtocol =
   | 'address'
   | 'names'
   | 'snapshot'
-  | 'forget';
+  | 'forget'
+  | 'attest';
 
 /** Callbacks from the network. `judge` is pure and fast; the others must not throw. */
 export type NetworkHandlers = {
@@ -142,6 +143,8 @@ export const buckets = {
   snapshot: 26,
   /** Which jobs use which blobs. */
   use: 27,
+  /** The lists of signers for contracts, with their signatures, by epoch. */
+  signers: 28,
 } as const;
 export type Bucket = keyof typeof buckets;
 
@@ -426,3 +429,11 @@ export type Clock = {
   readonly wake: (at: number, callback: () => void) => void;
   readonly stop: () => void;
 };
+
+/** The Merkle tree of a list. */
+export type ProofTree = {
+  readonly root: Uint8Array;
+  readonly proof: (index: number) => readonly Uint8Array[];
+};
+
+export type TreeBuilder = (leaves: readonly Uint8Array[]) => ProofTree;

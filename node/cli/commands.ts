@@ -94,6 +94,7 @@ const firstWords: readonly FirstWord[] = [
     load: async () => [(await import('./state/state.ts')).stateGet],
   },
   { word: 'verify', load: async () => [(await import('./verify/verify.ts')).verify] },
+  { word: 'attest', load: async () => [(await import('./attest/attest.ts')).attest] },
   { word: 'quote', load: async () => [(await import('./job/quote.ts')).quote] },
   { word: 'explain', load: async () => [(await import('./help/explain.ts')).explain] },
   { word: 'spec', load: async () => [(await import('./help/spec.ts')).spec] },

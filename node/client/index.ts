@@ -13,6 +13,7 @@
  * The command line and the web pages use the same code, and only add their input and output.
  */
 
+export { AttestError } from '../../protocol/attest/error.ts';
 export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
@@ -39,6 +40,9 @@ export {
   type TransactionRequest,
   transact,
 } from './accounts/transaction.ts';
+export type { Attestation } from './attest/attestation.ts';
+export { type AttestOptions, attest, attestSigners, openAttestation } from './attest/library.ts';
+export type { ContractSigners, SignersOptions } from './attest/signers.ts';
 export { type ExecOptions, exec } from './engines/exec/library.ts';
 export { type ProgramOptions, run } from './engines/program/library.ts';
 export { type PythonOptions, python } from './engines/python/library.ts';

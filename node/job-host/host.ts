@@ -20,6 +20,7 @@ import { installSha256 } from '../../protocol/crypto/hash.ts';
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
 import { nativeSha256, nativeSuite } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
+import type { TreeBuilder } from '../base/interfaces.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
 import type { LawFinder } from '../client/verify/request.ts';
 import { type FileSink, isPrefix } from '../outputs/files.ts';
@@ -79,3 +80,7 @@ export function openHost(options: HostOptions): JobHost {
 
 export const findBrokenLaw: LawFinder = async (...given) =>
   (await import('./laws.ts')).findBrokenLaw(...given);
+
+export async function loadTreeBuilder(): Promise<TreeBuilder> {
+  return (await import('../base/merkle-tree.ts')).merkleTree;
+}

@@ -158,6 +158,7 @@ export const streamProtocols: readonly StreamProtocol[] = [
   'names',
   'snapshot',
   'forget',
+  'attest',
 ];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */

@@ -25,7 +25,7 @@ import { transfer } from './silence.ts';
 const listMark = 1;
 const forwardMark = 2;
 /** The forwarded protocols, by wire index. `sync` is not among them, since any peer has the blocks. */
-const forwarded: readonly StreamProtocol[] = ['blob', 'places', 'forget'];
+const forwarded: readonly StreamProtocol[] = ['blob', 'places', 'forget', 'attest'];
 
 /** Milliseconds between checks of the connected peers, and number of checks until routes are redrawn. */
 const lookMs = 500;

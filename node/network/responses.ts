@@ -36,7 +36,11 @@ export async function registerAnswers(
 ): Promise<() => void> {
   const served = new Set<Stream>();
   // A peer may need a block in order to vote, so blocks never wait for bulk data.
-  const syncSlots = answerSlots();
+  // Attestations are unpaid and throttled, so nothing waits for them.
+  const ownSlots = new Map([
+    ['sync', answerSlots()],
+    ['attest', answerSlots()],
+  ]);
   const otherSlots = answerSlots();
   const serveOne = async (
     protocol: StreamProtocol,
@@ -44,7 +48,7 @@ export async function registerAnswers(
     connection: Connection,
   ): Promise<void> => {
     const peer = connection.remotePeer.toString();
-    const slots = protocol === 'sync' ? syncSlots : otherSlots;
+    const slots = ownSlots.get(protocol) ?? otherSlots;
     served.add(stream);
     try {
       await serve({

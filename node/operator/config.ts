@@ -88,6 +88,22 @@ export const configSchema = z.strictObject({
       .describe(
         'In a closed network: public keys of seats, or of their owners, that may not connect.',
       ),
+    attest_for: z
+      .preprocess(
+        (given) => (typeof given === 'string' ? given.split(/[\s,]+/).filter(Boolean) : given),
+        z
+          .array(
+            z
+              .string()
+              .toLowerCase()
+              .regex(/^([0-9a-f]{64}|anybody)$/, 'expected "anybody", or public keys of accounts'),
+          )
+          .max(1_024),
+      )
+      .optional()
+      .describe(
+        'Accounts for which this validator signs results for contracts, or "anybody". Default: none.',
+      ),
     validator_name: z
       .string()
       .refine(

@@ -22,6 +22,7 @@ import {
   parseTrust,
 } from '../../protocol/receipt/trust/trust.ts';
 import { defaultRules, latestRules } from '../../protocol/versions.ts';
+import { attestPlugin } from '../attest/attester.ts';
 import { abortable } from '../base/async.ts';
 import { defaultSeatCount } from '../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../base/files.ts';
@@ -77,6 +78,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       listen: (seat) => listenAddress(seats[seat]!.ports),
       // A joining node connects to only one seat, but needs the blobs and pages of the others.
       wrap: withRelays,
+      attest: (_, seed) => attestPlugin({ genesis, seed, warn: (text) => log.warn(text) }),
     });
     opened.add('the network', () => network.stop());
     const { promise: failed, reject } = Promise.withResolvers<never>();

@@ -35,6 +35,7 @@ import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { epochOf } from '../api/epoch-view.ts';
+import { attestPlugin } from '../attest/attester.ts';
 import { withTimeout } from '../base/async.ts';
 import { nativeKeys } from '../base/crypto.ts';
 import { makeFolder, writeWhole } from '../base/files.ts';
@@ -187,6 +188,12 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,
+    attest: attestPlugin({
+      genesis: genesis.genesis,
+      seed: holder.seed,
+      accounts: config.network.attest_for,
+      warn: (text) => log.warn(text),
+    }),
     onFinal: gate?.follow,
     isRestoring: restoringKey !== null,
     peerProof: seatProof(networkId(genesis.genesis), direct.self, locked.keys),
@@ -276,9 +283,13 @@ function withRoutes(known: readonly KnownPeer[], asked: readonly string[]): read
   );
 }
 
-type SeatHolder = { readonly seat: number | null; readonly keys: SeatKeys | null };
+type SeatHolder = {
+  readonly seat: number | null;
+  readonly keys: SeatKeys | null;
+  readonly seed: Uint8Array | null;
+};
 
-const observer: SeatHolder = { seat: null, keys: null };
+const observer: SeatHolder = { seat: null, keys: null, seed: null };
 
 /** The seat that the genesis gives to this process, and its locked keys; null for an observer. */
 async function seatHolder(
@@ -310,7 +321,7 @@ async function seatHolder(
       { reason: lock.unseen },
       'the key folder cannot be locked: another container with the same keys would not be detected',
     );
-  return { seat, keys };
+  return { seat, keys, seed };
 }
 
 /** @throws OperatorError KEY_NOT_SEATED if the operator has asked for a validator */

@@ -49,6 +49,8 @@ export type EmbeddedOptions = {
   readonly listen?: (seat: number) => string;
   /** Wraps the network of a node, for example to count messages. */
   readonly wrap?: (network: Network) => Network;
+  /** Lets the seat with this seed sign attestations. */
+  readonly attest?: (genesis: Genesis, seed: Uint8Array) => NodeOptions['attest'];
 };
 
 export type Embedded = {
@@ -169,11 +171,18 @@ function freeBytes(directory: string): Promise<number> {
 }
 
 function startSeat(
-  { wrap = (network) => network, unchecked = false }: EmbeddedOptions,
+  { wrap = (network) => network, unchecked = false, attest }: EmbeddedOptions,
   parts: Omit<NodeOptions, 'keys' | 'seat'> & { readonly seat: number },
 ): Promise<AnwansiNode> {
-  const keys = nativeKeys(devSeatSeed(parts.seat));
-  return startNode({ ...parts, network: wrap(parts.network), keys, unchecked });
+  const seed = devSeatSeed(parts.seat);
+  const keys = nativeKeys(seed);
+  return startNode({
+    ...parts,
+    network: wrap(parts.network),
+    keys,
+    unchecked,
+    attest: attest?.(parts.genesis, seed),
+  });
 }
 
 async function connect(hosts: readonly Libp2pNetwork[]): Promise<void> {

@@ -1,6 +1,7 @@
 /** The interface of a running node: its queries and its events. */
 
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
+import type { SignedList } from '../../protocol/attest/formats.ts';
 import type { Hex } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { Verdict } from '../../protocol/errors.ts';
@@ -15,6 +16,7 @@ import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { DissentView } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { ForgetView } from '../api-schema/forget-view.ts';
+import type { AttestBody, SeatAnswers } from '../api-schema/routes/attestations.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import type { BlobUser } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
@@ -77,7 +79,20 @@ export type TransactionStatus = {
   readonly paid?: bigint;
 };
 
+/** The part of a node that signs results for contracts (`node/attest/`). */
+export type Attester = {
+  /** Asks all validators to sign. Their answers are not checked. */
+  readonly collect: (body: AttestBody, signal: AbortSignal) => Promise<SeatAnswers>;
+  /** Oldest first. */
+  readonly lists: () => readonly SignedList[];
+  /** Answers a peer. `seat` is the key of its seat, if it has one. */
+  readonly answer: (body: Uint8Array, seat: string | null) => Promise<Uint8Array>;
+  readonly stop: () => Promise<void>;
+};
+
 export type AnwansiNode = {
+  /** Absent in an embedded network. */
+  readonly attester?: Attester | undefined;
   readonly rules: LedgerRules;
   readonly blobs: Blobs;
   readonly machines: MachineLists;

@@ -204,6 +204,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
           );
         if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
         if (protocol === 'forget') return answerForget(parts, body);
+        if (protocol === 'attest')
+          return provedSeat(parts, driver, from).then(
+            (seat) => parts.attester?.answer(body, seat) ?? new Uint8Array(),
+          );
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
@@ -221,8 +225,9 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
   parts.jobData.start();
   const reviews = setInterval(router.review, routeReviewMs).unref();
-  return nodeApi(parts, driver, async () => {
+  const node = nodeApi(parts, driver, async () => {
     clearInterval(reviews);
+    await parts.attester?.stop();
     await parts.history.stop();
     await parts.damage.stop();
     await driver.stop();
@@ -239,6 +244,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await store.close();
     await blobs.close();
   });
+  parts.attester = options.attest?.start(parts, node);
+  return node;
 }
 
 /** Asks peers. A request for final blocks means that we are behind, so a snapshot may be faster. */
@@ -399,7 +406,7 @@ type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 function derive(
   parts: Parts,
   before: ChainState,
-  { blocks, chain, ended, events = [] }: Finalize,
+  { blocks, chain, chains = [], ended, events = [] }: Finalize,
 ): readonly StoreChange[] {
   const { rules, options } = parts;
   const { seat, keys } = options;
@@ -413,6 +420,7 @@ function derive(
   ];
   const stretch = { before, ended, chain };
   try {
+    lists.push(...(options.attest?.changes([before, ...chains]) ?? []));
     parts.transitionCosts.follow(events.flat(), ended);
     lists.push(...parts.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))

@@ -67,6 +67,9 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     get rules() {
       return driver.state().rules.ledger;
     },
+    get attester() {
+      return parts.attester;
+    },
     blobs,
     get seat() {
       return seatNow();

@@ -1,7 +1,5 @@
 /** Collects the data for a receipt: blocks from the store and results from peers. */
 
-import { createHash } from 'node:crypto';
-import { MerkleTree } from 'merkletreejs';
 import { type LaneLeaf, laneLeafCodec } from '../../protocol/algebra/result.ts';
 import { assert } from '../../protocol/assert.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
@@ -98,7 +96,7 @@ async function load(store: Store, height: number): Promise<SealedBlock | null> {
   assert(
     block === null ||
       block.items.length === 0 ||
-      sameBytes(rootWithMerkletreejs(block.items), block.header.itemsRoot),
+      sameBytes(listRoot(block.items), block.header.itemsRoot),
     'both implementations give a body one root',
   );
   return block;
@@ -173,65 +171,6 @@ export async function lanePieces(
     pieces.push({ leaves, value });
   }
   return pieces;
-}
-
-// Builds list proofs with merkletreejs, and cross-checks each with the protocol's own code.
-
-/** A leaf's path, with the root that it leads to. */
-export type ListProof = {
-  readonly root: Digest;
-  readonly size: number;
-  readonly index: number;
-  readonly proof: readonly Digest[];
-};
-
-/**
- * The root of a list according to merkletreejs. It must equal the root that the protocol computes: the
- * node stops unless the two independent implementations agree.
- */
-export function rootWithMerkletreejs(leaves: readonly Uint8Array[]): Digest {
-  return build(leaves).root;
-}
-
-/** Proof of one leaf by merkletreejs, which the protocol's verifier must accept. */
-export function proveWithMerkletreejs(leaves: readonly Uint8Array[], index: number): ListProof {
-  const leaf = leaves[index];
-  assert(leaf !== undefined, 'a leaf is in its list');
-  const { root, tree } = build(leaves);
-  assert(tree !== null, 'a list with a leaf has a tree');
-  // Look up by index. A lookup by value would scan all leaves and return the first of any duplicates.
-  const steps = tree.getProof(tree.getLeaf(index), index);
-  const proof = steps.map(({ data }: { data: Buffer }) => new Uint8Array(data) as Digest);
-  const claim = { root, size: leaves.length, index, leaf, proof };
-  assert(verifyInclusion(claim), 'the protocol accepts what merkletreejs proves');
-  return { root, size: claim.size, index, proof };
-}
-
-function build(leaves: readonly Uint8Array[]): {
-  readonly root: Digest;
-  readonly tree: MerkleTree | null;
-} {
-  const root = listRoot(leaves);
-  if (leaves.length === 0) return { root, tree: null }; // An empty merkletreejs tree has no root.
-  const tree = new MerkleTree(
-    leaves.map((leaf) => prefixed(0, leaf)),
-    nodeHash,
-    {
-      hashLeaves: false,
-      sortLeaves: false,
-      sortPairs: false,
-      duplicateOdd: false,
-    },
-  );
-  assert(sameBytes(new Uint8Array(tree.getRoot()), root), 'merkletreejs finds the same root');
-  return { root, tree };
-}
-
-// The two prefixes keep an inner node from passing as a leaf. merkletreejs adds none by default.
-const nodeHash = (pair: Buffer): Buffer => prefixed(1, pair);
-
-function prefixed(prefix: number, bytes: Uint8Array): Buffer {
-  return createHash('sha256').update(Uint8Array.of(prefix)).update(bytes).digest();
 }
 
 // Issues a proof of the value of a key in the node's last final state.

@@ -15,7 +15,7 @@ import type { SecondEnd } from '../../protocol/receipt/state/expiry-proof.ts';
 import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../base/crypto.ts';
-import type { Executor, Network, Store } from '../base/interfaces.ts';
+import type { Executor, Network, Store, StoreChange } from '../base/interfaces.ts';
 import type { Fleet } from '../fleet/fleet.ts';
 import { type BlobFetch, fetchBlob } from '../network/blob-fetch.ts';
 import { peersFrom } from '../network/peer-choice.ts';
@@ -35,7 +35,13 @@ import { laneFetches } from './lanes/fetches.ts';
 import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
 import { createMachineIndex, type MachineIndex } from './machines/catalog.ts';
 import { type KeptPrograms, keepPrograms } from './machines/programs.ts';
-import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
+import type {
+  AnwansiNode,
+  Attester,
+  NodeEvent,
+  NodeFailure,
+  UnknownVote,
+} from './node-interface.ts';
 import { type FaultName, faultyNetwork } from './simulated-faults.ts';
 import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
@@ -87,6 +93,14 @@ export type NodeOptions = HistoryOptions & {
   readonly log?: (notice: Notice) => void;
   /** Set if the seat has a fleet. */
   readonly fleet?: ((parts: Parts) => FleetLanes) | undefined;
+  readonly attest?: AttestPlugin | undefined;
+};
+
+/** Attestations need the verifier, which is in a higher layer. */
+export type AttestPlugin = {
+  /** What to store together with new final blocks. `chains` starts with the previous final chain. */
+  readonly changes: (chains: readonly ChainState[]) => readonly StoreChange[];
+  readonly start: (parts: Parts, node: AnwansiNode) => Attester;
 };
 
 /** How the lanes of a seat reach its fleet. */
@@ -122,6 +136,7 @@ export type Parts = {
   readonly blobs: Blobs;
   readonly jobData: JobData;
   fleet?: FleetLanes | undefined;
+  attester?: Attester | undefined;
   /** The open jobs of the last final block. */
   openJobs: ReadonlySet<Hex>;
   readonly journals: LaneJournals;

@@ -71,6 +71,7 @@ export type SignatureDomain =
   | 'gate'
   | 'forget'
   | 'forgotten'
+  | 'attest'
   | 'presence'
   | 'address'
   | 'validator-name'

@@ -69,6 +69,11 @@ export function valueText(value: unknown): string {
   return text;
 }
 
+/** The same without a limit on the length. @throws InvalidRow */
+export function canonicalText(value: unknown): string {
+  return canonical(value, 0);
+}
+
 function canonical(value: unknown, depth: number): string {
   if (typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
     throw new InvalidRow('a number is between -(2^53 - 1) and 2^53 - 1');

@@ -11,7 +11,9 @@
  * To add a route, declare it in the file of its subject and add its handler. A test fails if a route is
  * declared but not served, or served but not declared.
  */
+
 import { accountDeclarations } from './accounts.ts';
+import { attestationDeclarations } from './attestations.ts';
 import { blobDeclarations } from './blobs.ts';
 import { chainDeclarations } from './chain.ts';
 import { jobDeclarations } from './jobs.ts';
@@ -27,4 +29,5 @@ export const routes = {
   ...tableDeclarations,
   ...machineDeclarations,
   ...blobDeclarations,
+  ...attestationDeclarations,
 };

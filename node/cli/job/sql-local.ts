@@ -17,6 +17,7 @@ import type { QuerySettings } from '../../sql/settings.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
 import type { ReadValues } from '../frame/read-options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import type { JobValues } from './job-options.ts';
@@ -28,6 +29,7 @@ export type SqlValues = JobValues &
   Pick<QuerySettings, 'dialect'> & {
     readonly table: readonly string[];
     readonly param: readonly string[];
+    readonly abi: string | undefined;
     readonly head: string | undefined;
     readonly sqlVersion: string | undefined;
   };
@@ -71,12 +73,18 @@ export async function runLocalQuery(
   const run = (await privateJob(query)) ?? stagedPlan(query);
   run.reading.split('\n').forEach(output.detail);
   run.notes.forEach(output.warn);
-  const result = await localResult(run, query, session);
+  const ran = await localResult(run, query, session);
   (await comparedDialects(query, session, engine.host.openScratch)).forEach(output.warn);
   output.note(
     'Computed on this computer only. The result is not verified, and there is no receipt.',
   );
-  return print(result);
+  if (values.abi === undefined) return print(ran.result);
+  const { localQuery } = await import('../../client/engines/sql/local-ids.ts');
+  const { contractIds } = await import('./sql-ids.ts');
+  return print(
+    ran.result,
+    contractIds(await localQuery(run, ran, query), ran.result, values, context),
+  );
 }
 
 export async function describeTable(
@@ -114,7 +122,7 @@ async function resultPrinter(
   mode: string,
   values: SqlValues,
   context: Context,
-): Promise<(result: Uint8Array) => Promise<number>> {
+): Promise<(result: Uint8Array, ids?: Readonly<Record<string, string>>) => Promise<number>> {
   const needsJob = (['receipt', 'since', 'detach', 'upload'] as const).find((name) => values[name]);
   if (needsJob !== undefined)
     throw usageError(
@@ -124,7 +132,7 @@ async function resultPrinter(
   const { out = null } = values;
   const present = await presenter(values, context);
   if (out !== null) await checkTarget(out);
-  return async (result) => {
+  return async (result, ids) => {
     const { shown, fields } = await present(result, null);
     if (out !== null) await writeTarget(out, shown);
     const document = {
@@ -133,7 +141,8 @@ async function resultPrinter(
       result: resultDocument(shown, out),
       receipt: null,
     };
-    context.output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
+    const text = ids ? table(Object.entries(ids)) : out === null ? shown : `result ${out}`;
+    context.output.result({ ...document, ...fields, ...(ids && { ids }) }, text);
     return exitCodes.done;
   };
 }

@@ -42,6 +42,11 @@ export async function runQuery(
       '--head takes DESCRIBE and a number from 1 to 999999',
       `Write: anwansi sql "describe 'a.csv'" --head 5`,
     );
+  if (values.abi !== undefined && (!values.local || values.explain || described !== null))
+    throw usageError(
+      '--abi needs a query with --local',
+      'For a receipt, pass --abi to `anwansi attest`.',
+    );
   const request = requestOf({ ...values, query: described ?? values.query }, context);
   if (described === null && !values.local && !values.explain) {
     const prepare = (engine: EngineContext) => queryWork(request, engine);

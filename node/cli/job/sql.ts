@@ -72,6 +72,11 @@ export function sqlOn(networks: JobNetworks) {
         kind: 'flag',
         describe: 'Run on this computer, without a network, payment or receipt.',
       },
+      abi: {
+        kind: 'text',
+        placeholder: 'TYPES',
+        describe: 'With --local, print the ids that a smart contract pins. See `anwansi attest`.',
+      },
       explain: {
         kind: 'flag',
         describe: 'Show the plan and an estimate of the cost, and submit nothing.',

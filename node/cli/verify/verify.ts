@@ -230,7 +230,7 @@ export const verify = defineCommand({
   },
 });
 
-function inputSource(
+export function inputSource(
   paths: readonly string[],
   dataSets: readonly string[],
   context: Context,

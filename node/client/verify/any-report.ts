@@ -1,4 +1,5 @@
 /** The type of a report about any kind of file. */
+import type { AttestedResult } from '../../../protocol/attest/messages.ts';
 import type { AnswerFields } from './answer.ts';
 import type { ChainFields } from './chain.ts';
 import type { JobFields } from './job.ts';
@@ -9,7 +10,7 @@ import type { TableHistoryFields } from './table-history.ts';
 
 export type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
 
-export type AnyFields =
+type FieldsByKind =
   | JobFields
   | ChainFields
   | StateFields
@@ -17,6 +18,9 @@ export type AnyFields =
   | TableHistoryFields
   | AnswerFields
   | UnknownFields;
+
+/** An attestation gets the report of the receipt or proof inside it, with the `statement` that follows from it. */
+export type AnyFields = FieldsByKind & { readonly statement?: AttestedResult };
 
 /** What a file proves and how sure that is. `kind` says which further fields there are. */
 export type VerifyReport = CommonReport & AnyFields;

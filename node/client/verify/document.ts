@@ -32,6 +32,7 @@ export function reportDocument(report: VerifyReport, out: string | null = null):
     signers: signers && signersDocument(signers),
     submitters: report.submitters,
     ...(validators && { validators }),
+    ...(report.statement && { statement: report.statement }),
     ...kindDocument(report, out),
   };
 }

@@ -1,8 +1,10 @@
 /** The kinds of files that can be verified, and how to recognize each by its first bytes. */
 
+import { attestationMagic } from '../../../protocol/attest/formats.ts';
 import { isBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { isStaged } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
+import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import { isAnswerProof } from '../../../protocol/receipt/state/answer-proof.ts';
 import { isTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
@@ -16,7 +18,8 @@ export type FileKind =
   | 'state-proof'
   | 'table-proof'
   | 'table-history'
-  | 'answer-proof';
+  | 'answer-proof'
+  | 'attestation';
 
 /** What a reader can add to a file: a copy to compare, further receipts, or a re-execution. */
 export type CopyRole =
@@ -86,6 +89,12 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
     matches: isAnswerProof,
     noun: "the proof of a machine's answer",
     accepts: ['program'],
+    hasResult: false,
+  },
+  attestation: {
+    matches: (bytes) => frontVersion(bytes, attestationMagic) !== null,
+    noun: 'an attestation',
+    accepts: ['input', 'program', 'table', 'rows', 'output', 'reexecute'],
     hasResult: false,
   },
 };

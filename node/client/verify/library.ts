@@ -147,7 +147,7 @@ function filesOf(
   });
 }
 
-async function bytesOf(given: Bytes, role: CopyRole | null): Promise<Uint8Array> {
+export async function bytesOf(given: Bytes, role: CopyRole | null): Promise<Uint8Array> {
   // A plain view, because the `slice` of a Buffer does not copy.
   if (given instanceof Uint8Array)
     return new Uint8Array(given.buffer, given.byteOffset, given.length);

@@ -72,6 +72,19 @@ async function readEvidence(
       return tableHistoryEvidence(bytes, request);
     case 'answer-proof':
       return answerEvidence(bytes, request);
+    case 'attestation': {
+      const { readAttestation, withStatement } = await import('../attest/file.ts');
+      const read = readAttestation(bytes);
+      if (read.value === null)
+        return { ...unknownEvidence, findings: [reportFinding('file', read)] };
+      const { proof } = read.value.subject;
+      checkCopies(request.name, fileKindOf(proof)!, request.copies);
+      return withStatement(
+        read.value,
+        await readEvidence(fileKindOf(proof)!, proof, request),
+        request.trust,
+      );
+    }
     default:
       return unreachable(kind);
   }

@@ -34,6 +34,8 @@ export type JobUsage = {
 
 export type LocalRun = {
   readonly result: Uint8Array;
+  /** Set if the query ran in stages. */
+  readonly claim?: Uint8Array;
   readonly stages: readonly {
     readonly label: string;
     readonly inputs: readonly number[];

@@ -13,7 +13,7 @@ import { plannerFeatures } from '../../../sql/features.ts';
 import type { LoadedTable } from '../../../sql/load-tables.ts';
 import type { Scratch } from '../../jobs/host.ts';
 import type { JobSession } from '../../jobs/plan.ts';
-import { type LocalSession, runLocally } from './local.ts';
+import { type LocalRun, type LocalSession, runLocally } from './local.ts';
 import { isOutOfFuel, mapItem, QueryFailure } from './sandbox.ts';
 
 type LoadedQuery = QueryTables<LoadedTable>;
@@ -26,12 +26,12 @@ export async function localResult(
   run: SingleRun | StagedPlan,
   query: LoadedQuery,
   session: LocalSession,
-): Promise<Uint8Array> {
+): Promise<LocalRun> {
   try {
-    return (await runLocally(run, query, session)).result;
+    return await runLocally(run, query, session);
   } catch (error) {
     if (run.kind === 'stages' || !canFallBack(run, query) || !isOutOfFuel(error)) throw error;
-    return (await runLocally({ ...stagedPlan(query), lacksFuel: true }, query, session)).result;
+    return runLocally({ ...stagedPlan(query), lacksFuel: true }, query, session);
   }
 }
 

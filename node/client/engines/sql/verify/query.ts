@@ -52,7 +52,11 @@ export type QueryFields = {
   /** The query, if the program is a released SQL engine. */
   readonly sql: SqlQuestion | null;
   /** All tables and stages, if the query ran in stages. */
-  readonly staged?: StagedQuery & { readonly linked: readonly JoinedTable[] };
+  readonly staged?: StagedQuery & {
+    readonly linked: readonly JoinedTable[];
+    /** The content ids of the items of each table that matches a copy. */
+    readonly items: ReadonlyMap<string, readonly Uint8Array[]>;
+  };
   /** In a chain, the tables of the query that are the result of the previous query. */
   readonly fromPrevious: readonly string[];
 };

@@ -38,7 +38,10 @@ import { type StagedQuery, scannedItems } from './staged-audit.ts';
 import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 
 /** `sha256` is the hash of the rows. It may be absent for the largest table. */
-type StagedCopy = MatchedCopy & { readonly sha256: string | undefined };
+type StagedCopy = MatchedCopy & {
+  readonly sha256: string | undefined;
+  readonly cids: readonly Uint8Array[];
+};
 
 export type ComparedTables = TableChecks & {
   /** By table name. */
@@ -126,11 +129,9 @@ export async function compareStagedTables(
   };
 }
 
-type HashedTable = StagedCopy & { readonly cids: readonly Uint8Array[] };
-
 /** Reads each set of files once, however many tables it is compared with. */
 function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: AbortSignal) {
-  const hashed = new Map<string, Promise<HashedTable>>();
+  const hashed = new Map<string, Promise<StagedCopy>>();
   const matches = new Map<string, StagedCopy>();
   const compare = async (
     table: SqlTable,
@@ -172,7 +173,7 @@ async function hashTable(
   staged: StagedQuery,
   request: VersionedQuery,
   signal: AbortSignal,
-): Promise<HashedTable> {
+): Promise<StagedCopy> {
   const { rowOrder, scans, tables } = staged;
   const counts = tables.map((table) => scannedItems(staged, table)).sort((a, b) => b - a);
   const scanned = counts.reduce((sum, count) => sum + count, 0);

@@ -72,7 +72,11 @@ export async function stagedEvidence(
       ...fields,
       audit: { ...audit, question },
       sql,
-      staged: { ...query, linked: joinedTables(query, sql, compared) },
+      staged: {
+        ...query,
+        linked: joinedTables(query, sql, compared),
+        items: new Map([...compared.matches].map(([name, { cids }]) => [name, cids])),
+      },
       fromPrevious,
       proved: result && {
         failure: null,

@@ -1,0 +1,83 @@
+/** The routes of attestations, with the encodings of their bodies. */
+import { z } from '@hono/zod-openapi';
+import {
+  attestRequestShape,
+  seatSignaturesShape,
+  signedListShape,
+  subjectBytesMax,
+} from '../../../protocol/attest/formats.ts';
+import { type CodecOf, codec } from '../../../protocol/codec/codec.ts';
+import {
+  bytesUpTo,
+  fixedBytes,
+  list,
+  type ShapeOf,
+  struct,
+  text,
+  union,
+} from '../../../protocol/codec/schema.ts';
+import { publicKeyBytes, seatCountMax } from '../../../protocol/params.ts';
+import { cborType } from '../schemas.ts';
+import { cborContent, type RouteDeclarations } from './declaration.ts';
+
+/** How long a node collects signatures for one request, in milliseconds. */
+export const collectMsMax = 240_000;
+export const refusalLengthMax = 1_000;
+const responseBytesMax = 64 * 1024 * 1024;
+const responseHeadsMax = 2 ** 21;
+
+export const attestBodyCodec = codec(
+  'request for an attestation',
+  subjectBytesMax + 1_024,
+  struct({ request: attestRequestShape, subject: bytesUpTo(subjectBytesMax) }),
+);
+export type AttestBody = CodecOf<typeof attestBodyCodec>;
+
+export const seatAnswerShape = union({
+  signed: struct({ signatures: seatSignaturesShape }),
+  refused: struct({ code: text(64), reason: text(4 * refusalLengthMax) }),
+  waiting: struct<Record<never, never>>({}),
+});
+export type SeatAnswer = ShapeOf<typeof seatAnswerShape>;
+
+export const seatAnswersCodec = codec(
+  'answers of validators',
+  responseBytesMax,
+  list(struct({ key: fixedBytes(publicKeyBytes), answer: seatAnswerShape }), 2 * seatCountMax),
+  responseHeadsMax,
+);
+export type SeatAnswers = CodecOf<typeof seatAnswersCodec>;
+
+export const signedListsCodec = codec(
+  'signer lists',
+  responseBytesMax,
+  list(signedListShape, 65_536),
+  responseHeadsMax,
+);
+
+export const attestationDeclarations = {
+  attest: {
+    method: 'post',
+    path: '/v1/attestations',
+    summary: 'Ask the validators to sign the result of a query, or the row of a table',
+    body: { types: [cborType], bytesMax: attestBodyCodec.bytesMax },
+    answers: { 200: { description: 'The answer of each validator.', content: cborContent } },
+    problems: [404, 429],
+  },
+  signerLists: {
+    method: 'get',
+    path: '/v1/signer-lists',
+    summary:
+      'The signer list that was current in an epoch, and all later ones; by default only the latest',
+    query: z.strictObject({
+      epoch: z
+        .string()
+        .regex(/^\d{1,15}$/, 'the number of an epoch')
+        .optional(),
+    }),
+    answers: {
+      200: { description: 'The lists with their signatures, oldest first.', content: cborContent },
+    },
+    problems: [404],
+  },
+} as const satisfies RouteDeclarations;

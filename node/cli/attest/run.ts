@@ -1,0 +1,141 @@
+/** Runs the three forms of `attest`, and prints arguments in the syntax of Foundry's `cast`. */
+import { abiType } from '../../../protocol/attest/abi.ts';
+import { AttestError } from '../../../protocol/attest/error.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { writeWhole } from '../../base/files.ts';
+import { oneLine } from '../../base/text.ts';
+import {
+  type Attestation,
+  loadAttestation,
+  makeAttestation,
+  type ProofVerifier,
+} from '../../client/attest/attestation.ts';
+import { contractSigners } from '../../client/attest/signers.ts';
+import { verifyFile } from '../../client/verify/verify.ts';
+import { type AccountValues, keysOf } from '../account/keys.ts';
+import { askNode } from '../connection/connect.ts';
+import type { Context, OptionValues } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
+import { checkTarget } from '../frame/write-files.ts';
+import { adversaryWord } from '../job/check-options.ts';
+import { commandHost } from '../verify/host.ts';
+import { readProof } from '../verify/read-proof.ts';
+import { inputSource } from '../verify/verify.ts';
+import type { attestOptions } from './options.ts';
+
+type AttestValues = AccountValues &
+  OptionValues<typeof attestOptions> & { readonly file: string | undefined };
+
+export async function runAttest(values: AttestValues, context: Context): Promise<number> {
+  const { file, signers, row, abi, fields, adversary, epoch, input, data } = values;
+  const hasTerms = (abi ?? fields ?? adversary ?? input[0] ?? data[0]) !== undefined;
+  if (
+    signers
+      ? hasTerms || (file ?? row) !== undefined
+      : file === undefined || (row !== undefined && (hasTerms || epoch !== undefined))
+  )
+    throw usageError(
+      'expected one of three forms',
+      'Write attest FILE --abi TYPES, attest FILE --row COLUMN=VALUE, or attest --signers.',
+    );
+  if (file === undefined) return printSigners(values, context);
+  const bytes = await readProof(file);
+  const copies = { input: inputSource(input, data, context) };
+  const verify: ProofVerifier = (proof, trust) =>
+    verifyFile(proof, { name: file, trust, copies, host: commandHost(values, context) });
+  if (row !== undefined) return printRows(await loadAttestation(bytes, verify), row, context);
+
+  const { output, signal } = context;
+  const stem = file.replace(/\.(receipt|proof|attestation)$/, '');
+  const files = { attestation: `${stem}.attestation`, envelope: `${stem}.dsse.json` };
+  for (const path of Object.values(files)) await checkTarget(path);
+  const terms = {
+    abi,
+    fields,
+    epoch,
+    signal,
+    adversary: adversary === undefined ? undefined : adversaryWord(adversary, 0, context),
+  };
+  const made = await askNode(values, context, async (node) => {
+    const keys = await keysOf(values, await node.genesis({ signal }), context);
+    return makeAttestation(bytes, { ...terms, node, keys }, verify);
+  });
+  await writeWhole(files.attestation, made.bytes);
+  await writeWhole(files.envelope, utf8(`${JSON.stringify(made.envelope, null, 2)}\n`));
+  const { result, signatures, warnings } = made;
+  warnings.forEach(output.warn);
+  const { question, params, data: dataId, count } = result;
+  const shown = { question, params, data: dataId, rows: count, ...verifyArguments(made), ...files };
+  output.result({ result, signatures, ...files }, lines(shown));
+  return exitCodes.done;
+}
+
+function lines(fields: object): string {
+  return table(
+    Object.entries(fields).map(([name, value]) => [
+      name,
+      Array.isArray(value) ? `[${value}]` : `${value}`,
+    ]),
+  );
+}
+
+function verifyArguments({ result, signatures }: Attestation): object {
+  return { result: `(${Object.values(result)})`, signatures };
+}
+
+async function printSigners(values: AttestValues, context: Context): Promise<number> {
+  const { output, signal } = context;
+  const { epoch } = values;
+  const { updates, warnings, ...latest } = await askNode(values, context, (node) =>
+    contractSigners({ node, epoch, signal }),
+  );
+  warnings.forEach(output.warn);
+  if (epoch === undefined)
+    output.note(
+      'a contract trusts these signers, so compare them with the output of other operators',
+    );
+  else if (epoch === latest.epoch) output.note('the contract is up to date');
+  output.result(
+    { ...latest, updates },
+    epoch === undefined ? lines(latest) : updates.map(({ calldata }) => calldata).join('\n'),
+  );
+  return epoch !== undefined && epoch < latest.epoch && updates.length === 0
+    ? exitCodes.network
+    : exitCodes.done;
+}
+
+function printRows(attestation: Attestation, filter: string, { output }: Context): number {
+  const { columns, abi, rows, proof, result, signatures } = attestation;
+  const at = columns.findIndex((name) => filter.startsWith(`${name}=`));
+  if (at < 0)
+    throw usageError('--row takes COLUMN=VALUE', oneLine(`The columns are ${columns.join(', ')}.`));
+  const text = filter.slice(columns[at]!.length + 1);
+  const wanted = abiType(abi[at]!).read(text);
+  if (wanted === null)
+    throw usageError(
+      oneLine(`${text} does not fit the type ${abi[at]}`),
+      'Check the value for typos.',
+    );
+  const found = rows.flatMap((row, index) =>
+    row[at] === wanted
+      ? [
+          {
+            index,
+            values: row.map((value) => (typeof value === 'bigint' ? `${value}` : value)),
+            proof: proof(index),
+          },
+        ]
+      : [],
+  );
+  if (found.length === 0) throw new AttestError('ATTEST_NO_ROW', oneLine(`no row has ${filter}`));
+  const shown = found.map(({ index, values, proof }) =>
+    table([
+      ['index', `${index}`],
+      ...values.map((value, column) => [oneLine(columns[column]!), oneLine(`${value}`)]),
+      ['proof', `[${proof}]`],
+    ]),
+  );
+  output.result({ result, signatures, columns, rows: found }, shown.join('\n\n'));
+  return exitCodes.done;
+}

@@ -1,0 +1,127 @@
+/** Encodes rows as Solidity's `abi.encode` does. A cell that does not fit exactly is refused. */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { concatBytes, hex, joinBytes, unhex, utf8 } from '../bytes.ts';
+import { AttestError } from './error.ts';
+
+/** Bytes as Ethereum's tools write them. */
+export type EvmHex = `0x${string}`;
+export const evmHex = (bytes: Uint8Array): EvmHex => `0x${hex(bytes)}`;
+
+/** A number is given by its digits, as in JSON. `unusable` describes a value that fits no type. */
+export type AbiCell = string | { readonly digits: string } | { readonly unusable: string };
+
+/** A cell as a contract receives it. Addresses and bytes are in hexadecimal. */
+export type AbiValue = string | bigint | boolean;
+
+export type AbiType = {
+  readonly name: string;
+  /** Returns null if the cell does not fit. */
+  readonly read: (cell: AbiCell) => AbiValue | null;
+};
+
+/** One word, or the content of a string, byte string or array, which follows all the words. */
+export type AbiPart = Uint8Array | { readonly length: number; readonly tail: Uint8Array };
+
+const wordBytes = 32;
+
+export function abiWord(value: bigint | number | Uint8Array): Uint8Array {
+  if (value instanceof Uint8Array)
+    return concatBytes(new Uint8Array(wordBytes - value.length), value);
+  return unhex(
+    BigInt.asUintN(256, BigInt(value))
+      .toString(16)
+      .padStart(2 * wordBytes, '0'),
+  )!;
+}
+
+export function abiBytes(bytes: Uint8Array): AbiPart {
+  const padding = new Uint8Array((wordBytes - (bytes.length % wordBytes)) % wordBytes);
+  return { length: bytes.length, tail: concatBytes(bytes, padding) };
+}
+
+export function abiEncode(parts: readonly AbiPart[]): Uint8Array {
+  const heads: Uint8Array[] = [];
+  const tails: Uint8Array[] = [];
+  let offset = parts.length * wordBytes;
+  for (const part of parts) {
+    if (part instanceof Uint8Array) {
+      heads.push(part);
+      continue;
+    }
+    heads.push(abiWord(offset));
+    tails.push(abiWord(part.length), part.tail);
+    offset += wordBytes + part.tail.length;
+  }
+  return joinBytes([...heads, ...tails]);
+}
+
+export function encodeAbiRow(types: readonly AbiType[], row: readonly AbiValue[]): Uint8Array {
+  return abiEncode(
+    row.map((value, at) =>
+      types[at]!.name === 'string' ? abiBytes(utf8(`${value}`)) : abiWord(BigInt(value)),
+    ),
+  );
+}
+
+const plainTypes = new Map<string, AbiType['read']>([
+  [
+    'address',
+    (cell) => (isHex(cell, 20) && hasRightCase(cell.slice(2)) ? cell.toLowerCase() : null),
+  ],
+  ['bytes32', (cell) => (isHex(cell, wordBytes) ? cell.toLowerCase() : null)],
+  ['string', (cell) => (typeof cell === 'string' && cell.isWellFormed() ? cell : null)],
+  [
+    'bool',
+    (cell) => (/^(0|1|true|false)$/i.test(cellText(cell)) ? /^[1t]/i.test(cellText(cell)) : null),
+  ],
+]);
+
+/** Each type has one spelling, because the spelling is hashed. @throws AttestError ATTEST_TERMS */
+export function abiType(name: string): AbiType {
+  const plain = plainTypes.get(name);
+  if (plain !== undefined) return { name, read: plain };
+  const [, unsigned, width, places = '0'] =
+    /^(u?)int([1-9]\d{0,2})(?::([1-9]\d?))?$/.exec(name) ?? [];
+  const bits = Number(width);
+  if (!(bits % 8 === 0 && bits <= 256))
+    throw new AttestError(
+      'ATTEST_TERMS',
+      `${JSON.stringify(name)} is not a supported type: use address, bool, bytes32, string, or an integer type such as int64 or uint128:18`,
+    );
+  const wrap = unsigned ? BigInt.asUintN : BigInt.asIntN;
+  const read: AbiType['read'] = (cell) => {
+    const number = scaled(cellText(cell), Number(places));
+    return number !== null && wrap(bits, number) === number ? number : null;
+  };
+  return { name, read };
+}
+
+export function cellText(cell: AbiCell): string {
+  return typeof cell === 'string' ? cell : 'digits' in cell ? cell.digits : cell.unusable;
+}
+
+function isHex(cell: AbiCell, bytes: number): cell is string {
+  return typeof cell === 'string' && cell.length === 2 + 2 * bytes && /^0x[\da-fA-F]+$/.test(cell);
+}
+
+/** Mixed case is a checksum (EIP-55), which catches a mistyped address. */
+function hasRightCase(digits: string): boolean {
+  const lower = digits.toLowerCase();
+  if (digits === lower || digits === digits.toUpperCase()) return true;
+  const sum = hex(keccak_256(utf8(lower)));
+  return (
+    digits ===
+    lower.replace(/[a-f]/g, (letter, at) => (sum[at]! >= '8' ? letter.toUpperCase() : letter))
+  );
+}
+
+/** The number times 10^places; null unless that is an integer. */
+function scaled(text: string, places: number): bigint | null {
+  const found = /^(-?\d{1,400})(?:\.(\d{1,400}))?(?:e([+-]\d{1,3}))?$/.exec(text);
+  if (found === null) return null;
+  const [, whole, fraction = '', exponent = '0'] = found;
+  const digits = BigInt(whole + fraction);
+  const shift = BigInt(places + Number(exponent) - fraction.length);
+  if (shift >= 0n) return digits * 10n ** shift;
+  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : null;
+}
