@@ -1,19 +1,24 @@
 // Goal: consistency, finality, liveness and the other properties each have a page on which every claim
 // is backed by something that can be run.
-// Method: read the pages of spec/desiderata/ and look up each test, benchmark and link that they name.
-// A page with one planted fault must be reported.
+// Method: match the claims of spec/desiderata/ with the rows of spec/claims.md, and look up each test,
+// benchmark and rule that they name. A page or table with one planted fault must be reported.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
+import { defaultLossExponent } from '../node/base/defaults.ts';
 import { spec } from '../node/cli/help/spec.ts';
+import { defaultAdversary, drawPlan } from '../protocol/sampling/plan.ts';
 import { runWords } from './support/cli/command-line.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = 'spec/desiderata';
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-const namedTest = /`(test\/[\w./-]+)` ((?:"[^"]+"(?:, )?)+)/g;
+const namedTest = /`(test\/[\w./-]+)` ?((?:"[^"]+"(?:, )?)*)/g;
+const placeholder = /%[sidfjo#]|\$[\w{]/;
+const claimLabel = /^- \*\*(.+?)\.\*\* /;
+const testsPerPageMax = 3;
 const namedBenchmark = /`npm run bench -- (\w+)`/g;
 /** Matches a measured figure: a number with a unit, or a decimal number. */
 const figure =
@@ -22,13 +27,18 @@ const benchmarks = [...read('bench/main.ts').matchAll(/^ {2}(\w+): async \(\) =>
   ([, name]) => name!,
 );
 
-/** The test and group titles in a source file, including the `name` fields of table rows. */
-function titlesOf(source: string): ReadonlySet<string> {
-  const found = source.matchAll(/(?:\(\s*|\bname: )(['"`])(.+?)\1,/g);
-  return new Set([...found].map(([, , title]) => title!));
+const protocol = readdirSync(join(root, 'spec/protocol'))
+  .map((file) => read(`spec/protocol/${file}`))
+  .join('\n');
+
+/** Whether `cited` is a title or a case's `name` in `source`, or part of a parameterized title. */
+function hasTitle(source: string, cited: string): boolean {
+  return [...source.matchAll(/(?:\(\s*|\bname: )(['"`])(.+?)\1,/g)].some(([, , title = '']) =>
+    placeholder.test(title) ? title.includes(cited) : title === cited,
+  );
 }
 
-/** Reports the tests, benchmarks and links in `text` that do not exist or are not run. */
+/** Reports the tests and benchmarks in `text` that do not exist or are not run. */
 function missing(text: string): string[] {
   const faults: string[] = [];
   for (const [, path = '', titles = ''] of text.matchAll(namedTest)) {
@@ -39,36 +49,83 @@ function missing(text: string): string[] {
       faults.push(`${path} leaves tests out`);
     else
       for (const [, title = ''] of titles.matchAll(/"([^"]+)"/g))
-        if (!titlesOf(source).has(title)) faults.push(`${path} has no test "${title}"`);
+        if (placeholder.test(title)) faults.push(`a template title: ${title}`);
+        else if (!hasTitle(source, title)) faults.push(`${path} has no test "${title}"`);
   }
   for (const [, name] of text.matchAll(namedBenchmark))
     if (!benchmarks.includes(name!)) faults.push(`no benchmark ${name}`);
-  for (const [, link = ''] of text.matchAll(/\]\(([^)#]+)[^)]*\)/g))
-    if (!existsSync(join(root, folder, link))) faults.push(`no page ${link}`);
   return faults;
 }
 
 const isShown = (text: string): boolean =>
   [namedTest, namedBenchmark].some((pattern) => text.search(pattern) >= 0);
 
-/** Lists the problems of a page. */
-function faultsOf(page: string): string[] {
+const linesOf = (page: string, heading: string): string[] =>
+  page.split(`## ${heading}\n`)[1]?.split('\n## ')[0]?.trim().split(/\n+/) ?? [];
+
+const claimsOf = (page: string): string[] => [
+  ...linesOf(page, 'What holds here'),
+  ...linesOf(page, 'Machines and collections').filter((line) => line.startsWith('- ')),
+];
+
+/** Lists the problems of a page. docs.test.ts checks its links. */
+function pageFaults(page: string): string[] {
   const faults = missing(page);
-  const blocks = page.split(/\n\n|\n(?=[-|] )/);
-  for (const block of blocks)
-    if (figure.test(block.replace(/`[^`]*`|"[^"]*"/g, '')) && !isShown(block))
-      faults.push(`a figure without its command: ${block}`);
-  const claims = /^## What holds here\n([\s\S]*?)^## /m.exec(page)?.[1];
-  if (claims === undefined && !/^# D16:/.test(page)) faults.push('no claims');
-  for (const claim of claims?.trim().split(/\n+/) ?? [])
-    if (!isShown(claim)) faults.push(`a claim without its test: ${claim}`);
+  const claims = claimsOf(page);
+  if (claims.length === 0 && !page.startsWith('# D16:')) faults.push('no claims');
+  for (const line of page.split('\n').filter((line) => !claims.includes(line)))
+    if (figure.test(line.replace(/`[^`]*`|"[^"]*"/g, '')) && !isShown(line))
+      faults.push(`a figure without its command: ${line}`);
+  const cited = [...page.matchAll(namedTest)].flatMap(([, , titles = '']) => titles.split('", "'));
+  if (cited.length > testsPerPageMax) faults.push('too many tests');
+  // A and D also number the pages themselves.
+  for (const [rule] of page.matchAll(/\b[BCE-Z]\d+\b/g))
+    if (!protocol.includes(`**${rule}**`)) faults.push(`no rule ${rule}`);
+  if (page.match(/^## .*/gm)?.at(-1) !== '## Machines and collections')
+    faults.push('no closing section');
   return faults;
 }
 
-const pages = readdirSync(join(root, folder)).filter((file) => file.endsWith('.md'));
+/** Lists the problems of the table, which needs one row for each claim of `texts`, by file name. */
+function tableFaults(table: string, texts: Readonly<Record<string, string>>): string[] {
+  const faults = missing(table);
+  const unmatched = Object.entries(texts).flatMap(([file, page]) => {
+    const link = `[${/^# (\w+):/.exec(page)?.[1]}](desiderata/${file})`;
+    return claimsOf(page).map((claim) => `${link} ${claimLabel.exec(claim)?.[1] ?? claim}`);
+  });
+  const [, ...rows] = table.matchAll(/^\| (.+?) \|(.*)\|$/gm);
+  for (const [, claim = '', evidence = ''] of rows) {
+    if (!isShown(evidence)) faults.push(`a row without a test: ${claim}`);
+    if (unmatched.includes(claim)) unmatched.splice(unmatched.indexOf(claim), 1);
+    else faults.push(`a row without a claim: ${claim}`);
+  }
+  return [...faults, ...unmatched.map((claim) => `a claim without a row: ${claim}`)];
+}
 
-test.each(pages)('%s backs its claims and figures with existing tests and benchmarks', (file) => {
-  expect(faultsOf(read(join(folder, file)))).toEqual([]);
+const pages = readdirSync(join(root, folder)).filter((file) => file.endsWith('.md'));
+const texts = Object.fromEntries(pages.map((file) => [file, read(join(folder, file))]));
+const table = read('spec/claims.md');
+
+test.each(pages)('%s cites existing rules and few tests, and backs its figures', (file) => {
+  expect(pageFaults(texts[file]!)).toEqual([]);
+});
+
+test('the table maps every claim to existing tests or benchmarks', () => {
+  expect(tableFaults(table, texts)).toEqual([]);
+});
+
+test('the overview gives the lane sizes of the default plan, and where sampling starts', () => {
+  const overview = texts['overview.md']!;
+  const plan = (seats: number, adversary = defaultAdversary(seats)) =>
+    drawPlan({ seats, adversary, lossExponent: defaultLossExponent, skippedViews: 0 });
+  for (const seats of [4, 50, 64, 1000]) {
+    const { adversarial, perLane } = plan(seats);
+    expect(overview).toContain(`| ${seats} | ${adversarial + 1} | ${perLane} |`);
+  }
+  const sizes = Array.from({ length: 60 }, (_, i) => i + 4);
+  const byDefault = sizes.find((seats) => !plan(seats).certain);
+  const withMax = sizes.find((seats) => !plan(seats, 0).certain);
+  expect(overview).toContain(`From ${byDefault} validators (${withMax} with \`--adversary max\`)`);
 });
 
 test('D1 to D15 each have a page, and D16 links to them all', () => {
@@ -81,14 +138,33 @@ test('D1 to D15 each have a page, and D16 links to them all', () => {
 });
 
 test.each([
-  ['Test: `test/poetry.test.ts` "rhymes".', 'no test file'],
-  ['Test: `test/desiderata.test.ts` "rhymes".', 'has no test'],
-  ['Figure: `npm run bench -- poetry`.', 'no benchmark'],
-  ['See [that](poetry.md).', 'no page'],
-  ['It takes 783 ms.', 'a figure without'],
-  ['It is fast.', 'a claim without'],
-])('reports the claim %s', (claim, fault) => {
-  expect(faultsOf(`## What holds here\n\n- ${claim}\n\n## Next\n`).join()).toContain(fault);
+  ['no test file', '`test/poetry.test.ts` "rhymes"'],
+  ['too many tests', '`test/docs.test.ts` '.repeat(testsPerPageMax + 1)],
+  ['a figure without', 'It takes 783 ms.'],
+  ['no rule', 'See C999.'],
+  ['no closing section', '## Poetry'],
+])('reports a page with the fault: %s', (fault, line) => {
+  expect(pageFaults(`${texts['state.md']}\n${line}\n`)).toEqual([expect.stringContaining(fault)]);
+});
+
+describe('a table with one fault', () => {
+  const page = '# D1: Speed\n\n## What holds here\n\n- **Speed.** It is fast.\n';
+  const row = (evidence: string) => `| [D1](desiderata/speed.md) Speed | ${evidence} |\n`;
+
+  test.each([
+    ['no test file', row('`test/poetry.test.ts`')],
+    ['has no test', row('`test/spec.test.ts` "rhymes"')],
+    ['has no test', row('`test/spec.test.ts` "every spec line"')],
+    ['a template title', row('`test/simulation/campaign.long.test.ts` "rules $version"')],
+    ['a template title', row('`test/simulation/hostile.whole.test.ts` "leaders that are %s"')],
+    ['no benchmark', row('`npm run bench -- poetry`')],
+    ['a row without a test', row('obvious')],
+    ['a row without a claim', row('`test/spec.test.ts`').repeat(2)],
+    ['a claim without a row', ''],
+  ])('is reported: %s', (fault, rows) => {
+    const faults = tableFaults(`| Claim | Tests |\n|---|---|\n${rows}`, { 'speed.md': page });
+    expect(faults).toEqual([expect.stringContaining(fault)]);
+  });
 });
 
 describe('anwansi spec', () => {
