@@ -50,6 +50,7 @@ const packed = [
   'README.md',
   'SECURITY.md',
   'bench',
+  'contracts-sim',
   'dist',
   'docs',
   'node',

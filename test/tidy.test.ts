@@ -29,6 +29,8 @@ const independent = (layersSection.match(/^- `.*/gm) ?? []).map(quotedPaths);
 const engineImporters = (layersSection.match(/^\d\. `.*/gm) ?? []).flatMap(quotedPaths);
 /** The folders whose files must have a row. */
 const layered = /^(protocol|node|contracts-sim|pages)\//;
+/** It is not in the package, and uses development dependencies and the simulator of the tests. */
+const isSimulation = (path: string): boolean => path.startsWith('contracts-sim/simulation/');
 
 function matches(pattern: string, path: string): boolean {
   return pattern.endsWith('/') ? path.startsWith(pattern) : path === pattern;
@@ -45,6 +47,7 @@ function rowOf(path: string): number {
 
 /** The external packages that each folder of protocol/ may import. Other folders may import none. */
 const protocolPackages: Readonly<Record<string, RegExp>> = {
+  attest: /^@noble\//,
   codec: /^cborg$/,
   crypto: /^@noble\//,
 };
@@ -53,7 +56,7 @@ const protocolPackages: Readonly<Record<string, RegExp>> = {
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
-  [/^#job-host$/, 'node/client/((jobs|verify)/library|tables/tables).ts'],
+  [/^#job-host$/, 'node/client/((jobs|verify)/library|tables/tables|attest/attestation).ts'],
   [/^#python-tools$/, 'node/client/verify/library.ts'],
   [/^classic-level$/, 'node/storage/'],
   [/^(idb|ignore|ws|node-diff3)$/, 'node/collections/'],
@@ -61,7 +64,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(aws4fetch|@aws-sdk\/.*)$/, 'node/object-store/'],
   [/^fast-xml-parser$/, 'node/(object-store|reader/workbook)/'],
   [/^@nats-io\//, 'node/fleet/'],
-  [/^merkletreejs$/, 'node/runtime/receipts.ts'],
+  [/^merkletreejs$/, 'node/base/merkle-tree.ts'],
   [/^@hono\/zod-openapi$/, 'node/api(-schema)?/'],
   [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
@@ -142,6 +145,7 @@ const rules = {
     importedFiles(path, text.replaceAll('new URL(', ''))
       // Build products have no row.
       .filter((target) => !/^dist\/|\.wasm$/.test(target))
+      .filter((target) => !(isSimulation(path) && target.startsWith('test/')))
       .filter((target) => rowOf(target) < rowOf(path))
       .map((target) => `imports ${target}`),
   'independent folders do not import each other': (path, text) => {
@@ -158,7 +162,7 @@ const rules = {
       : importedFiles(path, text).filter((target) => /^node\/client\/engines\/\w+\//.test(target)),
   'packages stay in their places': (path, text) =>
     importsOf(text).flatMap((specifier) => {
-      if (specifier.startsWith('.')) return [];
+      if (specifier.startsWith('.') || isSimulation(path)) return [];
       const fault = `imports ${specifier}`;
       if (path.startsWith('protocol/'))
         return protocolPackages[path.split('/')[1]!]?.test(specifier) ? [] : [fault];
@@ -170,7 +174,7 @@ const rules = {
         : [`${fault}: only ${place} does`];
     }),
   'protocol/ is pure, synchronous and whole-numbered': (path, text) => {
-    if (!/^(protocol|contracts-sim)\//.test(path)) return [];
+    if (!/^(protocol|contracts-sim)\//.test(path) || isSimulation(path)) return [];
     const code = codeOf(text);
     return bans.flatMap(([word, instead]) => {
       const found = word.exec(code);

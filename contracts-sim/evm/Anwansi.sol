@@ -130,7 +130,7 @@ library Rows {
     /// Take both `root` and `count` from a verified result, or one row could pass under two indexes.
     function check(bytes32 root, uint256 count, uint256 index, bytes memory row, bytes32[] calldata proof)
         internal
-        pure
+        view
     {
         require(index < count, WrongRow());
         bytes32 node = sha256(abi.encodePacked(bytes1(0x00), row));
@@ -139,13 +139,22 @@ library Rows {
             // The last node of a level may have no sibling.
             if (index & 1 == 0 && index == last) continue;
             require(used < proof.length, WrongRow());
-            node = index & 1 == 1 ? parent(proof[used], node) : parent(node, proof[used]);
-            used++;
+            bytes32 sibling = proof[used];
+            node = index & 1 == 1 ? parent(sibling, node) : parent(node, sibling);
+            unchecked { used++; }
         }
         require(used == proof.length && node == root, WrongRow());
     }
 
-    function parent(bytes32 left, bytes32 right) private pure returns (bytes32) {
-        return sha256(abi.encodePacked(bytes1(0x01), left, right));
+    /// The SHA-256 of the byte 1 and both children. Solidity's `sha256` would copy them twice.
+    function parent(bytes32 left, bytes32 right) private view returns (bytes32 node) {
+        assembly ("memory-safe") {
+            let input := mload(0x40)
+            mstore8(input, 1)
+            mstore(add(input, 1), left)
+            mstore(add(input, 33), right)
+            if iszero(staticcall(gas(), 2, input, 65, 0, 32)) { revert(0, 0) }
+            node := mload(0)
+        }
     }
 }

@@ -1,10 +1,11 @@
 /** What honest, lazy, copying and lying seats earn under a contract: `npm run payoffs`. */
-import type { Contracts } from '../../contracts-sim/contracts.ts';
-import { fees } from '../../contracts-sim/fees.ts';
+
 import { paidWork } from '../../protocol/ledger/jobs/jobs.ts';
 import { planFor } from '../../protocol/sampling/plan.ts';
-import { truth } from '../support/lane/scene.ts';
-import { cast, type Habit, play } from './habits.ts';
+import { cast, type Habit, play } from '../../test/simulation/habits.ts';
+import { truth } from '../../test/support/lane/scene.ts';
+import type { Contracts } from '../contracts.ts';
+import { fees } from '../fees.ts';
 
 const strategies = { honest: 'honest', lazy: 'guesser', copying: 'copier', lying: 'liar' } as const;
 export type Strategy = keyof typeof strategies;
@@ -48,10 +49,10 @@ export function payoff(
   return { pay: pay / lanes, cost: cost / lanes, net: (pay - cost) / lanes };
 }
 
-if (import.meta.main) {
+export function printPayoffs(): void {
   const lanes = 2_000;
   console.log(
-    `Tokens a lane for one of 7 seats, over ${lanes} lanes. Three must agree; a counted execution ` +
+    `Tokens per lane for one of 7 seats, over ${lanes} lanes. Three must agree; a counted execution ` +
       `is paid 100 and costs ${executionCost}.`,
   );
   for (const liars of [0, 1, 2]) {
@@ -62,3 +63,5 @@ if (import.meta.main) {
     }
   }
 }
+
+if (import.meta.main) printPayoffs();

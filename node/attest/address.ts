@@ -2,8 +2,9 @@
 import { evmHex } from '../../protocol/attest/abi.ts';
 import { addressEntry, publishedAddress } from '../../protocol/attest/signer-list.ts';
 import { hex, sameBytes } from '../../protocol/bytes.ts';
+import { presentPrice } from '../../protocol/ledger/accounts/transaction-price.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { emptyUpdate } from '../../protocol/machine/value.ts';
-import { statusOf } from '../api/status-view.ts';
 import { codeEntry } from '../base/codes.ts';
 import { createBidder, lifeMs } from '../client/accounts/bids.ts';
 import type { AttestHost } from './wire.ts';
@@ -25,8 +26,15 @@ export function addressKeeper({ node, signer, accounts, warn }: AttestHost): () 
     const actions = [
       { kind: 'update', ...emptyUpdate, writes: [{ key: addressEntry, value }] },
     ] as const;
+    const cursor = new StateCursor(final.map);
+    const status = {
+      rules: node.rules.version,
+      transactionPrice: `${presentPrice(cursor, node.rules)}`,
+      openJobs: cursor.open().length,
+      final: final.header,
+    };
     const verdict = node.submitTransaction(
-      createBidder({ actions, keys }, node.rules.genesis, STATUS).first,
+      createBidder({ actions, keys }, node.rules.genesis, status).first,
     );
     // A transaction that fails in its block still costs its price, so each repetition waits longer.
     if (verdict.verdict === 'accept') pendingUntilMs = final.header.timeMs + lifeMs * ++attempts;

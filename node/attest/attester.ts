@@ -28,7 +28,7 @@ import { type AttestPlugin, type Parts, tell } from '../runtime/resources.ts';
 import { addressKeeper } from './address.ts';
 import { subjectHolder } from './asking.ts';
 import { listBook, listChange } from './lists.ts';
-import { type PieceSource, signHandler } from './signing.ts';
+import { type SubjectSource, signHandler } from './signing.ts';
 import { type AttestHost, attestMessageCodec, pieceBytes, seatAnswerCodec } from './wire.ts';
 
 export type AttestSettings = {
@@ -124,7 +124,7 @@ function handlers(
   lists: Attester['lists'],
 ): Pick<Attester, 'collect' | 'answer'> {
   const { network } = host;
-  const pieceOf: PieceSource = async ({ holder, ticket }, index, signal) => {
+  const pieceOf: SubjectSource = async ({ holder, ticket }, index, signal) => {
     if (holder === network.self) return subjects.piece(ticket, index);
     const peer = network.peers().find((one) => targetOf(one) === holder) ?? holder;
     const message = attestMessageCodec.encode({ kind: 'piece', ticket, index });

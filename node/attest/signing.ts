@@ -25,7 +25,7 @@ const rowPauseMs = 2_000;
 const rememberedCountMax = 4_096;
 const fetchMsMax = 15 * 60_000;
 
-export type PieceSource = (
+export type SubjectSource = (
   message: SignMessage,
   index: number,
   signal: AbortSignal,
@@ -36,7 +36,7 @@ export type SignHandler = (message: SignMessage, sender: string) => Promise<Seat
 
 export function signHandler(
   host: AttestHost,
-  pieceOf: PieceSource,
+  pieceOf: SubjectSource,
   check = checkSubject,
 ): SignHandler {
   const { node, accounts, signal } = host;
@@ -147,7 +147,7 @@ async function whyNotAdmitted(
 
 async function fetchSubject(
   message: SignMessage,
-  pieceOf: PieceSource,
+  pieceOf: SubjectSource,
   stopped: AbortSignal,
 ): Promise<Uint8Array> {
   const signal = AbortSignal.any([stopped, AbortSignal.timeout(fetchMsMax)]);

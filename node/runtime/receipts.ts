@@ -4,7 +4,6 @@ import { type LaneLeaf, laneLeafCodec } from '../../protocol/algebra/result.ts';
 import { assert } from '../../protocol/assert.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
-import type { Digest } from '../../protocol/crypto/hash.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
 import { jobsIn, statementsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
@@ -14,7 +13,7 @@ import { type JobRecord, recordCodec } from '../../protocol/ledger/job-record.ts
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { listBlobBytesMax, readListStretches } from '../../protocol/merkle/blob.ts';
 import { listCid } from '../../protocol/merkle/cid.ts';
-import { listRoot, verifyInclusion } from '../../protocol/merkle/list.ts';
+import { listRoot } from '../../protocol/merkle/list.ts';
 import { programBytesMax, valueBytesMax } from '../../protocol/params.ts';
 import { ReceiptError } from '../../protocol/receipt/error.ts';
 import type { History } from '../../protocol/receipt/inclusion.ts';
@@ -97,7 +96,7 @@ async function load(store: Store, height: number): Promise<SealedBlock | null> {
     block === null ||
       block.items.length === 0 ||
       sameBytes(listRoot(block.items), block.header.itemsRoot),
-    'both implementations give a body one root',
+    'a stored body has the root of its header',
   );
   return block;
 }

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';
-import { payoff } from './payoffs.ts';
+import { payoff } from '../../contracts-sim/simulation/payoffs.ts';
 
 const lanes = 100;
 

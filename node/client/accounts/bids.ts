@@ -54,8 +54,12 @@ export type Bidder = {
   readonly raise: (last: SignedTransaction, account: AccountView) => SignedTransaction | null;
 };
 
+type PriceStatus = Pick<Status, 'rules' | 'transactionPrice' | 'entryPrice' | 'openJobs'> & {
+  readonly final: { readonly timeMs: number };
+};
+
 /** @throws ClientError ACCOUNT_KEY_NEEDED */
-export function createBidder(terms: BidTerms, genesis: Genesis, status: Status): Bidder {
+export function createBidder(terms: BidTerms, genesis: Genesis, status: PriceStatus): Bidder {
   const { actions, keys, priceLimit } = terms;
   if (keys === undefined && !isDevGenesis(genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });

@@ -5,16 +5,21 @@
 import { createHash } from 'node:crypto';
 import { MerkleTree } from 'merkletreejs';
 import { describe, expect, test } from 'vitest';
-import { proveWithMerkletreejs, rootWithMerkletreejs } from '../../../node/runtime/receipts.ts';
+import { merkleTree } from '../../../node/base/merkle-tree.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';
 
 const leaves = Array.from({ length: 130 }, (_, i) => Uint8Array.of(i, i >> 1));
 
+function prove(list: readonly Uint8Array[], index: number) {
+  const { root, proof } = merkleTree(list);
+  return { root, proof: proof(index) };
+}
+
 test('roots agree for every size from 0 to 130', () => {
   for (let size = 0; size <= leaves.length; size++) {
     const prefix = leaves.slice(0, size);
-    expect(hex(rootWithMerkletreejs(prefix))).toBe(hex(listRoot(prefix)));
+    expect(hex(merkleTree(prefix).root)).toBe(hex(listRoot(prefix)));
   }
 });
 
@@ -22,8 +27,7 @@ test('proofs equal ours sibling by sibling, and are bound to the index', () => {
   for (const size of [1, 2, 3, 4, 5, 6, 7, 8, 9, 31, 32, 33, 70])
     for (let index = 0; index < size; index++) {
       const prefix = leaves.slice(0, size);
-      const { root, proof, ...at } = proveWithMerkletreejs(prefix, index);
-      expect(at).toEqual({ size, index });
+      const { root, proof } = prove(prefix, index);
       expect(proof.map(hex)).toEqual(inclusionProof(prefix, index).map(hex));
       const claim = { root, size, index, leaf: leaves[index]!, proof };
       expect(verifyInclusion({ ...claim, index: (index + 1) % size })).toBe(size === 1);
@@ -33,7 +37,7 @@ test('proofs equal ours sibling by sibling, and are bound to the index', () => {
 test('each of several equal leaves is proved at its own index', () => {
   const same = Array.from({ length: 7 }, () => Uint8Array.of(1));
   for (let index = 0; index < 7; index++) {
-    const { root, proof } = proveWithMerkletreejs(same, index);
+    const { root, proof } = prove(same, index);
     expect(proof.map(hex)).toEqual(inclusionProof(same, index).map(hex));
     expect(verifyInclusion({ root, size: 7, index, leaf: same[index]!, proof })).toBe(true);
   }
@@ -41,7 +45,7 @@ test('each of several equal leaves is proved at its own index', () => {
 
 test('an index outside the list fails an assertion', () => {
   for (const index of [-1, 3, 1.5])
-    expect(() => proveWithMerkletreejs(leaves.slice(0, 3), index)).toThrow('a leaf is in its list');
+    expect(() => prove(leaves.slice(0, 3), index)).toThrow('a leaf is in its list');
 });
 
 describe('why the defaults of merkletreejs are not used', () => {
@@ -54,7 +58,7 @@ describe('why the defaults of merkletreejs are not used', () => {
     const rest = plain.getProof(plain.getLeaf(0), 0).slice(1);
     expect(plain.verify(rest, inner, plain.getRoot())).toBe(true);
 
-    const { root, proof } = proveWithMerkletreejs(four, 0);
+    const { root, proof } = prove(four, 0);
     const pair = Buffer.concat(four.slice(0, 2).map((leaf) => sha(Buffer.from([0, ...leaf]))));
     for (const leaf of [pair, Buffer.concat([Buffer.from([1]), pair])])
       expect(verifyInclusion({ root, size: 2, index: 0, leaf, proof: proof.slice(1) })).toBe(false);
@@ -66,6 +70,6 @@ describe('why the defaults of merkletreejs are not used', () => {
     const doubled = (list: readonly Uint8Array[]): string =>
       new MerkleTree(list.map(sha), sha, { duplicateOdd: true }).getHexRoot();
     expect(doubled(three)).toBe(doubled(four));
-    expect(hex(rootWithMerkletreejs(three))).not.toBe(hex(rootWithMerkletreejs(four)));
+    expect(hex(merkleTree(three).root)).not.toBe(hex(merkleTree(four).root));
   });
 });
