@@ -36,7 +36,8 @@ const kept = at('package.json.kept');
 const data = ['programs', 'spec'];
 
 /** The path in the package that corresponds to a source path. */
-const packaged = (path) => path.replace(/^\.\//, './dist/').replace(/\.ts$/, '.js');
+const packaged = (path) =>
+  path.endsWith('.sol') ? path : path.replace(/^\.\//, './dist/').replace(/\.ts$/, '.js');
 
 /** Loaded on demand, because it needs the development dependencies and a Node that runs TypeScript. */
 const bundles = () => import('./bundle.ts').catch(tooOld);
