@@ -36,7 +36,8 @@ export function attestationRoutes({ node }: ApiParts): readonly Route[] {
       const first = lists.findLastIndex(
         ({ list }) => list.epoch <= Number(query.epoch ?? Infinity),
       );
-      return bytesResponse(signedListsCodec.encode(first < 0 ? [] : lists.slice(first)), cborType);
+      const found = { lists: first < 0 ? [] : lists.slice(first), peerId: attester().peerId };
+      return bytesResponse(signedListsCodec.encode(found), cborType);
     }),
   ];
 }

@@ -1,5 +1,5 @@
 /** Asks the validators for a client, and serves them the subject from memory while they work. */
-import { randomBytes } from 'node:crypto';
+import type { AttestRequest } from '../../protocol/attest/formats.ts';
 import { signerQuorum } from '../../protocol/attest/signatures.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../protocol/bytes.ts';
 import {
@@ -15,12 +15,10 @@ import {
   attestMessageCodec,
   pieceBytes,
   refusal,
-  type SignMessage,
   seatAnswerCodec,
-  ticketBytes,
 } from './wire.ts';
 
-/** Milliseconds: how long the others may take once a quorum has signed, and how long a peer may be silent. */
+/** Milliseconds: how long the others may take once the outcome seems clear, and how long a peer may be silent. */
 const graceMs = 10_000;
 const silenceMs = 10_000;
 const failureCountMax = 4;
@@ -29,7 +27,6 @@ const lingerMs = 60_000;
 const heldCountMax = 8;
 
 type HeldSubject = AttestBody & {
-  readonly ticket: Uint8Array;
   users: number;
   timer?: NodeJS.Timeout;
 };
@@ -41,7 +38,7 @@ export type SubjectHolder = Pick<Attester, 'collect'> & {
 
 export function subjectHolder(
   host: AttestHost,
-  signHere: (message: SignMessage) => Promise<SeatAnswer>,
+  signHere: (request: AttestRequest) => Promise<SeatAnswer>,
 ): SubjectHolder {
   const held = new Set<HeldSubject>();
   const drop = (one: HeldSubject): void => {
@@ -54,7 +51,7 @@ export function subjectHolder(
         sameBytes(request.signature, body.request.signature) &&
         Buffer.compare(subject, body.subject) === 0,
     );
-    const own = same ?? { ...body, ticket: new Uint8Array(randomBytes(ticketBytes)), users: 0 };
+    const own = same ?? { ...body, users: 0 };
     clearTimeout(own.timer);
     own.users++;
     held.add(own);
@@ -64,23 +61,18 @@ export function subjectHolder(
   return {
     piece: (ticket, index) =>
       [...held]
-        .find((one) => sameBytes(one.ticket, ticket))
+        .find((one) => sameBytes(one.request.ticket, ticket))
         ?.subject.subarray(index * pieceBytes, (index + 1) * pieceBytes) ?? new Uint8Array(),
     collect: async (body, signal) => {
       const seats = await host.seats();
       const own = hold(body);
-      const message = {
-        kind: 'sign',
-        request: body.request,
-        holder: host.network.self,
-        ticket: own.ticket,
-      } as const;
+      const message = { kind: 'sign', request: body.request } as const;
       const ownKey = host.signer && hex(host.signer.keys.publicKey);
       const answers = await pollSeats(
         [...seats.keys()],
         AbortSignal.any([signal, host.signal]),
         async (key, failures, stop) => {
-          if (key === ownKey) return signHere(message);
+          if (key === ownKey) return signHere(body.request);
           const peers = (failures === 0 ? seats : await host.seats()).get(key)!;
           const limits = { ...shortAnswer(silenceMs, stop), bytesMax: seatAnswerCodec.bytesMax };
           const peer = peers[failures % peers.length];
@@ -115,22 +107,25 @@ async function pollSeats(
   const enough = new AbortController();
   const signal = AbortSignal.any([given, enough.signal]);
   const timers = [setTimeout(() => enough.abort(), collectMsMax)];
-  let signedCount = 0;
+  const quorum = signerQuorum(keys.length);
+  const untilClear = { signed: quorum, refused: keys.length - quorum + 1, waiting: Infinity };
   const answerOf = async (key: Hex): Promise<SeatAnswer> => {
     for (let round = 1, failures = 0; !signal.aborted; round++) {
       if (failures === failureCountMax)
         return refusal('ATTEST_UNAVAILABLE', 'it is offline, or runs an earlier release');
       const answer = await ask(key, failures, signal).catch(() => null);
       if (answer === null) failures++;
-      if (answer?.kind === 'signed' && ++signedCount === signerQuorum(keys.length))
-        timers.push(setTimeout(() => enough.abort(), graceMs));
       if (answer !== null && answer.kind !== 'waiting') return answer;
       await wait(backoffMs(round, 100, 500), signal).catch(() => undefined);
     }
     return { kind: 'waiting' };
   };
   const answers = await Promise.all(
-    keys.map(async (key) => ({ key: unhex(key)!, answer: await answerOf(key) })),
+    keys.map(async (key) => {
+      const answer = await answerOf(key);
+      if (--untilClear[answer.kind] === 0) timers.push(setTimeout(() => enough.abort(), graceMs));
+      return { key: unhex(key)!, answer };
+    }),
   );
   timers.forEach(clearTimeout);
   return answers;

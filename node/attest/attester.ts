@@ -2,10 +2,10 @@
  * The part of a node that signs results for smart contracts. Consensus never waits for it.
  *
  * - The node of a client holds the *subject*, such as a receipt, in memory. It sends each validator the
- *   account's request and a random *ticket*, with which the subject can be fetched (`asking.ts`). The
+ *   account's request, which has a random *ticket* for fetching the subject (`asking.ts`). The
  *   subject never becomes a blob, so no other peer or client can ask for it, and no copy remains.
  * - A validator admits the account, fetches the subject, and signs its statement (`signing.ts`). It
- *   verifies one subject at a time, in a process with a low priority (`check.ts`).
+ *   verifies one subject at a time, in a separate process (`check.ts`).
  * - The *signer list* of an epoch is stored together with its first block. Validators sign it unasked,
  *   and all nodes fetch their signatures (`lists.ts`). `address.ts` publishes the seat's address.
  *
@@ -42,6 +42,8 @@ export type AttestSettings = {
 
 /** Each sender's messages are handled this many milliseconds apart, which bounds the cost of a flood. */
 const messagePauseMs = 10;
+/** A waiting message occupies one of the slots in which the network answers. */
+const strangerCountMax = 8;
 /** Milliseconds between rounds of the lists. The pause doubles until a new list is stored. */
 const roundMs = { first: 500, most: 600_000 };
 const introductionMs = 2_000;
@@ -90,7 +92,7 @@ export function attestPlugin(settings: AttestSettings): AttestPlugin {
         stopping.abort();
         await running;
       };
-      return { ...handlers(host, book.lists), lists: book.lists, stop };
+      return { ...handlers(host, book.lists), lists: book.lists, peerId: host.network.self, stop };
     },
   };
 }
@@ -135,16 +137,19 @@ function handlers(
     });
   };
   const sign = signHandler(host, pieceOf);
-  const subjects = subjectHolder(host, (message) => sign(message, 'this node'));
+  const subjects = subjectHolder(host, sign);
   const senders = turns();
+  let strangerCount = 0;
   return {
     collect: subjects.collect,
     answer: async (body, seat) => {
       // Peer ids cost nothing, so all peers without a seat share one quota.
-      const sender = seat ?? 'other peers';
-      await senders.exclusive(sender, () => wait(messagePauseMs));
+      if (seat === null && strangerCount === strangerCountMax) return new Uint8Array();
+      if (seat === null) strangerCount++;
+      await senders.exclusive(seat ?? 'other peers', () => wait(messagePauseMs));
+      if (seat === null) strangerCount--;
       const message = attestMessageCodec.decode(body);
-      if (message.kind === 'sign') return seatAnswerCodec.encode(await sign(message, sender));
+      if (message.kind === 'sign') return seatAnswerCodec.encode(await sign(message.request));
       if (message.kind === 'piece') return subjects.piece(message.ticket, message.index);
       const found = lists().findLast(({ list }) => list.epoch === message.epoch);
       return found === undefined ? new Uint8Array() : signedListCodec.encode(found);

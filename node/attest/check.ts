@@ -1,6 +1,6 @@
 /** Verifies a subject in a process of its own, and finds its blocks in the validator's own chain. */
 import { fork } from 'node:child_process';
-import { constants, getPriority, setPriority } from 'node:os';
+import { getCompileCacheDir } from 'node:module';
 import { extname } from 'node:path';
 import { AttestError } from '../../protocol/attest/error.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
@@ -20,7 +20,7 @@ const behindMsMax = 10_000;
 export function checkSubject(asked: SubjectCheck, signal: AbortSignal): Promise<CheckedSubject> {
   const child = fork(script, {
     execArgv: [`--max-old-space-size=${heapMebibytesMax}`],
-    env: {},
+    env: { NODE_COMPILE_CACHE: getCompileCacheDir() },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     serialization: 'advanced',
     killSignal: 'SIGKILL',
@@ -34,8 +34,6 @@ export function checkSubject(asked: SubjectCheck, signal: AbortSignal): Promise<
       );
     child.on('error', fail).once('exit', fail);
     child.once('message', (checked) => resolve(checked as CheckedSubject));
-    if (child.pid !== undefined)
-      setPriority(child.pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
     child.send(asked);
   }).finally(() => child.kill('SIGKILL'));
 }

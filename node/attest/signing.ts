@@ -14,72 +14,67 @@ import type { SeatAnswer } from '../api-schema/routes/attestations.ts';
 import { limit, wait } from '../base/async.ts';
 import { checkOwnChain, checkSubject } from './check.ts';
 import type { CheckedSubject } from './check-child.ts';
-import { type AttestHost, pieceBytes, refusal, type SignMessage } from './wire.ts';
+import { type AttestHost, pieceBytes, refusal } from './wire.ts';
 
-/** Requests in progress, each with its subject in memory: in total, and from one sender. */
-const openCountMax = 12;
-const senderCountMax = 2;
-/** Under `anybody`: the statements for one job, and the pause before each row that an open request waits. */
-const jobStatementCountMax = 4;
+/** Requests in progress, each with its subject in memory, for each {@link RequestClass}. */
+const openCountMax = 4;
+/** Under `anybody`: the requests for one job in an hour, and the pause before each row. */
+const jobRequestCountMax = 4;
+const hourMs = 3_600_000;
 const rowPauseMs = 2_000;
 const rememberedCountMax = 4_096;
 const fetchMsMax = 15 * 60_000;
 
+/** Accounts cost next to nothing, and jobs little, so neither may take the places of a higher class. */
+type RequestClass = 'listed' | 'job' | 'row';
+
 export type SubjectSource = (
-  message: SignMessage,
+  request: AttestRequest,
   index: number,
   signal: AbortSignal,
 ) => Promise<Uint8Array>;
 
-/** @param sender - The key of the seat that sent the message. All other peers count as one sender. */
-export type SignHandler = (message: SignMessage, sender: string) => Promise<SeatAnswer>;
-
+/** The account has signed every field, so it does not matter which peer delivers or replays a request. */
 export function signHandler(
   host: AttestHost,
   pieceOf: SubjectSource,
   check = checkSubject,
-): SignHandler {
+): (request: AttestRequest) => Promise<SeatAnswer> {
   const { node, accounts, signal } = host;
   const { genesis, network } = node.rules;
-  const open = new Set<{ readonly sender: string; readonly account: string }>();
-  /** By attempt, so that a peer that replays a request with a false holder spoils only its own attempt. */
+  /** By account. Each has one request at a time, so the order of arrival is fair. */
+  const open = new Map<string, RequestClass>();
   const answers = recent<SeatAnswer>(rememberedCountMax);
-  /** By request, which includes the account. No account learns anything from the request of another. */
+  /** By account and subject. No account learns anything from the request of another. */
   const checks = recent<CheckedSubject>(rememberedCountMax);
-  const statementCounts = recent<number>(rememberedCountMax);
-  // With few open requests for each sender, the order of arrival is fair.
+  const jobRequests = recent<number>(rememberedCountMax);
   const inTurn = limit(1);
 
-  const checked = async (message: SignMessage): Promise<CheckedSubject> => {
-    const { account, job } = message.request;
-    const id = hex(account) + hex(attestRequestMessage(network, message.request));
-    const known = checks.get(id);
-    if (known !== undefined) return known;
-    const isListed = accounts.includes(hex(account));
-    const countStatement = (step: number): void => {
-      if (isListed || job === null) return;
-      const count = statementCounts.get(hex(job)) ?? 0;
-      if (count >= jobStatementCountMax)
-        throw new AttestError(
-          'ATTEST_ACCOUNT',
-          `the job has had its ${jobStatementCountMax} statements`,
-        );
-      statementCounts.set(hex(job), count + step);
-    };
-    countStatement(0);
-    if (!isListed && job === null) await wait(rowPauseMs, signal);
-    const subject = await fetchSubject(message, pieceOf, signal);
-    return inTurn(signal, async () => {
-      if (checks.get(id) === undefined) {
-        countStatement(1);
-        checks.set(id, await check({ subject, job, genesis }, signal));
-      }
-      return checks.get(id)!;
-    });
+  const countRequest = (job: Uint8Array): void => {
+    const key = `${hex(job)} ${Math.floor(node.state().final.header.timeMs / hourMs)}`;
+    const count = jobRequests.get(key) ?? 0;
+    if (count === jobRequestCountMax)
+      throw new AttestError(
+        'ATTEST_ACCOUNT',
+        `the job has had its ${count} requests for this hour`,
+      );
+    jobRequests.set(key, count + 1);
   };
 
-  const signed = async (message: SignMessage): Promise<SeatAnswer> => {
-    const found = await checked(message);
+  const checked = async (request: AttestRequest, kind: RequestClass): Promise<CheckedSubject> => {
+    const { account, job } = request;
+    const id = `${hex(account)} ${hex(request.subject)} ${job && hex(job)}`;
+    const known = checks.get(id);
+    if (known !== undefined) return known;
+    if (kind === 'job') countRequest(job!);
+    if (kind === 'row') await wait(rowPauseMs, signal);
+    const subject = await fetchSubject(request, pieceOf, signal);
+    const found = await inTurn(signal, () => check({ subject, job, genesis }, signal));
+    checks.set(id, found);
+    return found;
+  };
+
+  const signed = async (found: CheckedSubject): Promise<SeatAnswer> => {
     if ('code' in found) return refusal(found.code, found.reason);
     await checkOwnChain(host, found);
     const { keys, evm } = host.signer!;
@@ -91,22 +86,19 @@ export function signHandler(
     return { kind: 'signed', signatures };
   };
 
-  return async (message, sender) => {
-    const reason = await whyNotAdmitted(host, message.request);
+  return async (request) => {
+    const reason = await whyNotAdmitted(host, request);
     if (reason !== null) return refusal('ATTEST_ACCOUNT', reason);
-    const attempt = `${hex(message.request.signature)} ${hex(message.ticket)} ${message.holder}`;
+    const attempt = hex(request.signature);
     const known = answers.get(attempt);
     if (known !== undefined) return known;
-    const entry = { sender, account: hex(message.request.account) };
-    const own = [...open].filter((one) => one.sender === sender);
-    if (
-      open.size < openCountMax &&
-      own.length < senderCountMax &&
-      own.every(({ account }) => account !== entry.account)
-    ) {
-      open.add(entry);
-      answers.set(attempt, { kind: 'waiting' });
-      void signed(message)
+    const account = hex(request.account);
+    const kind = accounts.includes(account) ? 'listed' : request.job === null ? 'row' : 'job';
+    const openCount = [...open.values()].filter((one) => one === kind).length;
+    if (openCount < openCountMax && !open.has(account)) {
+      open.set(account, kind);
+      void checked(request, kind)
+        .then(signed)
         .catch((error: unknown) =>
           error instanceof AttestError
             ? refusal(error.code, error.message)
@@ -114,7 +106,7 @@ export function signHandler(
         )
         .then((answer) => {
           answers.set(attempt, answer);
-          open.delete(entry);
+          open.delete(account);
         });
     }
     return { kind: 'waiting' };
@@ -146,7 +138,7 @@ async function whyNotAdmitted(
 }
 
 async function fetchSubject(
-  message: SignMessage,
+  request: AttestRequest,
   pieceOf: SubjectSource,
   stopped: AbortSignal,
 ): Promise<Uint8Array> {
@@ -154,10 +146,10 @@ async function fetchSubject(
   const pieces: Uint8Array[] = [];
   const hash = createHash('sha256');
   do {
-    pieces.push(await pieceOf(message, pieces.length, signal));
+    pieces.push(await pieceOf(request, pieces.length, signal));
     hash.update(pieces.at(-1)!);
   } while (pieces.at(-1)!.length === pieceBytes && pieces.length * pieceBytes < subjectBytesMax);
-  if (!sameBytes(hash.digest(), message.request.subject))
+  if (!sameBytes(hash.digest(), request.subject))
     throw new AttestError(
       'ATTEST_UNAVAILABLE',
       'it did not receive the file that the account signed',

@@ -1,9 +1,9 @@
 /** The messages of the stream `attest`, and what the parts of this folder share. */
-import { attestRequestShape } from '../../protocol/attest/formats.ts';
+import { attestRequestShape, ticketBytes } from '../../protocol/attest/formats.ts';
 import type { EvmSigner } from '../../protocol/attest/signatures.ts';
 import type { Hex } from '../../protocol/bytes.ts';
-import { type CodecOf, codec } from '../../protocol/codec/codec.ts';
-import { fixedBytes, struct, text, uint, union } from '../../protocol/codec/schema.ts';
+import { codec } from '../../protocol/codec/codec.ts';
+import { fixedBytes, struct, uint, union } from '../../protocol/codec/schema.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
 import {
@@ -15,24 +15,21 @@ import type { Network, Store } from '../base/interfaces.ts';
 import { plainText } from '../base/text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
-export const ticketBytes = 32;
 /** A subject is sent in pieces of this size, which a relay forwards. The last one is shorter. */
 export const pieceBytes = blobBlockBytes;
 
-const ticket = fixedBytes(ticketBytes);
 const number = uint(Number.MAX_SAFE_INTEGER);
 
 export const attestMessageCodec = codec(
   'attest message',
   512,
   union({
-    /** Repeated until the answer is no longer `waiting`. The peer `holder` has the subject. */
-    sign: struct({ request: attestRequestShape, holder: text(128), ticket }),
-    piece: struct({ ticket, index: number }),
+    /** Repeated until the answer is no longer `waiting`. */
+    sign: struct({ request: attestRequestShape }),
+    piece: struct({ ticket: fixedBytes(ticketBytes), index: number }),
     list: struct({ epoch: number }),
   }),
 );
-export type SignMessage = Extract<CodecOf<typeof attestMessageCodec>, { kind: 'sign' }>;
 
 export const seatAnswerCodec = codec(
   'answer of a validator',

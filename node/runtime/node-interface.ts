@@ -81,6 +81,7 @@ export type TransactionStatus = {
 
 /** The part of a node that signs results for contracts (`node/attest/`). */
 export type Attester = {
+  readonly peerId: string;
   /** Asks all validators to sign. Their answers are not checked. */
   readonly collect: (body: AttestBody, signal: AbortSignal) => Promise<SeatAnswers>;
   /** Oldest first. */

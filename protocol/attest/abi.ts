@@ -1,6 +1,6 @@
 /** Encodes rows as Solidity's `abi.encode` does. A cell that does not fit exactly is refused. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { concatBytes, hex, joinBytes, unhex, utf8 } from '../bytes.ts';
+import { concatBytes, hex, joinBytes, utf8 } from '../bytes.ts';
 import { AttestError } from './error.ts';
 
 /** Bytes as Ethereum's tools write them. */
@@ -27,11 +27,10 @@ const wordBytes = 32;
 export function abiWord(value: bigint | number | Uint8Array): Uint8Array {
   if (value instanceof Uint8Array)
     return concatBytes(new Uint8Array(wordBytes - value.length), value);
-  return unhex(
-    BigInt.asUintN(256, BigInt(value))
-      .toString(16)
-      .padStart(2 * wordBytes, '0'),
-  )!;
+  const word = new Uint8Array(wordBytes);
+  let rest = BigInt.asUintN(8 * wordBytes, BigInt(value));
+  for (let at = wordBytes - 1; rest > 0n; at--, rest >>= 8n) word[at] = Number(rest & 255n);
+  return word;
 }
 
 export function abiBytes(bytes: Uint8Array): AbiPart {

@@ -1,5 +1,3 @@
-/** The encodings of statements, signer lists, requests and attestation files. */
-import { concatBytes } from '../bytes.ts';
 import { codec } from '../codec/codec.ts';
 import {
   bytesUpTo,
@@ -88,21 +86,36 @@ export const subjectCodec = codec(
   headsMax,
 );
 
-export const attestRequestShape = struct({
+export const ticketBytes = 32;
+export const holderShape = text(128);
+
+const requestFields = {
   account: fixedBytes(publicKeyBytes),
   /** The SHA-256 of the encoded subject. */
   subject: digest,
   /** The last job of the query; null for a row. */
   job: nullable(digest),
+  /** The peer id of the node that has the subject, and the secret for which it sends it. */
+  holder: holderShape,
+  ticket: fixedBytes(ticketBytes),
+};
+const unsignedCodec = codec('attest request', 512, struct(requestFields));
+
+export const attestRequestShape = struct({
+  ...requestFields,
   signature: fixedBytes(signatureBytes),
 });
 export type AttestRequest = ShapeOf<typeof attestRequestShape>;
 
 export function attestRequestMessage(
   network: Uint8Array,
-  { subject, job }: Pick<AttestRequest, 'subject' | 'job'>,
+  { account, subject, job, holder, ticket }: Omit<AttestRequest, 'signature'>,
 ): Uint8Array {
-  return signedMessage('attest', network, job === null ? subject : concatBytes(subject, job));
+  return signedMessage(
+    'attest',
+    network,
+    unsignedCodec.encode({ account, subject, job, holder, ticket }),
+  );
 }
 
 export const seatSignaturesShape = struct({

@@ -2,6 +2,7 @@
 import { z } from '@hono/zod-openapi';
 import {
   attestRequestShape,
+  holderShape,
   seatSignaturesShape,
   signedListShape,
   subjectBytesMax,
@@ -51,9 +52,10 @@ export type SeatAnswers = CodecOf<typeof seatAnswersCodec>;
 export const signedListsCodec = codec(
   'signer lists',
   responseBytesMax,
-  list(signedListShape, 65_536),
+  struct({ lists: list(signedListShape, 65_536), peerId: holderShape }),
   responseHeadsMax,
 );
+export type NodeLists = CodecOf<typeof signedListsCodec>;
 
 export const attestationDeclarations = {
   attest: {
@@ -76,7 +78,11 @@ export const attestationDeclarations = {
         .optional(),
     }),
     answers: {
-      200: { description: 'The lists with their signatures, oldest first.', content: cborContent },
+      200: {
+        description:
+          'The lists with their signatures, oldest first, and the peer id to name in a request.',
+        content: cborContent,
+      },
     },
     problems: [404],
   },

@@ -15,7 +15,7 @@ export const attestOptions = {
   adversary: {
     kind: 'text',
     placeholder: 'SHARE',
-    describe: 'Share of colluding validators that the result must tolerate. Default: 0.2.',
+    describe: 'Share of colluding validators to tolerate. Default: that of the job or table.',
   },
   input: {
     kind: 'inputs',

@@ -41,7 +41,7 @@ import { collectSignatures, validSignatures } from './collect.ts';
 import { checkStatement, readAttestation } from './file.ts';
 import { commaList } from './ids.ts';
 import { itemLists } from './item-lists.ts';
-import { ageWarnings, fetchLists, type SignersOptions } from './signers.ts';
+import { fetchLists, listWarnings, type SignersOptions } from './signers.ts';
 import { attestPolicy, type DerivedStatement, deriveStatement } from './statement.ts';
 
 export type AttestTerms = SignersOptions & {
@@ -81,18 +81,17 @@ export async function makeAttestation(
   verify: ProofVerifier,
 ): Promise<Attestation> {
   const earlier = fileKindOf(bytes) === 'attestation' ? decoded(bytes) : undefined;
-  const asked: Omit<AttestSubject, 'items'> = {
+  const asked: Omit<AttestSubject, 'items' | 'adversary'> = {
     proof: earlier?.subject.proof ?? bytes,
     abi: commaList(terms.abi ?? earlier?.subject.abi ?? []),
     fields: commaList(terms.fields ?? earlier?.subject.fields ?? []),
-    adversary: terms.adversary ?? earlier?.subject.adversary ?? '1/5',
   };
   if (asked.abi.map(abiType).length === 0)
     throw new AttestError('ATTEST_TERMS', 'the Solidity types of the columns are missing');
   if (asked.proof.length > subjectBytesMax)
     throw new AttestError('ATTEST_KIND', `the file has more than ${subjectBytesMax} bytes`);
   checkAttestable(asked.proof);
-  const [genesis, lists] = await Promise.all([
+  const [genesis, { lists, peerId }] = await Promise.all([
     terms.node.genesis({ signal: terms.signal }),
     fetchLists(terms),
   ]);
@@ -100,7 +99,11 @@ export async function makeAttestation(
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   const trust = checkpointOf(genesis, attestPolicy);
   const report = await verify(asked.proof, trust);
-  const subject = { ...asked, items: earlier?.subject.items ?? (await itemLists(report, terms)) };
+  const subject = {
+    ...asked,
+    adversary: terms.adversary ?? earlier?.subject.adversary ?? ownAdversary(report),
+    items: earlier?.subject.items ?? (await itemLists(report, terms)),
+  };
   // The caller's copies can add cautions that the validators do not see. Those are only passed on.
   const hasCopies =
     report.verdict === 'verified' && report.dependencies.some(({ status }) => status === 'same');
@@ -119,11 +122,12 @@ export async function makeAttestation(
   };
   const signatures = await collectSignatures(unsigned, trust.network, {
     ...terms,
+    holder: peerId,
     keys: terms.keys ?? devAccount(0),
   });
   const warnings = [
     ...(hasCopies ? report.warnings : []),
-    ...ageWarnings(lists, terms.epoch, genesis.epochMs),
+    ...listWarnings(lists, terms.epoch, genesis),
   ];
   return { ...presented({ ...unsigned, signatures }, trust.network, derived), warnings };
 }
@@ -147,6 +151,14 @@ export async function loadAttestation(
     trust.network,
     derived,
   );
+}
+
+function ownAdversary(report: VerifyReport): AdversaryName {
+  if (report.kind === 'table-proof' && report.proved?.kind === 'row')
+    return report.proved.head.adversary;
+  const isQuery = report.kind === 'receipt' || report.kind === 'staged';
+  // A file without a job is refused later, with its reason.
+  return (isQuery && report.audit.job?.adversary) || 'max';
 }
 
 function decoded(bytes: Uint8Array): AttestationFile {

@@ -5,6 +5,7 @@ import {
   attestRequestMessage,
   type SeatSignatures,
   subjectCodec,
+  ticketBytes,
 } from '../../../protocol/attest/formats.ts';
 import { envelopeMessage, statementDigest } from '../../../protocol/attest/messages.ts';
 import { isEvmSignature, signedCount, signerQuorum } from '../../../protocol/attest/signatures.ts';
@@ -24,8 +25,9 @@ import { transportOf } from '../http/transport.ts';
 import { fileKindOf } from '../verify/kinds.ts';
 import type { SignersOptions } from './signers.ts';
 
-/** How often the request is sent while validators are still receiving or verifying the file. */
-const attemptCountMax = 4;
+/** The request is repeated while validators are still receiving or verifying the file. */
+const attemptCountMax = 100;
+const attemptsMsMax = 15 * 60_000;
 
 export function validSignatures(
   network: Uint8Array,
@@ -45,25 +47,30 @@ export function validSignatures(
 export async function collectSignatures(
   file: AttestationFile,
   network: Uint8Array,
-  { node, signal, keys }: SignersOptions & { readonly keys: Signer },
+  {
+    node,
+    signal,
+    keys,
+    holder,
+  }: SignersOptions & { readonly keys: Signer; readonly holder: string },
 ): Promise<readonly SeatSignatures[]> {
   const { statement, list } = file;
   const subject = subjectCodec.encode(file.subject);
   const asked = {
+    account: keys.publicKey,
+    holder,
+    ticket: crypto.getRandomValues(new Uint8Array(ticketBytes)),
     subject: sha256(subject),
     job: fileKindOf(file.subject.proof) === 'table-proof' ? null : statement.source,
   };
-  const request = {
-    ...asked,
-    account: keys.publicKey,
-    signature: keys.sign(attestRequestMessage(network, asked)),
-  };
+  const request = { ...asked, signature: keys.sign(attestRequestMessage(network, asked)) };
   const post = {
     body: attestBodyCodec.encode({ request, subject }),
     answerMs: collectMsMax + 30_000,
   };
   const signed = new Map(validSignatures(network, file).map((one) => [hex(one.key), one]));
   const needed = signerQuorum(list.signers.length);
+  const endMs = performance.now() + attemptsMsMax;
   for (let attempt = 1; ; attempt++) {
     const answers = seatAnswersCodec.decode(
       await download(transportOf(node), routes.attest, post, seatAnswersCodec.bytesMax, { signal }),
@@ -80,7 +87,8 @@ export async function collectSignatures(
     if (count >= needed) return [...signed.values()];
     const others = answers.filter(({ key }) => !signed.has(hex(key)));
     const waiting = others.filter(({ answer }) => answer.kind === 'waiting').length;
-    if (attempt < attemptCountMax && count + waiting >= needed) continue;
+    if (attempt < attemptCountMax && performance.now() < endMs && count + waiting >= needed)
+      continue;
     const reasons = [...Map.groupBy(others, ({ answer }) => answerText(answer))].map(
       ([reason, seats]) =>
         `\n  ${seats.map(({ key }) => hex(key).slice(0, 12)).join(', ')}: ${reason}`,

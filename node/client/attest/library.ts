@@ -11,7 +11,7 @@ type FileBytes = Parameters<typeof verify>[0];
 /** The options of {@link attest}. A staged query needs `input` once the network has deleted its data. */
 export type AttestOptions = AttestTerms &
   Pick<VerifyOptions, 'input' | 'table' | 'rows' | 'executor'> & {
-    /** The share of colluding validators that the result must tolerate. Default: 0.2. */
+    /** The share of colluding validators that the result must tolerate. Default: that of the job or table. */
     readonly adversary?: CallOptions['adversary'];
   };
 

@@ -4,9 +4,9 @@ import { AttestError } from '../../../protocol/attest/error.ts';
 import type { SignedList } from '../../../protocol/attest/formats.ts';
 import { signersDigest, updateCall } from '../../../protocol/attest/messages.ts';
 import { isEvmSignature } from '../../../protocol/attest/signatures.ts';
-import { updatePath } from '../../../protocol/attest/signer-list.ts';
-import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { signedListsCodec } from '../../api-schema/routes/attestations.ts';
+import { isSet, updatePath } from '../../../protocol/attest/signer-list.ts';
+import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
+import { type NodeLists, signedListsCodec } from '../../api-schema/routes/attestations.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { isNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
@@ -14,7 +14,13 @@ import { download } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
 
 const daySeconds = 86_400;
-const defaultLifetime = 14 * daySeconds;
+
+const epochSeconds = ({ epochMs }: Genesis): number => (epochMs ? epochMs / 1_000 : daySeconds);
+
+/** Each epoch has only one list, so a list must outlast a few epochs. */
+export function suggestedLifetime(genesis: Genesis): number {
+  return Math.ceil(Math.max(14 * daySeconds, 3 * epochSeconds(genesis)));
+}
 
 /** The options of {@link attestSigners}. */
 export type SignersOptions = {
@@ -38,11 +44,7 @@ export type ContractSigners = {
 };
 
 /** The first list has the contract's signers. @throws AttestError ATTEST_NO_SIGNERS */
-export async function fetchLists({
-  node,
-  epoch,
-  signal,
-}: SignersOptions): Promise<readonly SignedList[]> {
+export async function fetchLists({ node, epoch, signal }: SignersOptions): Promise<NodeLists> {
   const bytes = await download(
     transportOf(node),
     routes.signerLists,
@@ -57,8 +59,8 @@ export async function fetchLists({
         )
       : error;
   });
-  const lists = signedListsCodec.decode(bytes);
-  if (lists.length > 0 && lists.at(-1)!.list.epoch >= (epoch ?? 0)) return lists;
+  const { lists, peerId } = signedListsCodec.decode(bytes);
+  if (lists.length > 0 && lists.at(-1)!.list.epoch >= (epoch ?? 0)) return { lists, peerId };
   throw new AttestError(
     'ATTEST_NO_SIGNERS',
     `this node has no list of signers${epoch === undefined ? '' : ` for epoch ${epoch}`}`,
@@ -67,7 +69,7 @@ export async function fetchLists({
 
 export async function contractSigners(options: SignersOptions): Promise<ContractSigners> {
   const { node, signal } = options;
-  const [genesis, lists] = await Promise.all([node.genesis({ signal }), fetchLists(options)]);
+  const [genesis, { lists }] = await Promise.all([node.genesis({ signal }), fetchLists(options)]);
   const network = networkId(genesis);
   const latest = lists.at(-1)!.list;
   const { epoch = latest.epoch } = options;
@@ -77,7 +79,7 @@ export async function contractSigners(options: SignersOptions): Promise<Contract
   }));
   const path = updatePath(lists[0]!.list.signers, later);
   const reached = path.at(-1)?.list.epoch ?? epoch;
-  const warnings = [...ageWarnings(lists, epoch, genesis.epochMs)];
+  const warnings = [...listWarnings(lists, epoch, genesis)];
   if (reached < latest.epoch)
     warnings.push(
       `the contract cannot get beyond epoch ${reached}, because this node has too few signatures for the later lists; try again, or ask another node`,
@@ -86,7 +88,7 @@ export async function contractSigners(options: SignersOptions): Promise<Contract
     network: evmHex(network),
     ...latest,
     signers: latest.signers.map(evmHex),
-    lifetime: defaultLifetime,
+    lifetime: suggestedLifetime(genesis),
     updates: path.map(({ list, packed }) => ({
       epoch: list.epoch,
       calldata: evmHex(updateCall(list, packed)),
@@ -95,18 +97,25 @@ export async function contractSigners(options: SignersOptions): Promise<Contract
   };
 }
 
-/** Nodes drop unchanged lists, so the time of the contract's list is estimated from an earlier one. */
-export function ageWarnings(
+/** Warns about the two ways in which a contract can stop working permanently. */
+export function listWarnings(
   lists: readonly SignedList[],
   epoch: number | undefined,
-  epochMs: number | undefined,
+  genesis: Genesis,
+  nowMs = Date.now(),
 ): readonly string[] {
   const { list } = lists[0]!;
-  const time =
-    list.time + ((epoch ?? list.epoch) - list.epoch) * (epochMs ? epochMs / 1_000 : daySeconds);
-  const age = Date.now() / 1_000 - time;
-  if (age < defaultLifetime / 2) return [];
+  // Nodes drop unchanged lists, so the time of the contract's list is estimated from an earlier one.
+  const age =
+    nowMs / 1_000 - list.time - ((epoch ?? list.epoch) - list.epoch) * epochSeconds(genesis);
+  const lifetime = suggestedLifetime(genesis);
+  const days = (seconds: number): number => Math.floor(seconds / daySeconds);
+  const { signers } = lists.at(-1)!.list;
+  const setCount = signers.filter(isSet).length;
   return [
-    `the contract's list of signers is about ${Math.floor(age / daySeconds)} days old; without an update it expires permanently, by default after 14 days`,
-  ];
+    age >= lifetime / 2 &&
+      `the contract's list of signers is about ${days(age)} days old; without an update it expires permanently, by default after ${days(lifetime)} days`,
+    setCount < signers.length &&
+      `only ${setCount} of ${signers.length} validators have published an address; a contract stops working permanently if a third of its list cannot sign, so ask the others to turn on attest_for`,
+  ].flatMap((warning) => warning || []);
 }

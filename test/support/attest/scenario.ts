@@ -1,4 +1,5 @@
 /** Follows the guide to contracts on a closed network of validator processes with private keys. */
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -13,6 +14,7 @@ import { type EvmHex, evmHex } from '../../../protocol/attest/abi.ts';
 import type { AttestedResult } from '../../../protocol/attest/messages.ts';
 import { evmSigner } from '../../../protocol/attest/signatures.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
+import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
@@ -247,7 +249,7 @@ function postdated(proof: Uint8Array, seeds: readonly Uint8Array[]): Uint8Array 
   } as const;
   const votes = state.votes.map(({ seat }) => ({
     seat,
-    signature: nativeKeys(seeds[seat]!).sign(voteMessage(final.network, subject, seat)),
+    signature: nativeKeys(seeds[seat]!).sign(voteMessage(final.network as Digest, subject, seat)),
   }));
   return tableProofCodec.encode({
     ...file,

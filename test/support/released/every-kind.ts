@@ -2,7 +2,11 @@
 import type { FileKind } from '../../../node/client/index.ts';
 import { released3, released4 } from './stored-files.ts';
 
-export const everyKind: Record<FileKind, readonly [typeof released3, file: string]> = {
+/** An attestation gets the report of the file inside it. */
+export const everyKind: Record<
+  Exclude<FileKind, 'attestation'>,
+  readonly [typeof released3, file: string]
+> = {
   receipt: [released3, 'early.receipt'],
   bundle: [released3, 'orders.receipts'],
   staged: [released4, 'join.receipt'],
