@@ -23,3 +23,12 @@ test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])(
     expect(seeds.some((seed) => tryQuery(program, linked, seed, twin).fault !== null)).toBe(true);
   },
 );
+
+test('codes and JSON fields differ from SQLite without the corrections', async () => {
+  const others = linkedTables(drawing(1));
+  const engine = await openEngine(others);
+  for (const seed of [1_256, 1_349, 1_937]) {
+    expect(tryQuery(engine, others, seed).fault).toBeNull();
+    expect(tryQuery(engine, others, seed, { lacksCorrections: true }).fault).not.toBeNull();
+  }
+});

@@ -2,12 +2,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedProgram } from '../../../node/executor/program.ts';
-import { currentVersions, legacyVersions } from '../../../node/sql/features.ts';
-import { lowerQuery } from '../../../node/sql/planner/lower.ts';
+import { legacyVersions } from '../../../node/sql/features.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../node/sql/planner/plan.ts';
 import type { SqlResult, SqlValue } from '../../../node/sql/result.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
+import { withCorrections } from './corrections.ts';
 import { sqliteAnswer } from './oracle.ts';
 import { type Rows, rowBytes, runItems, type Table, table } from './run-query.ts';
 
@@ -287,13 +287,6 @@ function divided(draw: Draw, rows: Rows): Uint8Array[] {
   return items.map(rowBytes);
 }
 
-/** Whether the planner reads a string such as '1' as a number, which SQLite does only beside a column. */
-export function convertsLiteral(text: string, tables: readonly Table[]): boolean {
-  const count = (query: string) =>
-    query.replace(/ as "(""|[^"])*"/g, '').match(/' ?[\d.e]+'/g)?.length ?? 0;
-  return count(lowerQuery(parseQuery(text), tables, null, currentVersions).text) < count(text);
-}
-
 export type Trial = {
   readonly text: string;
   readonly way: string;
@@ -303,13 +296,17 @@ export type Trial = {
 };
 
 /** Faults to inject, which the comparison must detect. */
-export type Twin = { readonly hasFloatSums?: boolean; readonly losesRow?: boolean };
+export type Twin = {
+  readonly hasFloatSums?: boolean;
+  readonly losesRow?: boolean;
+  readonly lacksCorrections?: boolean;
+};
 
 export function tryQuery(
   program: OpenedProgram,
   linked: readonly Table[],
   seed: number,
-  { hasFloatSums = false, losesRow = false }: Twin = {},
+  { hasFloatSums = false, losesRow = false, lacksCorrections = false }: Twin = {},
 ): Trial {
   const draw = drawing(seed);
   const input = inputTable(draw);
@@ -326,7 +323,11 @@ export function tryQuery(
     }
   const isWhole = plan(generated.text).whyWhole !== null;
   const text = isWhole ? generated.ordered : generated.text;
-  const expected = sqliteAnswer([input, ...linked], generated.ordered, !hasFloatSums);
+  const tables = [input, ...linked];
+  const reference = lacksCorrections
+    ? generated.ordered
+    : withCorrections(generated.ordered, tables);
+  const expected = sqliteAnswer(tables, reference, !hasFloatSums);
   const { parameters } = plan(text);
   const rows = input.values.slice(losesRow ? 1 : 0);
   const [first, second] = some(isWhole ? 1 : 2, () =>
@@ -340,10 +341,7 @@ export function tryQuery(
   const shown = (result: SqlResult): string =>
     JSON.stringify(result, (_, value) => (typeof value === 'bigint' ? `${value}n` : value));
   let fault: string | null = null;
-  if (
-    !isDeepStrictEqual(comparable(first!.result), comparable(expected)) &&
-    !convertsLiteral(text, [input, ...linked])
-  )
+  if (!isDeepStrictEqual(comparable(first!.result), comparable(expected)))
     fault = `${shown(first!.result)}\ninstead of\n${shown(expected)}`;
   else if (second && !sameBytes(first!.value, second.value))
     fault = 'the value depends on the division';

@@ -1,18 +1,17 @@
 // Goal: more than 20,000 generated queries in stages against SQLite, and 4,000 against a second plan.
-// Method: as in generated.test.ts, with other seeds.
+// Method: as in generated.test.ts, with other seeds. Select batches as in `-t 'nested batch 3 '`.
 import { expect, test } from 'vitest';
-import { tryMany } from './generated.ts';
+import { type QueryKind, tryMany } from './generated.ts';
 
-test.each([
-  ['flat', 9_000],
-  ['nested', 13_500],
-  ['open', 4_000],
-] as const)(
-  '%s queries with random plans and shuffled pieces',
-  async (kind, count) => {
-    const { faults, compared } = await tryMany(kind, 1_000, count);
+const batchSize = 500;
+const batches = (kind: QueryKind, count: number) =>
+  Array.from({ length: count / batchSize }, (_, at) => [kind, at + 1] as const);
+
+test.each([...batches('flat', 9_000), ...batches('nested', 13_500), ...batches('open', 4_000)])(
+  '%s batch %i with random plans and shuffled pieces',
+  async (kind, batch) => {
+    const { faults, compared } = await tryMany(kind, 1_000 + (batch - 1) * batchSize, batchSize);
     expect(faults).toEqual([]);
-    expect(compared).toBeGreaterThan(0.9 * count);
+    expect(compared).toBeGreaterThan(0.9 * batchSize);
   },
-  3_600_000,
 );

@@ -1,13 +1,7 @@
 /** Compares random plans of generated queries with `node:sqlite`, and with one another. */
 import type { SqlResult } from '../../../../node/sql/result.ts';
-import {
-  convertsLiteral,
-  drawing,
-  inputTable,
-  linkedTables,
-  mixed,
-  queryOf,
-} from '../generated.ts';
+import { withCorrections } from '../corrections.ts';
+import { drawing, inputTable, linkedTables, mixed, queryOf } from '../generated.ts';
 import { sqliteAnswer } from '../oracle.ts';
 import { runRandom, scanned } from './local.ts';
 import { nestedQuery, nestedTables } from './nested-queries.ts';
@@ -15,7 +9,7 @@ import { nestedQuery, nestedTables } from './nested-queries.ts';
 /** `flat` has rich expressions, `nested` a rich structure, and `open` no single right answer. */
 export type QueryKind = 'flat' | 'nested' | 'open';
 
-/** `rowCount` is null if the planner refuses the query, or differs from SQLite on purpose. With `losesRow`, a fault must be found. */
+/** `rowCount` is null if the planner refuses the query. With `losesRow`, a fault must be found. */
 export async function tryStages(
   kind: QueryKind,
   seed: number,
@@ -42,12 +36,12 @@ export async function tryStages(
   };
   try {
     const found = await run(Number(losesRow));
-    const expected = kind === 'open' ? await run(0) : sqliteAnswer(tables, ordered);
+    const reference = kind === 'flat' ? withCorrections(ordered, tables) : ordered;
+    const expected = kind === 'open' ? await run(0) : sqliteAnswer(tables, reference);
     const fault =
       shown(found) === shown(expected)
         ? null
         : `${kind} ${seed}: ${text}\n${shown(found)}\ninstead of\n${shown(expected)}`;
-    if (fault !== null && convertsLiteral(text, tables)) return { rowCount: null, fault: null };
     return { rowCount: found.rows.length, fault };
   } catch (error) {
     // Some queries compare strings with numbers, and some plans have more than 100 stages.
