@@ -83,6 +83,14 @@ test.each([
   expect((await arrayOf(stored())).map(({ value }) => value)).toEqual(texts.map((x) => ({ x })));
 });
 
+test('a text cell with a huge exponent stays a string, also after numbers of a similar shape', async () => {
+  const texts = ['0e999', '0e999999999', '1e999', '1e999999999'];
+  for (const cells of [texts, texts.toReversed()])
+    expect((await select('x', column(...cells))).rows.flat().sort()).toEqual(texts);
+  const asReals = select('x', column(...texts), { types: { x: 'real' } });
+  expect(await outcomeOf(asReals)).toMatch(/^SQL_CELL .*"0e999999999"/);
+});
+
 test('amounts in text cells are numbers, with a warning', async () => {
   const { text, notes } = await select('max(x)', column(1, '9.50', '10.25'));
   expect([text, ...notes]).toEqual(['10.25', expect.stringMatching(/Orders!B3 .*text cell/)]);

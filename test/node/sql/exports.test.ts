@@ -196,6 +196,20 @@ test.each([
     }
 });
 
+test.each([
+  ['v', '0.500000'],
+  ['v::decimal(9, 1)', '0.5'],
+])('among strings, the exported decimal %s is %s, as in DuckDB', async (what, expected) => {
+  const a = parquet(await ask(`select ${what} as v from 'a'`, { a: 'v\n0.5\n' }));
+  const path = join(folder, `${expected}.parquet`);
+  writeFileSync(path, a);
+  const { rows } = await queryFiles('select v from t', { t: { a, b: 'v\nlow\nhigh\n' } });
+  expect(rows.flat()).toEqual([expected, 'high', 'low']);
+  expect(await duckdb.ask(`from '${path}' union all values ('low'), ('high') order by 1`)).toEqual(
+    rows,
+  );
+});
+
 test('an empty export does not impose its types on another file', async () => {
   const empty = parquet(await ask("select n as v from 'a.csv' where n > 9", days));
   expect(valuesOf(await queryFiles('select v from t', { t: { empty, other: 'v\n007\n' } }))).toBe(
