@@ -5,7 +5,7 @@ import { CellCounter } from './cell-counter.ts';
 import { nestingsOf } from './nested.ts';
 import type { ColumnType } from './options.ts';
 import { emptyString, escapeCell } from './rows.ts';
-import type { CellWriter } from './source.ts';
+import type { CellWriter, StoredType } from './source.ts';
 import { type CellTally, cellKinds, isNumeric } from './tally.ts';
 
 const scratch = new Uint8Array(65);
@@ -66,6 +66,7 @@ export class TallyingWriter implements CellWriter {
   /** Whether an earlier text cell is another spelling of this number: 1.1 and 1.10, or 1000 and 1E3. */
   #collides(text: string): boolean {
     if (!/^\d+([.e]\d+)?$/i.test(text)) return false;
+    // `readNumber` has limited the exponent to three digits.
     // The point stays in the key, because 5 beside 5.00 is an amount.
     const key = text.includes('.')
       ? text.replace(/0+$/, '')
@@ -120,6 +121,10 @@ export class TallyingWriter implements CellWriter {
 
   exported(type: ColumnType): void {
     this.#tally.note(`exported-${type}`, type);
+  }
+
+  stored(type: StoredType, name: string): void {
+    this.#tally.note(type, name);
   }
 
   unreadable(reason: string): void {

@@ -86,7 +86,7 @@ function refusalOf(
   if (type === 'text') return textRefusal(column, demand, handled);
   if (demand === 'zoneless')
     return remark(
-      column.evidence.examples.offset,
+      column.evidence.examples.offset ?? column.evidence.examples.storedInstant,
       'which DuckDB writes in the time zone of its session: use strftime() for UTC',
     );
   if (demand === 'spelling' && isNumeric(type))

@@ -59,3 +59,10 @@ export async function* cutItems(rows: RowChunks): RowChunks {
   }
   if (heldBytes > 0) yield joinBytes(held);
 }
+
+/** Node's own search is many times faster than that of typed arrays. */
+export function hasByte(bytes: Uint8Array, byte: number): boolean {
+  return (globalThis.Buffer?.from(bytes.buffer, bytes.byteOffset, bytes.length) ?? bytes).includes(
+    byte,
+  );
+}

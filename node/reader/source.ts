@@ -4,6 +4,9 @@ import type { ColumnType } from './options.ts';
 /** Chunks that consist of complete rows, in the format of `rows.ts`. */
 export type RowChunks = AsyncGenerator<Uint8Array, void, undefined>;
 
+/** Types that cells do not show: a narrow float, a string, an instant, or a nested type that JSON lacks. */
+export type StoredType = 'storedFloat' | 'storedString' | 'storedInstant' | 'storedInJson';
+
 /** Counts the values of one column, and returns each as a cell of a row. NULL is the empty cell. */
 export type CellWriter = {
   /** The index of the column in a row. */
@@ -21,6 +24,8 @@ export type CellWriter = {
   boolean(value: boolean): string;
   /** Records the type that an export declares for the column. */
   exported(type: ColumnType): void;
+  /** Records a type of the file's schema, with its name there. It decides only messages. */
+  stored(type: StoredType, name: string): void;
   /**
    * Marks a column whose cells cannot be read and are left NULL. Using the column is refused.
    * @param reason - Completes the sentence 'the column "x" of FILE …', and says what to do.

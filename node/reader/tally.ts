@@ -7,6 +7,7 @@ import { infiniteWord, likelyMissingWord, missingWord, readBoolean } from './cel
 import type { Nesting } from './nested.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
 import { unescapeCell } from './rows.ts';
+import type { StoredType } from './source.ts';
 
 /** The kinds of cells, as indexes into the counts of a column. */
 export const cellKinds = { missing: 1, number: 2, moment: 3, boolean: 4, text: 5 } as const;
@@ -20,6 +21,7 @@ export type CellTrait =
   /** Any other text, and a second one that differs. */
   | ('word' | 'otherWord')
   | (Nesting | 'declaredString')
+  | StoredType
   /** The type that an export declares (`exported.ts`). */
   | `exported-${ColumnType}`
   /** A number with a fraction that the file stores as a number, so that its point is certain. */

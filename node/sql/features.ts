@@ -48,6 +48,8 @@ export type ReaderFeatures = {
   readonly nestedColumns: boolean;
   /** Keeps the types of a sheet's cells instead of reading it as CSV, and refuses HTML and XML. */
   readonly typedCells: boolean;
+  /** Warns about NUL characters, and about Parquet columns that have another type in DuckDB. */
+  readonly changedValues: boolean;
 };
 
 export const sqlVersionNumbers: readonly SqlVersion[] = [1, 2, 3];
@@ -86,9 +88,36 @@ const planners = new Map<unknown, PlannerFeatures>([
   ],
 ]);
 const readers = new Map<unknown, ReaderFeatures>([
-  [1, { typedColumns: false, projection: false, nestedColumns: false, typedCells: false }],
-  [2, { typedColumns: true, projection: true, nestedColumns: false, typedCells: false }],
-  [3, { typedColumns: true, projection: true, nestedColumns: true, typedCells: true }],
+  [
+    1,
+    {
+      typedColumns: false,
+      projection: false,
+      nestedColumns: false,
+      typedCells: false,
+      changedValues: false,
+    },
+  ],
+  [
+    2,
+    {
+      typedColumns: true,
+      projection: true,
+      nestedColumns: false,
+      typedCells: false,
+      changedValues: false,
+    },
+  ],
+  [
+    3,
+    {
+      typedColumns: true,
+      projection: true,
+      nestedColumns: true,
+      typedCells: true,
+      changedValues: true,
+    },
+  ],
 ]);
 
 /** The engine, planner and reader that were released together under one number. */

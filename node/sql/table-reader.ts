@@ -3,6 +3,7 @@
 import type { AstNode, FromClause } from 'sqlite3-parser';
 import { SqlError } from '../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
+import { changedTypeWarnings, hasNul, nulWarning } from '../reader/changed-values.ts';
 import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
@@ -79,7 +80,7 @@ export function tableReader(
   versions: SqlVersions,
   tableName = '',
 ): QueryTableReader<ColumnsOfFile> {
-  const { dialect: _, params: __, ...options } = { ...given, ...query.reading };
+  const { dialect, params: _, ...options } = { ...given, ...query.reading };
   const differing = readOptionNames.find(
     (name) => (given[name] ?? options[name]) !== options[name],
   );
@@ -102,6 +103,7 @@ export function tableReader(
           .decided()
           .map((one, at) => withNesting(inferred.has(at) ? one : withExportedType(one)))
       : table.decided();
+  const { changedValues } = readerFeatures(versions);
   let isPartial = false;
   return {
     isPartial: () => isPartial,
@@ -117,12 +119,18 @@ export function tableReader(
         typedCells: readerFeatures(versions).typedCells,
         receiver: 'query',
       });
+      let foundNul = false;
       await naming(file.path, async () => {
-        for await (const item of cutItems(rows))
+        for await (const item of cutItems(rows)) {
+          foundNul ||= changedValues && hasNul(item);
           await keep(item, columns.names.all, columns.mayGrow);
+        }
       });
       isPartial ||= columns.isPartial;
-      return { columns: columns.evidence(), notes };
+      return {
+        columns: columns.evidence(),
+        notes: foundNul ? [...notes, `${file.path}: ${nulWarning}`] : notes,
+      };
     },
     add: (file) => {
       table.add(file);
@@ -139,6 +147,7 @@ export function tableReader(
       const columns = new Map(decided().map((column) => [column.name, column]));
       return uses.flatMap(({ column, demands, literals }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
+        ...(changedValues && dialect !== 'sqlite' ? changedTypeWarnings(columns.get(column)!) : []),
         ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),
       ]);
     },

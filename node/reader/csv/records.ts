@@ -285,10 +285,3 @@ export function startsWith(text: Uint8Array, start: number, prefix: Uint8Array):
   for (let at = 0; at < prefix.length; at++) if (text[start + at] !== prefix[at]) return false;
   return true;
 }
-
-/** Node's own search is many times faster than that of typed arrays. */
-export function hasByte(bytes: Uint8Array, byte: number): boolean {
-  return (globalThis.Buffer?.from(bytes.buffer, bytes.byteOffset, bytes.length) ?? bytes).includes(
-    byte,
-  );
-}

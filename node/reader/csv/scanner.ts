@@ -7,9 +7,9 @@ import type { FileColumns } from '../columns.ts';
 import { locateCells } from '../kernel.ts';
 import { completeBytes } from '../narrow.ts';
 import type { ReadOptions } from '../options.ts';
-import { decodeText, splitRows } from '../rows.ts';
+import { decodeText, hasByte, splitRows } from '../rows.ts';
 import type { CsvHeader } from './header.ts';
-import { commentRecord, hasByte, startsWith } from './records.ts';
+import { commentRecord, startsWith } from './records.ts';
 
 const tab = 9;
 const space = 32;

@@ -17,7 +17,7 @@ import { assembleColumn } from 'hyparquet/src/assemble.js';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import type { ColumnType } from '../options.ts';
-import type { FormatContext, RowChunks, SeekableFile } from '../source.ts';
+import type { CellWriter, FormatContext, RowChunks, SeekableFile } from '../source.ts';
 import { type Field, readFooter } from './footer.ts';
 import { type Entries, LeafReader } from './leaf.ts';
 import { damaged, decoding, mebibytes, rowBytesMax, rowTooLarge, tooLarge } from './limits.ts';
@@ -54,6 +54,7 @@ export async function* parquetRows(file: SeekableFile, source: FormatContext): R
     const field = fields[at]!;
     const type = isExport && exportedTypes.get(typeOf(field.node.element));
     if (type && source.isNeeded(writer.index)) writer.exported(type);
+    if (source.isNeeded(writer.index)) noteStoredTypes(field, writer);
     if (field.problem !== null) writer.unreadable(field.problem);
     else if (source.isNeeded(writer.index))
       columns.push({ ...field, index: writer.index, cell: cellOf(field.node.element, writer) });
@@ -75,6 +76,20 @@ export async function* parquetRows(file: SeekableFile, source: FormatContext): R
         checkSize(bytes);
         yield chunk;
       }
+}
+
+function noteStoredTypes({ node, leaves }: Field, writer: CellWriter): void {
+  for (const leaf of leaves) {
+    const { element } = leaf.node;
+    const { logical_type: logical } = element;
+    const type = typeOf(element);
+    if (node.children.length > 0 || leaf.repetitionMax > 0) {
+      if (/^(DECIMAL|FLOAT|DATE|TIME|INT96)/.test(type)) writer.stored('storedInJson', type);
+    } else if (type.startsWith('FLOAT')) writer.stored('storedFloat', type);
+    else if (/^(STRING|UTF8|ENUM)$/.test(type)) writer.stored('storedString', type);
+    else if (logical && 'isAdjustedToUTC' in logical && logical.isAdjustedToUTC)
+      writer.stored('storedInstant', `${type} WITH TIME ZONE`);
+  }
 }
 
 /** The values of consecutive rows, by column. */

@@ -95,7 +95,8 @@ export function withCorrections(query: string, tables: readonly Table[]): string
       );
     const { expr, alias } = node;
     if (alias) names.set(alias.name.text, kindOf(expr, names));
-    const [written, text] = [textOf(query, expr.span), corrected(expr, node)];
+    const written = textOf(query, expr.span);
+    const text = corrected(expr, node);
     return [
       { span: expr.span, text: alias || text === written ? text : `${text} as ${quoted(written)}` },
     ];

@@ -37,6 +37,7 @@ async function recorded(
       decimal: cell('decimal'),
       real: cell('real'),
       boolean: cell('boolean'),
+      stored: () => {},
       exported: () => {},
       unreadable: (reason) => void notes.push(`${name} ${reason}`),
     };

@@ -103,6 +103,14 @@ function containing(call: DialectCall): TypedExpr {
   return lowerCall(call.args[0].element ? call : withParameters(call, 'text text'));
 }
 
+/** Fails for NUL, where SQLite's string functions would stop. */
+function character(call: DialectCall): TypedExpr {
+  const [code] = call.args;
+  if (constantOf(code) > 0) return lowerCall(call);
+  const checked = computed('integer', `cast_integer(${code.text}, 0, 1, ${0x10ffff})`);
+  return lowerCall({ ...call, args: [checked] });
+}
+
 function caselessLike({ args }: DialectCall): TypedExpr {
   const [value, pattern, sign = "''"] = args.map(asPlain);
   return truthValue(`text_like(lcase(${value}), lcase(${pattern}), ${sign})`);
@@ -167,7 +175,7 @@ const signatures: readonly Signature[] = [
   ['length len', 'sized', (call) => lowerCall({ ...call, name: 'len' })],
   ['char_length character_length strlen ascii md5', 'text'],
   ['unicode', 'text', fromTemplate('integer', 'ifnull(unicode($0), length($0) - 1)')],
-  ['chr', 'integer'],
+  ['chr', 'integer', character],
   ['reverse', 'text', text('checked_reverse($0)')],
   ['trim ltrim rtrim', 'text text?', (call) => text(`${call.name}($0, $1)`, spaces)(call)],
   ['substr substring', 'text integer integer?'],

@@ -30,6 +30,8 @@ export function jsonField(
 ): TypedExpr {
   if (!/text|json|nested|list|null/.test(strictType(json)))
     typeError(site.span, `JSON is expected, and this has the type ${strictType(json)}`);
+  if (json.literal?.includes('\\u0000'))
+    refuseAt(site, 'a JSON literal cannot have a NUL character');
   const field = `nested_respelled((${json.text}) -> (${pathOf(path, site)}))`;
   return isText ? computed('text', `nested_text(${field})`) : ofType('json', field);
 }
