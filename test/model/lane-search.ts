@@ -7,7 +7,8 @@
  *
  * - The log is dropped, because no rule reads it.
  * - The first commit of a slot that has equivocated does not distinguish states, because it cannot be opened (H8).
- * - Only slots that gave a name try to publish. The replay checks that other publications are refused (H11).
+ * - A slot names only the claim that it committed, and publishes only the claim that it named. The replay checks that
+ *   other names and publications are refused (H8, H11).
  */
 import type { Statement } from '../../protocol/job/statement.ts';
 import { sameClaim } from '../../protocol/lane/common.ts';
@@ -51,29 +52,32 @@ const honestOffers = offers(truth, 'commit', 'name', 'publish', 'timeout');
 const byzantineOffers = [
   ...honestOffers,
   ...offers(lie, 'commit', 'name', 'publish', 'lawless'),
-  ...offers({ ...truth, isProved: false }, 'commit', 'name'),
-  ...offers({ ...lie, isProved: false }, 'commit', 'name'),
+  ...offers({ ...truth, isProved: false }, 'commit', 'name', 'publish'),
+  ...offers({ ...lie, isProved: false }, 'commit', 'name', 'publish'),
 ];
 const at = { height: 1, timeMs: 0 };
 
-const moveCache = new Map<number, readonly { action: string; statement: Statement }[]>();
+/** `digest` is that of the commit to which the statement refers. */
+type Move = { action: string; statement: Statement; digest: Uint8Array };
+
+const moveCache: (readonly Move[])[] = [];
 
 function movesOf(slot: Slot, isByzantine: boolean) {
   const key = 8 * slot.wave + 2 * slot.seat + Number(isByzantine);
-  if (!moveCache.has(key)) {
-    const moves = (isByzantine ? byzantineOffers : honestOffers).map(({ kind, commit }) => ({
-      action: `wave ${slot.wave}, seat ${slot.seat}: ${kind} ${JSON.stringify(commit)}`,
-      statement: statementsOf(slot, commit)[kind],
-    }));
-    moveCache.set(key, moves);
-  }
-  return moveCache.get(key)!;
+  moveCache[key] ??= (isByzantine ? byzantineOffers : honestOffers).map(({ kind, commit }) => ({
+    action: `wave ${slot.wave}, seat ${slot.seat}: ${kind} ${JSON.stringify(commit)}`,
+    statement: statementsOf(slot, commit)[kind],
+    digest: statementsOf(slot, commit).commit.digest,
+  }));
+  return moveCache[key];
 }
 
 function* successors({ lane, byzantine }: State, rules: LaneRules): Iterable<[string, State]> {
   const fault = lane.outcome === 'open' ? null : 'finalOutcome';
   for (const slot of lane.slots)
-    for (const { action, statement } of movesOf(slot, byzantine.includes(slot.seat))) {
+    for (const { action, statement, digest } of movesOf(slot, byzantine.includes(slot.seat))) {
+      const opens = statement.kind === 'name' || statement.kind === 'publish';
+      if (opens && slot.commit !== digest) continue;
       if (statement.kind === 'publish' && slot.name === null) continue;
       const ordered = orderStatement(lane, rules, statement, anyDigest, at);
       if (!ordered.ok) continue;
@@ -109,19 +113,32 @@ function violated({ lane, byzantine, fault }: State, { perLane }: LaneRules): st
 const symbols = new Map<unknown, number>();
 
 function symbolOf(value: unknown): number {
-  if (!symbols.has(value)) symbols.set(value, symbols.size);
-  return symbols.get(value)!;
+  if (value === null) return 0;
+  return symbols.get(value) ?? symbols.set(value, symbols.size + 1).size;
 }
 
-/** One character per field. Digests are compared by identity, and a commit determines its name and proof. */
+const bits = (a: boolean, b: boolean): number => (a ? 2 : 0) + (b ? 1 : 0);
+
+/** Digests are compared by identity, and a commit determines its name and proof. All heights are equal. */
 function keyOf({ lane, byzantine, fault }: State): string {
-  const fields: unknown[] = [byzantine, fault, lane.outcome, lane.accepted];
-  for (const { claim } of lane.published) fields.push(sameClaim(claim, trueClaim));
+  const codes = [
+    symbolOf(byzantine),
+    symbolOf(fault),
+    symbolOf(lane.outcome),
+    symbolOf(lane.accepted),
+    lane.published.length,
+    lane.waves.length,
+  ];
+  for (const { claim } of lane.published) codes.push(Number(sameClaim(claim, trueClaim)));
   for (const { reopened, commitClose, closed } of lane.waves)
-    fields.push('wave', reopened, commitClose, closed);
+    codes.push((reopened ? 4 : 0) + bits(commitClose === null, closed === null));
   for (const { wave, seat, commit, abstained, equivocated, name } of lane.slots)
-    fields.push(4 * wave + seat, equivocated || commit, abstained, name === null);
-  return String.fromCharCode(...fields.map(symbolOf));
+    codes.push(
+      16 * wave + 4 * seat + bits(equivocated, name === null),
+      symbolOf(equivocated ? null : commit),
+      symbolOf(abstained),
+    );
+  return String.fromCharCode(...codes);
 }
 
 /** @param only - Ignores the other invariants. */
