@@ -6,7 +6,7 @@ module consensus {
   type Node = {
     seat: int, view: int, root: int,
     log: Set[Subject],           // its own votes after the root
-    votes: Set[(int, Subject)],  // the counted votes that can still form a certificate
+    votes: Set[(int, Subject)],  // the counted votes
     certs: Set[Subject],
     blocks: List[int],           // in the order of their announcement
     valid: Set[int],
@@ -20,7 +20,8 @@ module consensus {
   pure val QUORUM = 3
   pure def leader(view: int): int = view % 4 // one schedule that C1 allows
 
-  // Blocks 50 to 53 belong to view 5, and the body of block 53 is invalid. Block 0 is the first root.
+  // Block 0 is the first root. Blocks 50 to 54 belong to view 5. The body of block 53 is invalid,
+  // and the proposer of block 54 is not the leader.
   pure def viewOf(block: int): int = block / 10
   pure def notar(block: int): Subject = { kind: "notar", view: viewOf(block), block: block }
   pure def final(block: int): Subject = { kind: "final", view: viewOf(block), block: block }
@@ -38,19 +39,21 @@ module consensus {
   def parentOf(block: int): int = highest(ancestors.get(block))
   def extends(a: int, b: int): bool = a == b or ancestors.get(a).contains(b)
   def isValid(block: int): bool = ancestors.get(block).union(Set(block)).forall(b => b % 10 != 3)
+  def isRejected(block: int): bool = block % 10 == 4 or viewOf(parentOf(block)) >= viewOf(block) // C16
   val honest = nodes.keys()
   val sent = honest.mapBy(i => setOf(nodes.get(i).signed))
   def signers(s: Subject): Set[int] = honest.filter(i => sent.get(i).contains(s)).union(byzantine)
   val voted = honest.fold(Set(), (subjects, i) => subjects.union(sent.get(i)))
   val certified = voted.filter(s => signers(s).size() >= QUORUM)
 
-  // C10 to C14
+  pure def ignores(n: Node, s: Subject): bool = s.view <= viewOf(n.root) or n.certs.has(s.kind, s.view) // C10
+
+  // C11 to C14
   pure def adopt(n: Node, s: Subject): Node =
-    if (s.view <= viewOf(n.root) or n.certs.has(s.kind, s.view)) n
+    if (n.ignores(s)) n
     else {
       val m = { ...n, certs: n.certs.union(Set(s)), relayed: n.relayed.append(s),
-        view: highest(Set(n.view, s.view + 1)),
-        votes: n.votes.filter(v => v._2.view != s.view or v._2.kind != s.kind) }
+        view: highest(Set(n.view, s.view + 1)) }
       if (s.kind != "final") m
       else { ...m, root: s.block, certs: m.certs.filter(c => c.view >= s.view),
         log: m.log.filter(v => v.view > s.view), votes: m.votes.filter(v => v._2.view > s.view),
@@ -58,13 +61,21 @@ module consensus {
         valid: m.valid.filter(b => b == s.block or viewOf(b) > s.view) }
     }
 
-  // C5 to C8
+  // C6, C7
+  pure def tally(n: Node, seat: int, s: Subject): Node =
+    if (n.votes.filter(v => v._1 == seat and v._2.view == s.view and v._2.kind == s.kind).size() >= 2) n
+    else { ...n, votes: n.votes.union(Set((seat, s))) }
+
+  // C5, C8
   pure def count(n: Node, seat: int, s: Subject): Node = {
-    val earlier = n.votes.filter(v => v._1 == seat and v._2.view == s.view and v._2.kind == s.kind)
-    val m = { ...n, votes: n.votes.union(Set((seat, s))) }
-    if (s.view <= viewOf(n.root) or n.certs.has(s.kind, s.view) or earlier.size() >= 2) n
+    val m = n.tally(seat, s)
+    if (s.view <= viewOf(n.root)) n
     else if (m.votes.filter(v => v._2 == s).size() >= QUORUM) m.adopt(s) else m
   }
+
+  // C11, C12. A certificate's votes matter only as evidence, so the model attributes them to the other seats.
+  pure def receive(n: Node, s: Subject): Node =
+    if (n.ignores(s)) n else SEATS.exclude(Set(n.seat)).fold(n, (m, i) => m.tally(i, s)).adopt(s)
 
   pure def sign(n: Node, s: Subject): Node =
     count({ ...n, log: n.log.union(Set(s)), signed: n.signed.append(s),
@@ -85,9 +96,9 @@ module consensus {
 
   // C21, I1
   def voteNotar(n: Node): Node = {
-    val ready = n.blocks.select(b =>
-      viewOf(b) == n.view and n.valid.contains(b) and n.canExtend(parentOf(b)))
-    if (ready == [] or n.log.has("notar", n.view)) n else n.sign(notar(ready.head())).voteFinal()
+    val ready = n.blocks.select(b => viewOf(b) == n.view and not(n.log.has("notar", n.view))
+      and n.valid.contains(b) and n.canExtend(parentOf(b)))
+    if (ready == []) n else n.sign(notar(ready.head())).voteFinal()
   }
 
   // Follows every input. C21 can apply at most once for each block.
@@ -96,19 +107,20 @@ module consensus {
     if (m.valid.contains(m.root)) { ...m, applied: m.root } else m
   }
 
-  // C17, C18. Every block of the model passes C16.
-  pure def store(n: Node, block: int): Node = {
+  // C16 to C18
+  def store(n: Node, block: int): Node = {
     val isNamed = block == n.root or n.certs.contains(notar(block))
     val rivals = n.blocks.select(b => viewOf(b) == viewOf(block))
     val hasRoom = viewOf(block) > viewOf(n.root) and rivals.length() < 2
-    if (not(n.knows(block)) and (isNamed or hasRoom)) { ...n, blocks: n.blocks.append(block) } else n
+    if (isRejected(block) or n.knows(block) or not(isNamed or hasRoom)) n
+    else { ...n, blocks: n.blocks.append(block) }
   }
 
   // C19, C20
   pure def validate(n: Node, block: int): Node =
     if (n.knows(block)) { ...n, valid: n.valid.union(Set(block)) } else n
 
-  // C30. The host passes the certificates in ascending order of view.
+  // C30
   pure def boot(seat: int, root: int, signed: List[Subject], relayed: List[Subject]): Node = {
     val log = setOf(signed.select(s => s.view > viewOf(root)))
     val fresh = { seat: seat, view: viewOf(root) + 1, root: root, applied: root, signed: signed,
@@ -116,7 +128,7 @@ module consensus {
       certs: if (root == 0) Set() else setOf(relayed.select(s => s == notar(root)).append(final(root))),
       relayed: [], durable: 0 }
     val started = range(0, highest(setOf(relayed).map(s => s.view)) + 1).foldl(fresh, (n, view) =>
-      relayed.select(s => s.view == view).foldl(n, (m, s) => m.adopt(s).voteFinal()))
+      relayed.select(s => s.view == view).foldl(n, (m, s) => m.receive(s).voteFinal()))
     { ...started, relayed: relayed, durable: relayed.length() }
   }
 
@@ -138,21 +150,33 @@ module consensus {
 
   action create(block: int, parent: int): bool = all {
     not(ancestors.keys().contains(block)),
+    parent == 0 or not(isRejected(parent)),
     ancestors' = ancestors.put(block, ancestors.get(parent).union(Set(parent))),
     byzantine' = byzantine,
   }
 
-  // C24 to C26
+  // C25, C26. The block takes precedence in C21. A dropped block is never published.
+  action built(n: Node, view: int, parent: int): bool = {
+    val own = 10 * view + (if (ancestors.keys().contains(10 * view)) 1 else 0)
+    val m = { ...n, blocks: [own].concat(n.blocks) }
+    if (view < n.view or n.log.has("notar", view) or not(n.canExtend(parent))) input(Set(), k => k)
+    else all { create(own, parent), nodes' = nodes.set(n.seat, m.validate(own).sign(notar(own)).settle()) }
+  }
+
+  // C24
   action propose = {
     nondet seat = honest.filter(i => leader(nodes.get(i).view) == i).oneOf()
     val n = nodes.get(seat)
     val parents = n.valid.filter(b => n.canExtend(b))
-    val own = 10 * n.view
-    all {
-      parents != Set() and not(n.log.has("notar", n.view)),
-      create(own, highest(parents)),
-      nodes' = nodes.set(seat, n.store(own).validate(own).sign(notar(own)).voteFinal()),
-    }
+    all { parents != Set() and not(n.log.has("notar", n.view)), n.built(n.view, highest(parents)) }
+  }
+
+  // The host answers an outdated request.
+  action proposeLate = {
+    nondet view = honest.map(i => nodes.get(i).view).map(v => Set(v - 1, v)).flatten()
+      .filter(v => honest.exists(i => i == leader(v) and v <= nodes.get(i).view)).oneOf()
+    nondet parent = ancestors.keys().filter(b => viewOf(b) < view and isValid(b)).oneOf()
+    nodes.get(leader(view)).built(view, parent)
   }
 
   val front = highest(honest.map(i => nodes.get(i).view))
@@ -162,6 +186,21 @@ module consensus {
       .filter(b => b % 10 <= 3 and byzantine.contains(leader(viewOf(b)))).oneOf()
     nondet parent = ancestors.keys().filter(b => viewOf(b) < viewOf(block) and viewOf(b) >= since - 2).oneOf()
     all { create(block, parent), nodes' = nodes }
+  }
+
+  // A block that C16 rejects, for its proposer or for its parent's view.
+  action forgeHeader = {
+    nondet parent = ancestors.keys().filter(b => viewOf(b) >= front - 1).oneOf()
+    val block = 10 * front + (if (byzantine.contains(leader(front)) and viewOf(parent) >= front) 2 else 4)
+    all { create(block, parent), nodes' = nodes }
+  }
+
+  // The Byzantine seat votes for three blocks of one view, whether or not they exist.
+  action equivocate(group: Set[int]): bool = {
+    nondet seat = byzantine.oneOf()
+    nondet subjects = Set("notar", "final").map(kind =>
+      [2, 1, 0].foldl([], (list, i) => list.append({ kind: kind, view: front, block: 10 * front + i }))).oneOf()
+    input(group, n => subjects.foldl(n, (m, s) => m.count(seat, s)))
   }
 
   action announce(group: Set[int], since: int): bool = {
@@ -184,7 +223,7 @@ module consensus {
   action deliverCertificate(group: Set[int], since: int): bool = {
     nondet subject = certified.filter(s => s.view >= since - 1
       and group.exists(i => not(nodes.get(i).certs.contains(s)))).oneOf()
-    input(group, n => n.adopt(subject))
+    input(group, n => n.receive(subject))
   }
 
   // C23
@@ -204,10 +243,11 @@ module consensus {
 
   // The dice favor recent messages, large groups and few faults, so that short traces make progress.
   action step = {
-    nondet dice = 0.to(41).oneOf()
+    nondet dice = 0.to(44).oneOf()
     nondet group = honest.powerset().filter(g => g.size() > dice % 2).oneOf()
     val since = if (dice % 7 == 0) 0 else front
     if (dice < 3) any { restart }
+    else if (dice > 41) any { proposeLate, forgeHeader, equivocate(group) }
     else if (dice < 12) any { timeout(group), announce(group, since), deliverVotes(group, since) }
     else any {
       propose, forge(since), deliverBlock(group, since), deliverCertificate(group, since),

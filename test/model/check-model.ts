@@ -9,12 +9,16 @@ export function checkModel(model: Model): void {
       expect(simulate(model).violation).toBeNull();
     });
 
+    test('each invariant has a weakened rule', () => {
+      const violated = model.weakenedRules.map(({ violates }) => violates);
+      expect(new Set(violated)).toEqual(new Set(model.invariants));
+    });
+
     test.each(model.witnesses)('some trace reaches %s', (witness) => {
       expect(counterexample(model, `not(${witness})`)).not.toBeNull();
     });
 
     test.each(model.weakenedRules)('$violates fails if $name', (rule) => {
-      expect(model.invariants).toContain(rule.violates);
       expect(counterexample(model, rule.violates, rule)).not.toBeNull();
     });
   });

@@ -31,6 +31,24 @@ export const bugs: readonly PlantedBug[] = [
     replacement: '',
   },
   {
+    name: 'any seat may propose',
+    file: 'protocol/consensus/validate.ts',
+    original: 'block.proposer !== rules.leaderOf(view) || ',
+    replacement: '',
+  },
+  {
+    name: 'a leader keeps a late block',
+    file: 'protocol/consensus/validate.ts',
+    original: '!late && ',
+    replacement: '',
+  },
+  {
+    name: 'a third vote is counted',
+    file: 'protocol/consensus/tally.ts',
+    original: 'votesKeptMax = 2',
+    replacement: 'votesKeptMax = 3',
+  },
+  {
     name: 'an old certificate sets the view back',
     file: 'protocol/consensus/vote-and-finalize.ts',
     original: 'if (certificate.view < state.view) return;',

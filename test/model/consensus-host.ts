@@ -124,8 +124,11 @@ export function votesCast({ effects }: Transition): Ballot[] {
   return effects.flatMap((effect) => (effect.kind === 'vote' ? [ballotOf(effect.vote)] : []));
 }
 
-/** The engine's state in the model's terms. It omits times, evidence and votes that a certificate has replaced. */
-export function observe(state: EngineState) {
+/**
+ * The engine's state in the model's terms. It omits times and evidence.
+ * @param omitsCertified - Also omits the votes that can no longer form a certificate.
+ */
+export function observe(state: EngineState, omitsCertified = false) {
   const log: Ballot[] = [];
   const certs: Ballot[] = [];
   const votes: (readonly [number, Ballot])[] = [];
@@ -137,9 +140,9 @@ export function observe(state: EngineState) {
       if (own) log.push(ballotOf(own));
       const certificate = record.tally.certificates[kind];
       if (certificate) certs.push(ballotOf(certificate));
-      else
-        for (const [seat, counted] of record.tally.votes[kind])
-          for (const vote of counted) votes.push([seat, ballotOf(vote)]);
+      if (certificate && omitsCertified) continue;
+      for (const [seat, counted] of record.tally.votes[kind])
+        for (const vote of counted) votes.push([seat, ballotOf(vote)]);
     }
     for (const id of new Set(record.blocks)) {
       const known = state.blocks.get(id);

@@ -11,6 +11,7 @@ import {
   genesis,
   type Input,
   idOf,
+  leaderOf,
   nameOf,
   type Observed,
   observe,
@@ -29,6 +30,9 @@ export type ConsensusTrace = Trace<
     seat: number;
     block: number;
     subject: Ballot;
+    subjects: Ballot[];
+    view: number;
+    parent: number;
     voters: number[];
     stored: Ballot[];
     headers: number[];
@@ -67,7 +71,11 @@ export function replay(trace: ConsensusTrace): string | null {
     const created = state.ancestors.find(([block]) => !blocks.has(block));
     if (created) {
       const [block, ancestors] = created;
-      blocks.set(block, childOf(blocks.get(Math.max(...ancestors))!, block, viewOf(block)));
+      const child = childOf(blocks.get(Math.max(...ancestors))!, block, viewOf(block));
+      blocks.set(
+        block,
+        block % 10 === 4 ? { ...child, proposer: leaderOf(child.view + 1) } : child,
+      );
     }
     switch (at === 0 ? 'init' : action) {
       case 'init':
@@ -81,7 +89,19 @@ export function replay(trace: ConsensusTrace): string | null {
         give([seat], { kind: 'proposed', block });
         break;
       }
+      case 'proposeLate': {
+        // A block that the model drops has no number there.
+        const id = created?.[0] ?? 10 * picks.view + 9;
+        const block = childOf(blocks.get(picks.parent)!, id, picks.view);
+        give([block.proposer], { kind: 'proposed', block });
+        break;
+      }
+      case 'equivocate':
+        for (const ballot of picks.subjects)
+          give(group, { kind: 'vote', vote: voteOf(ballot, seat) });
+        break;
       case 'forge':
+      case 'forgeHeader':
         break;
       case 'announce':
       case 'deliverBlock':

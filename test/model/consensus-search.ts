@@ -157,7 +157,7 @@ function seatSpace(seat: number, bounds: Bounds, all: Universe) {
 
   function engineOf(state: EngineState, signed: readonly Ballot[]): Engine {
     const log = signed.filter(({ view }) => view > state.root.view);
-    const key = [describeState(observe(state)), state.skippedFrom, all.maskOf(log)].join(';');
+    const key = [describeState(observe(state, true)), state.skippedFrom, all.maskOf(log)].join(';');
     return cached(engines, key, () => ({ id: engines.size, state, log, steps: [] }));
   }
 

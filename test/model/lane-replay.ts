@@ -50,10 +50,10 @@ function rulesOf({ n, k, needed, waves }: Lane['plan']): LaneRules {
     ...baseRules,
     seats: n,
     adversarial: k,
-    faulty: k,
+    faulty: Math.floor((n - 1) / 3),
     perLane: needed[0] ?? k + 1,
     // S1 derives the model's accept tables from these losses. So few seats are sampled only at a large loss.
-    loss: ratio(1n, n === 7 ? 2n : 10n),
+    loss: needed[0] === 1 ? ratio(2n, 1n) : ratio(1n, n === 7 ? 2n : 10n),
     waves,
     commitWindowMs: 2,
     revealWindowMs: 3,
@@ -64,7 +64,7 @@ function rulesOf({ n, k, needed, waves }: Lane['plan']): LaneRules {
 function modelView({ outcome, waves, slots, published, reopened }: Lane) {
   return {
     outcome,
-    waves,
+    waves: waves.map(({ isOpen, due, since }) => ({ isOpen, due, since })),
     reopened,
     published: published.map(claimFor),
     accepted: outcome === 'accepted' ? claimFor(published[0]!) : null,

@@ -8,8 +8,16 @@ import { claimOf, HiddenScene } from '../support/lane/scene.ts';
 
 export type Commit = { readonly claim: string; readonly isProved: boolean };
 
-/** The kind of an abstention is its class. */
-export type Kind = 'commit' | 'name' | 'publish' | 'timeout' | 'lawless';
+/** The kind of an abstention is its class. `otherDraw` is an abstention with the wrong drawId. */
+export type Kind =
+  | 'commit'
+  | 'name'
+  | 'publish'
+  | 'otherDraw'
+  | 'timeout'
+  | 'unavailable'
+  | 'inadmissible'
+  | 'lawless';
 type Statements = {
   readonly [K in Kind]: Extract<Statement, { kind: K extends Statement['kind'] ? K : 'abstain' }>;
 };
@@ -39,6 +47,9 @@ export function statementsOf(
     name: { kind: 'name', ...name },
     publish: { kind: 'publish', ...subject, claim, value: null },
     timeout: { kind: 'abstain', ...subject, class: 'timeout' },
+    otherDraw: { kind: 'abstain', ...subject, drawId: drawIdOf(wave + 1), class: 'timeout' },
+    unavailable: { kind: 'abstain', ...subject, class: 'unavailable' },
+    inadmissible: { kind: 'abstain', ...subject, class: 'inadmissible' },
     lawless: { kind: 'abstain', ...subject, class: 'lawless' },
   };
   cache.set(key, statements);

@@ -19,6 +19,7 @@ export const model: Model = {
     'acceptedLie',
     'contradiction',
     'abstained',
+    'jobRefused',
     'expired',
     'commitAfterPublication',
   ],
@@ -68,7 +69,7 @@ export const model: Model = {
   ],
   steps: 60,
   samples: 500,
-  storedTraces: 300,
+  storedTraces: 500,
 };
 
 export const bugs = {
@@ -113,6 +114,25 @@ export const bugs = {
     file: 'protocol/lane/phases.ts',
     original: 'hasRival &&',
     replacement: 'false &&',
+  },
+  waiting: {
+    name: 'a round closes while the lane waits for a rival',
+    file: 'protocol/lane/phases.ts',
+    original: 'if (lane.published.length === 1) return',
+    replacement: `if (lane.published.length === 1 && (endPublished(lane, rules, block) !== lane
+      || lastWave(lane).commitClose !== null || !isComplete(lane, rules))) return`,
+  },
+  jobClass: {
+    name: 'an inadmissible job draws more seats',
+    file: 'protocol/lane/phases.ts',
+    original: "['inadmissible', 'lawless']",
+    replacement: "['lawless']",
+  },
+  faulty: {
+    name: 'a phase needs K + 1 leaders instead of f + 1',
+    file: 'protocol/lane/phases.ts',
+    original: '{ waves: most, faulty }',
+    replacement: '{ waves: most, adversarial: faulty }',
   },
   leaders: {
     name: 'three leaders can end the last wave',
