@@ -1,4 +1,5 @@
 /** The process in which a validator verifies one subject. It has no keys, and runs only the SQL engine. */
+import { flushCompileCache } from 'node:module';
 import { AttestError } from '../../protocol/attest/error.ts';
 import { type ResultStatement, subjectCodec } from '../../protocol/attest/formats.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
@@ -54,6 +55,8 @@ async function check({ subject: bytes, job, genesis }: SubjectCheck): Promise<Ch
   };
 }
 
+// This process is killed once it has answered, so it would not save the cache on exit.
+flushCompileCache();
 installSha256(nativeSha256);
 process.once('disconnect', () => process.exit());
 process.once('message', async (asked: SubjectCheck) => {

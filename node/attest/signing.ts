@@ -132,9 +132,9 @@ async function whyNotAdmitted(
       ? null
       : 'the account has no tokens';
   const submitter = (await node.signedJob(job))?.job.submitter;
-  return submitter !== undefined && sameBytes(submitter, account)
-    ? null
-    : 'it does not know the job as one of this account';
+  if (submitter === undefined)
+    return 'the job is not in the history that it keeps; run the query again';
+  return sameBytes(submitter, account) ? null : 'another account submitted the job';
 }
 
 async function fetchSubject(

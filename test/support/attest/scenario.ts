@@ -225,11 +225,15 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     await update();
     expect(await anwansi.read('seats')).toBe(4n);
     await expect(verify(may)).rejects.toThrow('WrongSigners');
+    await verify(await attested(`may.attestation --epoch ${await anwansi.read('epoch')}`));
 
+    // The newcomer may have started from a snapshot, so it needs a new job.
+    await cli('e', `${guideCommand('--receipt')} ${paid}`);
+    await advances('a', 'b');
     // Without these two, a quorum needs the newcomer.
     await Promise.all([stop('c'), stop('d')]);
-    const again = await attested(`may.receipt ${abi} --epoch ${await anwansi.read('epoch')}`);
-    expect(again.result).toEqual(may.result);
+    const again = await attested(`may.receipt ${abi}`);
+    expect(again.result.rows).toBe(may.result.rows);
     await verify(again);
     await chain.skip(15 * 86_400);
     await expect(verify(again)).rejects.toThrow('SignersExpired');
