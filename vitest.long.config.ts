@@ -6,12 +6,13 @@ import { shared } from './vitest.config.ts';
 const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
 const campaign = 'test/simulation/campaign.long.test.ts';
 const campaignShares = 8;
+const havoc = 'test/integration/havoc.long.test.ts';
 
 /** A file belongs to the first part that matches it, so the last part takes all the others. */
 const patterns = {
   search: 'model/*-search',
   model: 'model/*',
-  large: '**/{havoc,lake,replacement,large-network,collectors}',
+  large: '**/{lake,replacement,large-network,collectors}',
   internet: 'integration/internet',
   windows: 'integration/windows',
   tpch: 'integration/tpch',
@@ -29,10 +30,16 @@ const patterns = {
   others: '**/*',
 };
 
-/** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
-const exclusive = ['large', 'internet'];
+const havocs = [1, 2, 4, 5].map((rules) => ({
+  name: `havoc-${rules}`,
+  include: [havoc],
+  env: { RULES: `${rules}` },
+}));
 
-const taken = new Set([campaign]);
+/** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
+const exclusive = ['large', 'internet', ...havocs.map(({ name }) => name)];
+
+const taken = new Set([campaign, havoc]);
 const parts = Object.entries(patterns).map(([name, pattern]) => {
   const include = inRoot(`test/${pattern}.long.test.ts`).filter((path) => !taken.has(path));
   for (const path of include) taken.add(path);
@@ -52,7 +59,12 @@ const worlds = Array.from({ length: campaignShares }, (_, at) => ({
   env: { SHARE: `${at + 1}/${campaignShares}` },
 }));
 
-export const longParts = [{ name: 'seeds', include: seeds, env: {} }, ...parts, ...worlds];
+export const longParts = [
+  { name: 'seeds', include: seeds, env: {} },
+  ...parts,
+  ...havocs,
+  ...worlds,
+];
 
 export default defineConfig({
   test: {

@@ -34,6 +34,10 @@ jobs:
           - simulation
           - networks
           - others
+          - havoc-1
+          - havoc-2
+          - havoc-4
+          - havoc-5
           - worlds-1
           - worlds-2
           - worlds-3

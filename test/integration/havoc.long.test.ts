@@ -8,7 +8,8 @@ import { endsOf, wreakHavoc } from '../support/nodes/random-kills.ts';
 const rounds = Number(process.env.ROUNDS ?? 100);
 const seed = Number(process.env.SEED ?? 1);
 
-test.each([1, 2, 4, 5])(
+// Each version of the rules has its own part of test:long.
+test.each([Number(process.env.RULES)])(
   'survives repeatedly killing and restarting two of seven nodes under rules %i',
   async (rules) => {
     const fleet = await startFleet(7, { rules });

@@ -1,4 +1,4 @@
-// Goal: the n4, n7 and crash campaigns pass on many more seeds, each under rules 1, 2 and 4.
+// Goal: the n4, n7 and crash campaigns pass on many more seeds, each under rules 1, 2, 4 and 5.
 // Method: 10,000 seeds that continue after those of the quick tests. A failure prints the command that
 // reruns its seed through the quick test files.
 import { expect, test } from 'vitest';
@@ -17,7 +17,7 @@ const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
     seats,
     crashes,
     from: from + i * chunk,
-  })).flatMap((one) => [1, 2, 4].map((version) => ({ ...one, version }))),
+  })).flatMap((one) => [1, 2, 4, 5].map((version) => ({ ...one, version }))),
 );
 
 // Each part of test:long runs one share of the chunks, such as the third of eight for SHARE=3/8.
