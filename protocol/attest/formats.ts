@@ -1,3 +1,4 @@
+/** The encodings of statements, signer lists, requests and attestation files. */
 import { codec } from '../codec/codec.ts';
 import {
   bytesUpTo,

@@ -19,7 +19,10 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 
 const id = (text: string | number) => sha256(utf8(`${text}`));
-const [time, day, month, network] = [1_800_000_000, 86_400, '2026-05', id('network')];
+const time = 1_800_000_000;
+const day = 86_400;
+const month = '2026-05';
+const network = id('network');
 const keys = Array.from({ length: 16 }, (_, at) => evmSigner(id(at)));
 const four = keys.slice(0, 4);
 const addresses = (seats: EvmSigner[]) => seats.map(({ address }) => address);

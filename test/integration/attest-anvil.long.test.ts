@@ -50,5 +50,5 @@ async function startAnvil(): Promise<EvmChain> {
   };
 }
 
-// `.ci/long` installs anvil.
+// It needs anvil, which `.ci/long` installs.
 describe.skipIf(process.env.ANVIL === undefined)('on anvil', () => attestScenario(startAnvil));

@@ -1,4 +1,5 @@
 /** Asks the validators to sign a statement, and checks each signature that comes back. */
+
 import { AttestError } from '../../../protocol/attest/error.ts';
 import {
   type AttestationFile,
@@ -12,6 +13,7 @@ import { isEvmSignature, signedCount, signerQuorum } from '../../../protocol/att
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { type Signer, verifySignature } from '../../../protocol/crypto/signature.ts';
+import { groupBy } from '../../../protocol/group-by.ts';
 import {
   attestBodyCodec,
   collectMsMax,
@@ -89,7 +91,7 @@ export async function collectSignatures(
     const waiting = others.filter(({ answer }) => answer.kind === 'waiting').length;
     if (attempt < attemptCountMax && performance.now() < endMs && count + waiting >= needed)
       continue;
-    const reasons = [...Map.groupBy(others, ({ answer }) => answerText(answer))].map(
+    const reasons = [...groupBy(others, ({ answer }) => answerText(answer))].map(
       ([reason, seats]) =>
         `\n  ${seats.map(({ key }) => hex(key).slice(0, 12)).join(', ')}: ${reason}`,
     );

@@ -17,7 +17,7 @@ const daySeconds = 86_400;
 
 const epochSeconds = ({ epochMs }: Genesis): number => (epochMs ? epochMs / 1_000 : daySeconds);
 
-/** Each epoch has only one list, so a list must outlast a few epochs. */
+/** Each epoch has only one list, so a list must stay valid for a few epochs. */
 export function suggestedLifetime(genesis: Genesis): number {
   return Math.ceil(Math.max(14 * daySeconds, 3 * epochSeconds(genesis)));
 }

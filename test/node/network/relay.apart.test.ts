@@ -125,9 +125,10 @@ test('only well-formed requests of the listed protocols are forwarded, and over 
   const [a] = [await member('a', { isOld: true }), await member('hub'), await member('b')];
   const ask = (body: Uint8Array) => a!.network.request('hub', 'blob', body, never);
   expect(await ask(forward(1, utf8('job')))).toEqual(utf8('places of b'));
+  expect(await ask(forward(3, utf8('sign')))).toEqual(utf8('attest of b'));
   const list = (text: string) => concatBytes(Uint8Array.of(1), utf8(text));
   for (const body of [
-    ...[Uint8Array.of(2), Uint8Array.of(2, 0, 200, 1), forward(3, utf8('blocks'))],
+    ...[Uint8Array.of(2), Uint8Array.of(2, 0, 200, 1), forward(4, utf8('blocks'))],
     ...[forward(0, forward(1, utf8('job'))), forward(0, list('c'))],
     ...[list('c/d'), list('c  d'), list(`${'c '.repeat(256)}d`)],
   ])

@@ -88,7 +88,8 @@ test.each(['uint', 'uint7', 'uint264', 'uint08', 'uint8:0', 'Address', 'construc
 );
 
 test('a statement is an EIP-712 message, and its signature recovers the address', async () => {
-  const [id, number] = [bytes(32), fc.maxSafeNat()];
+  const id = bytes(32);
+  const number = fc.maxSafeNat();
   const statements = fc.record({
     question: id,
     params: id,
