@@ -134,7 +134,9 @@ async function whyNotAdmitted(
   const submitter = (await node.signedJob(job))?.job.submitter;
   if (submitter === undefined)
     return 'the job is not in the history that it keeps; run the query again';
-  return sameBytes(submitter, account) ? null : 'another account submitted the job';
+  return sameBytes(submitter, account)
+    ? null
+    : 'another account submitted the job; use its key, or ask to be listed in attest_for';
 }
 
 async function fetchSubject(

@@ -1,5 +1,6 @@
 /** Runs the three forms of `attest`, and prints arguments in the syntax of Foundry's `cast`. */
-import { abiType } from '../../../protocol/attest/abi.ts';
+import { readFile } from 'node:fs/promises';
+import { abiType, evmHex } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { writeWhole } from '../../base/files.ts';
@@ -10,6 +11,7 @@ import {
   makeAttestation,
   type ProofVerifier,
 } from '../../client/attest/attestation.ts';
+import { readAttestation } from '../../client/attest/file.ts';
 import { contractSigners } from '../../client/attest/signers.ts';
 import { verifyFile } from '../../client/verify/verify.ts';
 import { type AccountValues, keysOf } from '../account/keys.ts';
@@ -61,6 +63,15 @@ export async function runAttest(values: AttestValues, context: Context): Promise
     const keys = await keysOf(values, await node.genesis({ signal }), context);
     return makeAttestation(bytes, { ...terms, node, keys }, verify);
   });
+  const earlier = readAttestation(
+    await readFile(files.attestation).catch(() => new Uint8Array()),
+  ).value;
+  if (earlier !== null && evmHex(earlier.statement.rows) !== made.result.rows)
+    output.warn(
+      oneLine(
+        `replacing ${files.attestation}, which had other rows, of the types ${earlier.subject.abi}`,
+      ),
+    );
   await writeWhole(files.attestation, made.bytes);
   await writeWhole(files.envelope, utf8(`${JSON.stringify(made.envelope, null, 2)}\n`));
   const { result, signatures, warnings } = made;
@@ -98,7 +109,9 @@ async function printSigners(values: AttestValues, context: Context): Promise<num
   else if (epoch === latest.epoch) output.note('the contract is up to date');
   output.result(
     { ...latest, updates },
-    epoch === undefined ? lines(latest) : updates.map(({ calldata }) => calldata).join('\n'),
+    epoch === undefined
+      ? lines(latest)
+      : utf8(updates.map(({ calldata }) => `${calldata}\n`).join('')),
   );
   return epoch !== undefined && epoch < latest.epoch && updates.length === 0
     ? exitCodes.network
@@ -109,7 +122,10 @@ function printRows(attestation: Attestation, filter: string, { output }: Context
   const { columns, abi, rows, proof, result, signatures } = attestation;
   const at = columns.findIndex((name) => filter.startsWith(`${name}=`));
   if (at < 0)
-    throw usageError('--row takes COLUMN=VALUE', oneLine(`The columns are ${columns.join(', ')}.`));
+    throw usageError(
+      '--row takes COLUMN=VALUE, with the exact name of a column',
+      oneLine(`The columns are ${columns.join(', ')}.`),
+    );
   const text = filter.slice(columns[at]!.length + 1);
   const wanted = abiType(abi[at]!).read(text);
   if (wanted === null)

@@ -61,9 +61,10 @@ export async function fetchLists({ node, epoch, signal }: SignersOptions): Promi
   });
   const { lists, peerId } = signedListsCodec.decode(bytes);
   if (lists.length > 0 && lists.at(-1)!.list.epoch >= (epoch ?? 0)) return { lists, peerId };
+  const latest = lists.length === 0 ? '' : `; its latest is for epoch ${lists.at(-1)!.list.epoch}`;
   throw new AttestError(
     'ATTEST_NO_SIGNERS',
-    `this node has no list of signers${epoch === undefined ? '' : ` for epoch ${epoch}`}`,
+    `this node has no list of signers${epoch === undefined ? '' : ` for epoch ${epoch}`}${latest}`,
   );
 }
 

@@ -165,6 +165,11 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
   checkCautions(report, [report.signers!], []);
   const parsed = parseJson(value);
   const named = new Map(typeof parsed === 'object' ? Object.entries(parsed ?? {}) : []);
+  if (named.size > 0 && (fields.length === 0 || fields.some((field) => !named.has(field))))
+    throw new AttestError(
+      'ATTEST_TERMS',
+      oneLine(`name the fields to attest; the row has ${[...named.keys()].join(', ')}`),
+    );
   const values = fields.length === 0 ? [parsed] : fields.map((field) => named.get(field));
   const question = documentId({
     schema: 'anwansi/row/1',

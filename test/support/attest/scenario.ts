@@ -81,9 +81,15 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
       await payouts.call('open', [one, ids.data], { value: 10n ** 18n });
     const settle = ({ result, signatures }: Signed, name = month) =>
       payouts.call('settle', [name, result, signatures], { from: 1 });
+    const replaced: boolean[] = [];
     const round = async () => {
       await cli('a', `${guideCommand('--receipt')} ${paid}`);
-      return json('a', `${guideCommand('attest may.receipt')} ${paid}`);
+      const { document, err } = await cli(
+        'a',
+        `${guideCommand('attest may.receipt')} ${paid} --json`,
+      );
+      replaced.push(err.includes('replacing'));
+      return document.data;
     };
     for (const [file, text, by, error] of [
       ['payout.sql', '0.0001', '0.0002', 'WrongQuestion'],
@@ -95,6 +101,7 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
       writeFileSync(path(file), honest);
     }
     may = await round();
+    expect(replaced).toEqual([false, true, true]);
     await expect(settle(may, '2026-06')).rejects.toThrow('WrongParams');
     await expect(settle({ ...may, result: { ...may.result, rows: ids.data } })).rejects.toThrow(
       'WrongSigners',

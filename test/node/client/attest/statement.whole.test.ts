@@ -144,6 +144,13 @@ test.each(['null', 'a - 2', 'a / 7', 'a * 1e16'])(
   },
 );
 
+test('a missing or misspelled field is answered with the fields of the row', async () => {
+  for (const fields of [[], ['cent']])
+    await expect(derive(released4.read('row.proof'), { fields })).rejects.toThrow(
+      /the row has .*cents/,
+    );
+});
+
 test('the listed items must be those that the stages read', async () => {
   for (const items of [[], joinItems.toReversed(), joinItems.map((list) => [...list, ...list])])
     expect(await refusal(join, { items })).toBe('ATTEST_ITEMS');
