@@ -11,6 +11,7 @@
  *
  * `wire.ts` has the messages. The rules are in docs/reference/attestations.md.
  */
+
 import { signedListCodec } from '../../protocol/attest/formats.ts';
 import { type EvmSigner, evmSigner } from '../../protocol/attest/signatures.ts';
 import { nextSeats, signerListAt } from '../../protocol/attest/signer-list.ts';
@@ -21,6 +22,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { backoffMs, turns, wait } from '../base/async.ts';
+import { attestAnswerCountMax } from '../network/limits.ts';
 import { targetOf } from '../network/route.ts';
 import { transfer } from '../network/silence.ts';
 import type { AnwansiNode, Attester } from '../runtime/node-interface.ts';
@@ -41,9 +43,9 @@ export type AttestSettings = {
 };
 
 /** Each sender's messages are handled this many milliseconds apart, which bounds the cost of a flood. */
-const messagePauseMs = 10;
-/** A waiting message occupies one of the slots in which the network answers. */
-const strangerCountMax = 8;
+const messagePauseMs = { seat: 10, stranger: 50 };
+/** Waiting slows a sender down. Beyond this, messages are dropped, so that seats still find a slot. */
+const strangerCountMax = attestAnswerCountMax / 2;
 /** Milliseconds between rounds of the lists. The pause doubles until a new list is stored. */
 const roundMs = { first: 500, most: 600_000 };
 const introductionMs = 2_000;
@@ -146,7 +148,8 @@ function handlers(
       // Peer ids cost nothing, so all peers without a seat share one quota.
       if (seat === null && strangerCount === strangerCountMax) return new Uint8Array();
       if (seat === null) strangerCount++;
-      await senders.exclusive(seat ?? 'other peers', () => wait(messagePauseMs));
+      const pauseMs = seat === null ? messagePauseMs.stranger : messagePauseMs.seat;
+      await senders.exclusive(seat ?? 'other peers', () => wait(pauseMs));
       if (seat === null) strangerCount--;
       const message = attestMessageCodec.decode(body);
       if (message.kind === 'sign') return seatAnswerCodec.encode(await sign(message.request));

@@ -15,8 +15,8 @@ export type AnswerSlots = {
   readonly isContested: () => boolean;
 };
 
-export function answerSlots(): AnswerSlots {
-  const all = semaphore(answerCountMax);
+export function answerSlots(countMax = answerCountMax): AnswerSlots {
+  const all = semaphore(countMax);
   const peers = new Map<string, { readonly slots: Semaphore; readonly sending: Semaphore }>();
   const take: AnswerSlots['take'] = async (peer, signal) => {
     const own = peers.get(peer) ?? {
@@ -38,5 +38,5 @@ export function answerSlots(): AnswerSlots {
       throw error;
     }
   };
-  return { take, isContested: () => all.count() > answerCountMax };
+  return { take, isContested: () => all.count() > countMax };
 }

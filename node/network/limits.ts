@@ -58,6 +58,8 @@ export const answerCountMax = 64;
 /** Deadlines in milliseconds: for receiving a request, and for computing its answer. */
 export const requestReadMsMax = 10_000;
 export const answerMsMax = 30_000;
+/** Requests on the stream `attest` have more slots, because they are small, and wait for their turn in them. */
+export const attestAnswerCountMax = 512;
 /** Milliseconds after which a response that makes no progress is abandoned. */
 export const responderSilenceMs = 10_000;
 /** A slower transfer counts as silent. */

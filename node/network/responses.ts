@@ -9,6 +9,7 @@ import { type AnswerSlot, type AnswerSlots, answerSlots } from './answer-slots.t
 import { compress, compressionSuffix } from './compression.ts';
 import {
   answerMsMax,
+  attestAnswerCountMax,
   idleAnswererMs,
   inboundStreamCountMax,
   type NetworkNames,
@@ -39,7 +40,7 @@ export async function registerAnswers(
   // Attestations are unpaid and throttled, so nothing waits for them.
   const ownSlots = new Map([
     ['sync', answerSlots()],
-    ['attest', answerSlots()],
+    ['attest', answerSlots(attestAnswerCountMax)],
   ]);
   const otherSlots = answerSlots();
   const serveOne = async (
