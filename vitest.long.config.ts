@@ -20,6 +20,7 @@ const patterns = {
   dialects: '**/dialects',
   sql: '**/{sql/**/*,reader/*,sql,sql-*}',
   python: '**/{python/*,python-*}',
+  fuzz: 'engines/fuzz',
   engines: 'engines/*',
   programs: '**/{programs/*,program/*,authoring/*,programs*,programming,exec*,output*}',
   servers: '**/{fleet/*,object-store/*,job-host/*,data,router}',

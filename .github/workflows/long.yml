@@ -26,6 +26,7 @@ jobs:
           - dialects
           - sql
           - python
+          - fuzz
           - engines
           - programs
           - servers

@@ -1,4 +1,5 @@
 /** Finds the network that a file says it is from, so that its claim can be read without a trust file. */
+import { readAttestation } from '../../node/client/attest/file.ts';
 import { type FileKind, fileKindOf } from '../../node/client/verify/kinds.ts';
 import { withoutEnvelope } from '../../node/python/receipt/envelope.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
@@ -22,6 +23,10 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
   'table-proof': (bytes) => tryDecode(tableProofCodec, bytes)?.state,
   'table-history': (bytes) => tryDecode(tableHistoryCodec, bytes)?.head,
   'answer-proof': (bytes) => tryDecode(answerProofCodec, bytes)?.proofs[0],
+  attestation: (bytes) => {
+    const proof = readAttestation(bytes).value?.subject.proof;
+    return proof && firstParts[fileKindOf(proof)!](proof);
+  },
 };
 
 /** Anyone can invent a network, so never show the verdict that this gives. Null for a damaged file. */

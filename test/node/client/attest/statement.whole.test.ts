@@ -115,9 +115,11 @@ test('the SQL version changes the question', async () => {
 });
 
 test('no other kind of verified file gets a statement', async () => {
-  const { staged: _, 'table-proof': __, ...others } = everyKind;
+  const others = Object.entries(everyKind).filter(
+    ([kind]) => !['staged', 'table-proof', 'attestation'].includes(kind),
+  );
   const files = [
-    ...Object.values(others).map(([{ read }, name]) => read(name)),
+    ...others.map(([, [{ read }, name]]) => read(name)),
     released3.read('exec.receipt'),
     ...jobReceipts(runPlanned(plan).at(-1)!, {}),
     await receipt({ edit: (text) => text.replace('$least', '$least + 9') }),

@@ -17,6 +17,7 @@ const roles: Record<string, readonly string[]> = {
   'table-proof': ['owner'],
   'table-history': ['owner'],
   'answer-proof': [],
+  attestation: ['owner'],
 };
 
 test.each(Object.entries(everyKind))(
@@ -24,7 +25,7 @@ test.each(Object.entries(everyKind))(
   async (kind, [{ read, report }, file]) => {
     const plain = await report(file);
     expect(plain).toMatchObject({
-      kind,
+      kind: kind === 'attestation' ? 'table-proof' : kind,
       verdict: 'verified',
       submitters: roles[kind]!.map((role) => ({ role, name: null })),
     });
