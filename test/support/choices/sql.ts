@@ -275,7 +275,7 @@ export const choices: Choice[] = [
   },
   {
     name: 'running without a job',
-    fields: ['--local', '--explain', '--head'],
+    fields: ['--local', '--explain', '--head', '--abi'],
     harmless: 'there is no receipt',
   },
 ];
