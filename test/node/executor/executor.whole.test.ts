@@ -353,7 +353,7 @@ describe('the sandbox', () => {
     expect([...found].filter((path) => !isWithin(path))).toEqual([]);
     for (const folder of childFolders)
       for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
-        if (!entry.isDirectory()) expect(entry.name).toMatch(/\.ts$/);
+        if (!entry.isDirectory()) expect(entry.name).toMatch(/\.(ts|sol)$|^README\.md$/);
   });
 
   test('may read only the permitted folders, and cannot write, spawn or evaluate code', async () => {
