@@ -30,7 +30,7 @@ async function loadedBy(words: readonly string[]): Promise<string[]> {
 
 test.each([
   ['--version', ['frame']],
-  ['--help', ['connection', 'frame', 'help', 'job', 'network', 'verify']],
+  ['--help', ['attest', 'connection', 'frame', 'help', 'job', 'network', 'verify']],
   ['explain USAGE', ['frame', 'help']],
   ['account new --help', ['account', 'connection', 'frame']],
   ['fleet --help', ['connection', 'fleet', 'frame']],

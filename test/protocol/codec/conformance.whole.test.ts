@@ -16,6 +16,7 @@ import { expiryProofCodec } from '../../../protocol/receipt/state/expiry-proof.t
 import { presenceCodec } from '../../../protocol/replica/presence.ts';
 import { directCodec } from '../../../protocol/replica/routes.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
+import { attestTypes } from '../../support/spec/attest-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
@@ -79,6 +80,7 @@ const wireTypes = [
       charge: entry(),
     };
   }),
+  ...attestTypes,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
