@@ -9,15 +9,12 @@ import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { savedBytes } from '../../base/saved-text.ts';
 import { readAccountKey } from '../../operator/keys.ts';
-import { type NodeValues, nodeOptions } from '../connection/connect.ts';
+import { accountOptions, keyFile } from '../connection/account-options.ts';
+import type { NodeValues } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 
-export const keyFile = {
-  kind: 'source',
-  placeholder: 'FILE',
-  describe: 'Key of your account. Default on development networks: dev0.',
-} as const;
+export { accountOptions, keyFile };
 
 /** The option of every command that pays for a transaction. */
 export const priceLimit = {
@@ -103,16 +100,6 @@ export async function ownKeys(
     exitCode: exitCodes.keys,
   });
 }
-
-export const accountOptions = {
-  ...nodeOptions,
-  keyFile,
-  account: {
-    kind: 'text',
-    placeholder: 'devN',
-    describe: 'Act as dev0 to dev9 of a development network.',
-  },
-} as const;
 
 export type AccountValues = NodeValues & OptionValues<typeof accountOptions>;
 

@@ -1,5 +1,5 @@
 /** The options of the command `attest`. */
-import { nodeOptions } from '../connection/connect.ts';
+import { accountOptions } from '../connection/account-options.ts';
 
 export const attestOptions = {
   abi: {
@@ -39,11 +39,5 @@ export const attestOptions = {
     max: 2 ** 48,
     describe: 'What epoch() of your contract returns. Default: the latest.',
   },
-  keyFile: {
-    kind: 'source',
-    placeholder: 'FILE',
-    describe:
-      'Key of the account that asks, normally the submitter’s. Default on development networks: dev0.',
-  },
-  ...nodeOptions,
+  ...accountOptions,
 } as const;
