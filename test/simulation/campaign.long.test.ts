@@ -11,20 +11,20 @@ const campaigns = [
   { seats: 7, crashes: true, from: 12, count: 1_000 },
 ];
 
-const chunk = 100;
-const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
-  Array.from({ length: count / chunk }, (_, i) => ({
-    seats,
-    crashes,
-    from: from + i * chunk,
-  })).flatMap((one) => [1, 2, 4, 5].map((version) => ({ ...one, version }))),
-);
-
-// Each part of test:long runs one share of the chunks, such as the third of eight for SHARE=3/8.
+// Each part of test:long runs one share of every campaign, such as the third of eight for SHARE=3/8.
+// All parts therefore have the same amount of work.
 const [share = 1, shares = 1] = (process.env.SHARE ?? '1/1').split('/').map(Number);
 
-test.each(chunks.filter((_, at) => at % shares === share - 1))(
-  'rules $version, $seats seats, crashes $crashes, no violation in 100 seeds from $from',
+const chunk = 125;
+const chunks = campaigns
+  .flatMap(({ seats, crashes, from, count }) =>
+    Array.from({ length: count / chunk }, (_, i) => ({ seats, crashes, from: from + i * chunk })),
+  )
+  .filter((_, at) => at % shares === share - 1)
+  .flatMap((one) => [1, 2, 4, 5].map((version) => ({ ...one, version })));
+
+test.each(chunks)(
+  `rules $version, $seats seats, crashes $crashes, no violation in ${chunk} seeds from $from`,
   (one) => {
     const { seats, crashes, from, version } = one;
     const cases = Array.from({ length: chunk }, (_, i) => ({
