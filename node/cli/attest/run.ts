@@ -1,5 +1,4 @@
 /** Runs the three forms of `attest`, and prints arguments in the syntax of Foundry's `cast`. */
-import { readFile } from 'node:fs/promises';
 import { abiType, evmHex } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
@@ -64,7 +63,7 @@ export async function runAttest(values: AttestValues, context: Context): Promise
     return makeAttestation(bytes, { ...terms, node, keys }, verify);
   });
   const earlier = readAttestation(
-    await readFile(files.attestation).catch(() => new Uint8Array()),
+    await readProof(files.attestation).catch(() => new Uint8Array()),
   ).value;
   if (earlier !== null && evmHex(earlier.statement.rows) !== made.result.rows)
     output.warn(
