@@ -3,6 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { shellWord } from '../../base/text.ts';
 import { makeKey } from '../../operator/keys.ts';
+import { keyFile } from '../connection/account-options.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
@@ -11,7 +12,6 @@ import { usageError } from '../frame/error.ts';
 import { checkTarget } from '../frame/write-files.ts';
 import {
   accountKey,
-  keyFile,
   keyForms,
   keysIn,
   ownKeys,

@@ -1,12 +1,13 @@
 /** The commands under `address`. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { plainText, withoutControls } from '../../base/text.ts';
+import { accountOptions } from '../connection/account-options.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseFor } from '../frame/options.ts';
-import { accountKey, accountOptions, addressPrefix, keyForms, keysOf } from './keys.ts';
+import { accountKey, addressPrefix, keyForms, keysOf } from './keys.ts';
 
 const repeated = (placeholder: string, describe: string) =>
   ({ kind: 'repeated', placeholder, describe }) as const;

@@ -9,12 +9,10 @@ import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { savedBytes } from '../../base/saved-text.ts';
 import { readAccountKey } from '../../operator/keys.ts';
-import { accountOptions, keyFile } from '../connection/account-options.ts';
+import type { accountOptions } from '../connection/account-options.ts';
 import type { NodeValues } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-
-export { accountOptions, keyFile };
 
 /** The option of every command that pays for a transaction. */
 export const priceLimit = {

@@ -13,7 +13,8 @@ import {
   forgetJobCountMax,
 } from '../../api-schema/forget-view.ts';
 import { withoutEnvelope } from '../../python/receipt/envelope.ts';
-import { keyFile, ownKeys } from '../account/keys.ts';
+import { ownKeys } from '../account/keys.ts';
+import { keyFile } from '../connection/account-options.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';

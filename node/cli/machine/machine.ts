@@ -19,7 +19,6 @@ import { sentJson, typedValue } from '../../program/machine-json.ts';
 import {
   type AccountValues,
   accountKey,
-  accountOptions,
   keyForms,
   keysOf,
   ownKeys,
@@ -28,6 +27,7 @@ import {
   priceLimit,
   priceLimitOf,
 } from '../account/keys.ts';
+import { accountOptions } from '../connection/account-options.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
 import { askNode, latestList, shortened, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';

@@ -1,6 +1,7 @@
 /** The command `machine seal`. */
 
-import { accountOptions, priceLimit } from '../account/keys.ts';
+import { priceLimit } from '../account/keys.ts';
+import { accountOptions } from '../connection/account-options.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { acting, parseValue } from './machine.ts';
