@@ -1,9 +1,10 @@
 // Goal: a query over 5 GB in S3, run by four seats with worker fleets, matches DuckDB's answer even
 // though a worker and then a NATS server are killed.
 // Method: everything runs as real processes, and the seats run no subtasks themselves.
-import { spawnSync } from 'node:child_process';
+
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DuckDBInstance } from '@duckdb/node-api';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { checkSame, queryOf, writeTable } from '../../bench/sql-job.ts';
 import { hex } from '../../protocol/bytes.ts';
@@ -15,10 +16,9 @@ import { lacksS3, startS3 } from '../support/object-store/s3.ts';
 
 const fileCount = 10;
 const fileBytes = 500_000_000;
-const lacksDuckDb = spawnSync('duckdb', ['-version']).status !== 0;
 
-// This test needs rclone, nats-server and duckdb.
-test.skipIf(lacksS3 || lacksNats || lacksDuckDb)(
+// This test needs rclone and nats-server.
+test.skipIf(lacksS3 || lacksNats)(
   'a query over 5 GB matches DuckDB although a worker and a NATS server are killed',
   async () => {
     const place = newPlace();
@@ -75,10 +75,9 @@ test.skipIf(lacksS3 || lacksNats || lacksDuckDb)(
       `${Math.round(elapsedMs / 1e3)} s, of which the job ${Math.round((performance.now() - submittedAt) / 1e3)} s`,
       err.slice(-900),
     );
-    const duckDb = spawnSync('duckdb', ['-csv', '-c', queryOf(`'${folder}/*.csv'`)], {
-      encoding: 'utf8',
-    });
-    checkSame(Buffer.from(out).toString(), duckDb.stdout);
+    const duckDb = await (await DuckDBInstance.create()).connect();
+    const expected = await duckDb.runAndReadAll(queryOf(`'${folder}/*.csv'`));
+    checkSame(Buffer.from(out).toString(), expected.getRows().join('\n'));
     const [duty] = (await network.client(0).duties()).data;
     expect(duty).toMatchObject({ state: 'counted' });
     const { repeated, local } = await tasksOf(0);
