@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 import { shared } from './vitest.config.ts';
 
 const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
-const campaign = 'test/simulation/campaign.long.test.ts';
+const campaigns = inRoot('test/simulation/{campaign,mixed,peers}.long.test.ts');
 const campaignShares = 8;
 const havoc = 'test/integration/havoc.long.test.ts';
 
@@ -40,7 +40,7 @@ const havocs = [1, 2, 4, 5].map((rules) => ({
 /** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
 const exclusive = ['large', 'internet', ...havocs.map(({ name }) => name)];
 
-const taken = new Set([campaign, havoc]);
+const taken = new Set([...campaigns, havoc]);
 const parts = Object.entries(patterns).map(([name, pattern]) => {
   const include = inRoot(`test/${pattern}.long.test.ts`).filter((path) => !taken.has(path));
   for (const path of include) taken.add(path);
@@ -56,7 +56,7 @@ const seeds = inRoot('test/**/*.test.ts').filter(
 
 const worlds = Array.from({ length: campaignShares }, (_, at) => ({
   name: `worlds-${at + 1}`,
-  include: [campaign],
+  include: campaigns,
   env: { SHARE: `${at + 1}/${campaignShares}` },
 }));
 

@@ -3,6 +3,7 @@
 // reruns its seed through the quick test files.
 import { expect, test } from 'vitest';
 import { caseOf, faultsOf } from './campaign.ts';
+import { ownShare } from './share.ts';
 
 const campaigns = [
   { seats: 4, crashes: false, from: 40, count: 4_000 },
@@ -11,19 +12,13 @@ const campaigns = [
   { seats: 7, crashes: true, from: 12, count: 1_000 },
 ];
 
-// Each part of test:long runs one share of every campaign, such as the third of eight for SHARE=3/8.
-// All parts therefore have the same amount of work.
-const [share = 1, shares = 1] = (process.env.SHARE ?? '1/1').split('/').map(Number);
-
+// With this size, every campaign divides evenly among eight parts.
 const chunk = 125;
-const chunks = campaigns
-  .flatMap(({ seats, crashes, from, count }) =>
-    Array.from({ length: count / chunk }, (_, i) => ({ seats, crashes, from: from + i * chunk })),
-  )
-  .filter((_, at) => at % shares === share - 1)
-  .flatMap((one) => [1, 2, 4, 5].map((version) => ({ ...one, version })));
+const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
+  Array.from({ length: count / chunk }, (_, i) => ({ seats, crashes, from: from + i * chunk })),
+);
 
-test.each(chunks)(
+test.each(ownShare(chunks).flatMap((one) => [1, 2, 4, 5].map((version) => ({ ...one, version }))))(
   `rules $version, $seats seats, crashes $crashes, no violation in ${chunk} seeds from $from`,
   (one) => {
     const { seats, crashes, from, version } = one;

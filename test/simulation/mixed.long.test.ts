@@ -2,12 +2,13 @@
 // Method: COUNT worlds (default 2,000), starting at SEED. `mixed-campaign.ts` does the same faster.
 import { beforeAll, expect, test } from 'vitest';
 import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
+import { ownShare } from './share.ts';
 
 const first = Number(process.env.SEED ?? 40);
 const count = Number(process.env.COUNT ?? 2_000);
-const chunks = Array.from({ length: Math.ceil(count / 100) }, (_, at) => ({
-  from: first + 100 * at,
-  seeds: Math.min(100, count - 100 * at),
+const chunks = Array.from({ length: Math.ceil(count / 50) }, (_, at) => ({
+  from: first + 50 * at,
+  seeds: Math.min(50, count - 50 * at),
 }));
 
 let build: Build;
@@ -15,8 +16,11 @@ beforeAll(async () => {
   build = await smallPoolBuild();
 });
 
-test.each(chunks)('$seeds mixed worlds from seed $from have no violation', ({ from, seeds }) => {
-  const { violations, counts } = runMixedSeeds(from, seeds, build);
-  expect(violations).toEqual([]);
-  expect(counts).toMatchObject({ worlds: seeds, switches: seeds });
-});
+test.each(ownShare(chunks))(
+  '$seeds mixed worlds from seed $from have no violation',
+  ({ from, seeds }) => {
+    const { violations, counts } = runMixedSeeds(from, seeds, build);
+    expect(violations).toEqual([]);
+    expect(counts).toMatchObject({ worlds: seeds, switches: seeds });
+  },
+);

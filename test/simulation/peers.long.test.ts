@@ -2,11 +2,12 @@
 // Method: 20,000 further seeds. A failure names its seed.
 import { expect, test } from 'vitest';
 import { violationsOf } from './peer-laws.ts';
+import { ownShare } from './share.ts';
 
-test.each(Array.from({ length: 20 }, (_, at) => 36 + 1_000 * at))(
-  '1,000 worlds from seed %i break no law',
+test.each(ownShare(Array.from({ length: 40 }, (_, at) => 36 + 500 * at)))(
+  '500 worlds from seed %i break no law',
   (from) => {
-    for (let seed = from; seed < from + 1_000; seed++)
+    for (let seed = from; seed < from + 500; seed++)
       expect(violationsOf(seed), `seed ${seed}`).toEqual([]);
   },
 );
