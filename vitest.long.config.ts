@@ -5,7 +5,7 @@ import { shared } from './vitest.config.ts';
 
 const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
 const campaigns = inRoot('test/simulation/{campaign,mixed,peers}.long.test.ts');
-const campaignShares = 8;
+const stages = 'test/node/sql/stages/generated.long.test.ts';
 const havoc = 'test/integration/havoc.long.test.ts';
 
 /** A file belongs to the first part that matches it, so the last part takes all the others. */
@@ -40,7 +40,7 @@ const havocs = [1, 2, 4, 5].map((rules) => ({
 /** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
 const exclusive = ['large', 'internet', ...havocs.map(({ name }) => name)];
 
-const taken = new Set([...campaigns, havoc]);
+const taken = new Set([...campaigns, stages, havoc]);
 const parts = Object.entries(patterns).map(([name, pattern]) => {
   const include = inRoot(`test/${pattern}.long.test.ts`).filter((path) => !taken.has(path));
   for (const path of include) taken.add(path);
@@ -54,17 +54,20 @@ const seeds = inRoot('test/**/*.test.ts').filter(
     readFileSync(`${import.meta.dirname}/${path}`, 'utf8').includes("/support/effort.ts'"),
 );
 
-const worlds = Array.from({ length: campaignShares }, (_, at) => ({
-  name: `worlds-${at + 1}`,
-  include: campaigns,
-  env: { SHARE: `${at + 1}/${campaignShares}` },
-}));
+/** Parts that each run an equal share of these files' seeds. */
+const divided = (name: string, include: string[], count: number): typeof parts =>
+  Array.from({ length: count }, (_, at) => ({
+    name: `${name}-${at + 1}`,
+    include,
+    env: { SHARE: `${at + 1}/${count}` },
+  }));
 
 export const longParts = [
   { name: 'seeds', include: seeds, env: {} },
   ...parts,
   ...havocs,
-  ...worlds,
+  ...divided('stages', [stages], 2),
+  ...divided('worlds', campaigns, 8),
 ];
 
 export default defineConfig({

@@ -39,6 +39,8 @@ jobs:
           - havoc-2
           - havoc-4
           - havoc-5
+          - stages-1
+          - stages-2
           - worlds-1
           - worlds-2
           - worlds-3

@@ -2,8 +2,8 @@
 // Method: 10,000 seeds that continue after those of the quick tests. A failure prints the command that
 // reruns its seed through the quick test files.
 import { expect, test } from 'vitest';
+import { ownShare } from '../support/share.ts';
 import { caseOf, faultsOf } from './campaign.ts';
-import { ownShare } from './share.ts';
 
 const campaigns = [
   { seats: 4, crashes: false, from: 40, count: 4_000 },

@@ -1,8 +1,8 @@
 // Goal: the same as mixed.whole.test.ts, for any range of seeds.
 // Method: COUNT worlds (default 2,000), starting at SEED. `mixed-campaign.ts` does the same faster.
 import { beforeAll, expect, test } from 'vitest';
+import { ownShare } from '../support/share.ts';
 import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
-import { ownShare } from './share.ts';
 
 const first = Number(process.env.SEED ?? 40);
 const count = Number(process.env.COUNT ?? 2_000);
