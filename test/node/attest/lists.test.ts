@@ -35,7 +35,7 @@ async function storedAfter(...answers: Uint8Array[]) {
 }
 
 test.each([
-  ['bytes that are no list', Uint8Array.of(255)],
+  ['bytes that are not a list', Uint8Array.of(255)],
   ['a signature under another address', offer({ ...by(4), address: by(1).address })],
   ['the signature of a stranger', offer(by(4))],
   ['a signature for another network', offer(by(3, list, id(8)))],

@@ -94,7 +94,8 @@ test('strangers can occupy only half of the slots, and do not delay a seat', asy
     { rules } as never,
   );
   const message = attestMessageCodec.encode({ kind: 'list', epoch: 0 });
-  const [strangerDone, seatDone] = [vi.fn(), vi.fn()];
+  const strangerDone = vi.fn();
+  const seatDone = vi.fn();
   for (let sent = 0; sent < attestAnswerCountMax; sent++)
     void attester.answer(message, null).then(strangerDone);
   void attester.answer(message, hex(bytes(32))).then(seatDone);
