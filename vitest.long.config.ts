@@ -66,7 +66,7 @@ export const longParts = [
   { name: 'seeds', include: seeds, env: {} },
   ...parts,
   ...havocs,
-  ...divided('stages', [stages], 2),
+  ...divided('stages', [stages], 4),
   ...divided('worlds', campaigns, 8),
 ];
 

@@ -41,6 +41,8 @@ jobs:
           - havoc-5
           - stages-1
           - stages-2
+          - stages-3
+          - stages-4
           - worlds-1
           - worlds-2
           - worlds-3
