@@ -1,15 +1,11 @@
-// Goal: the same as mixed.whole.test.ts, for any range of seeds.
-// Method: COUNT worlds (default 2,000), starting at SEED. `mixed-campaign.ts` does the same faster.
+// Goal: the same as mixed.whole.test.ts, for many more seeds.
+// Method: 2,000 worlds, starting at SEED. `mixed-campaign.ts` runs any other range.
 import { beforeAll, expect, test } from 'vitest';
 import { ownShare } from '../support/share.ts';
 import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
 
 const first = Number(process.env.SEED ?? 40);
-const count = Number(process.env.COUNT ?? 2_000);
-const chunks = Array.from({ length: Math.ceil(count / 50) }, (_, at) => ({
-  from: first + 50 * at,
-  seeds: Math.min(50, count - 50 * at),
-}));
+const chunks = Array.from({ length: 40 }, (_, at) => ({ from: first + 50 * at, seeds: 50 }));
 
 let build: Build;
 beforeAll(async () => {
