@@ -1,4 +1,4 @@
-/** Summarizes a JSON report of vitest: `report.mjs count|slowest|failures FILE`. */
+/** Summarizes a JSON report of vitest: `report.mjs count|slowest|failures|skipped FILE`. */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
@@ -14,9 +14,16 @@ const failures = testResults.flatMap((file) => {
   return tests.map(({ title, failureMessages }) => `${nameOf(file)}: ${title}\n${failureMessages}`);
 });
 
+const skipped = testResults.flatMap((file) =>
+  file.assertionResults
+    .filter(({ status }) => status !== 'passed' && status !== 'failed')
+    .map(({ title }) => `SKIPPED ${nameOf(file)}: ${title}`),
+);
+
 const views = {
   count: () => [`${numPassedTests} ${failures.length}`],
   failures: () => failures.map((text) => `FAILED ${text.slice(0, 600)}`),
+  skipped: () => skipped,
   slowest: () => [
     'The slowest files:',
     ...testResults
@@ -26,3 +33,4 @@ const views = {
   ],
 };
 for (const line of views[view]()) console.log(line);
+if (view === 'skipped' && skipped.length > 0) process.exitCode = 1;

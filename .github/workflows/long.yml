@@ -56,8 +56,8 @@ jobs:
     container:
       # .ci/long installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
-      # The part `internet` creates network namespaces and TUN devices.
-      options: --init ${{ matrix.part == 'internet' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun' || '' }}
+      # These parts create namespaces, mounts and TUN devices. Docker's AppArmor profile denies mounts.
+      options: --init ${{ contains(fromJSON('["internet", "networks", "servers"]'), matrix.part) && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
