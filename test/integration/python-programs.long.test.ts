@@ -215,8 +215,7 @@ describe('the commands', () => {
     const { document, err } = await anwansi('run totals.py --input sales/ --json -v');
     expect(document.data?.result.text, err).toBe('north 300.00\nsouth 20.00');
     expect(document.data.work.items).toBeGreaterThan(1);
-    // The preflight check has a time limit, which a busy computer can reach.
-    expect(err).toMatch(/laws: no counterexample|the preflight check timed out/);
+    expect(err).toContain('laws: no counterexample');
   });
 
   test('do not submit a mean of means', async () => {

@@ -5,6 +5,7 @@ import { nativeSha256 } from '../../node/base/crypto.ts';
 import { installMemo } from '../../node/cache/memo.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './ledger/item-faults.ts';
+import { disableLawDeadline } from './programs/law-deadline.ts';
 
 // Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
@@ -13,3 +14,4 @@ installMemo(undefined);
 // The commands that tests start must not use the developer's own node, key or trust file.
 for (const name of ['API', 'KEY_FILE', 'TRUST']) delete process.env[`ANWANSI_${name}`];
 failOnItemFaults();
+disableLawDeadline();

@@ -8,7 +8,6 @@ import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, itemCountMax, rewriterVersion } from '../../../protocol/params.ts';
-import { deadline } from '../../base/async.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import { makeFolder } from '../../base/folders.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
@@ -17,6 +16,7 @@ import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { trackedFiles } from '../tracked-files.ts';
 import { type Check, checkLaws, quickBounds, quickLimits, quickRunCount } from './check.ts';
+import { lawDeadline } from './deadline.ts';
 import {
   type LawBlob,
   type LawReport,
@@ -199,7 +199,7 @@ export async function lawsBefore(
   const known = isRefuted ? narrow : await remembered.read(cid, passed);
   if (known !== null) return { report: known, check: null, timedOutMs: null };
   const files = trackedFiles(shared);
-  const late = deadline();
+  const late = lawDeadline(program);
   const { runs, bounds, msMax } = quickLimits(program);
   late.set(msMax);
   let shrinkDeadline = Number.POSITIVE_INFINITY;

@@ -66,14 +66,13 @@ async function look(environment: Environment, parameters = '') {
   const { signal } = new AbortController();
   const context = { ...{ output, signal, environment }, resolvePath: (path: string) => path };
   const ground = { executor: counting, scratch };
-  // A correct program may stay untested only if a busy computer runs out of time.
-  const [untested = 'timed out after 3 seconds'] = await passLaws(
+  const untested = await passLaws(
     { ...request, input: await inputAt(inputPath) } as never,
     ground,
     job,
     context as never,
   );
-  expect(untested).toContain('timed out after 3 seconds');
+  expect(untested).toEqual([]);
   return { looked: calls > 0, before: details.some((line) => line.endsWith('(checked before)')) };
 }
 

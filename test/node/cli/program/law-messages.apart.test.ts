@@ -210,9 +210,7 @@ describe('a counterexample', () => {
     };
     await expect(passed('first')).rejects.toMatchObject({ code: expect.stringMatching(/^LAW_/) });
     expect(notes).toEqual(['a law is broken; shrinking the counterexample for about 3 s']);
-    // A correct program may be left untested only if a busy machine runs out of time.
-    const [untested = 'timed out after 3 seconds'] = await passed('sum');
-    expect(untested).toContain('timed out after 3 seconds');
+    expect(await passed('sum')).toEqual([]);
     expect(notes).toHaveLength(1);
   });
 });
