@@ -59,14 +59,19 @@ let identities = 0;
 /** Stops aliases from expanding without bound, long after a statement could no longer fit. */
 const keyLengthMax = 16 * parameterBytesMax;
 
+/**
+ * The planner sorts keys, limits their length, and searches them for words such as `json`. A plan must not
+ * depend on earlier queries, so identities ascend, have one length, and use digits outside ASCII.
+ */
+function nextIdentity(): string {
+  let digits = '';
+  for (let rest = identities++; digits.length < 8; rest = Math.floor(rest / 128))
+    digits = String.fromCharCode(128 + (rest % 128)) + digits;
+  return `#${digits};`;
+}
+
 export function uniqueTerm(fields: Partial<Term>): Term {
-  return {
-    ...untyped,
-    parts: [],
-    columns: [],
-    ...fields,
-    key: `#${(identities++).toString(36).padStart(8)};`,
-  };
+  return { ...untyped, parts: [], columns: [], ...fields, key: nextIdentity() };
 }
 
 export function newColumn({ affinity, collation }: TermType = untyped): Term {
