@@ -38,9 +38,11 @@ test.skipIf(chromiumPath === null)(
     const { context, close } = await startChromium(chromiumPath!);
     onTestFinished(close);
     const page = await context.newPage();
-    await page.goto(origin);
     const debugging = await context.newCDPSession(page);
+    // The page writes its key when it loads, and Chromium then remembers how much space was free.
     await debugging.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 600_000 });
+    await page.goto(origin);
+    await page.evaluate('peer.publicKey()');
     const ends = new Set<unknown>();
     for (let at = 0; at < 40; at++) ends.add(await page.evaluate(`write('${at}', 30000)`));
     expect([...ends, await page.evaluate('asked')]).toEqual(['stored', 'COLLECTION_FULL', true]);
