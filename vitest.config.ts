@@ -2,6 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 // Tests start hundreds of processes, which share their compiled modules through this cache.
 process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
@@ -17,6 +18,18 @@ const mocking = globSync(apart, { cwd: import.meta.dirname }).filter((path) =>
 // Whole networks, processes and browsers: more than fits into the minutes of `npm test`.
 const whole = 'test/**/*.whole.test.ts';
 
+// A worker keeps the modules of all its files, so each full garbage collection is expensive. These are
+// the flags of node/base/heap.ts, and a larger young generation. Node refuses flags that it does not know.
+const heapFlags = [
+  '--heap-growing-percent=300',
+  '--no-allocation-site-pretenuring',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  ...(process.versions.v8.startsWith('13.6.')
+    ? ['--external-memory-accounted-in-global-limit']
+    : []),
+];
+
 // The timeouts only detect hangs, so they allow for a slow and busy computer.
 const common = {
   setupFiles: 'test/support/setup.ts',
@@ -24,6 +37,7 @@ const common = {
   hookTimeout: 300_000,
   // Each worker loads and optimizes the same code again, so there is one for each core that we count on.
   maxWorkers: 2,
+  execArgv: heapFlags,
 };
 
 export const shared = {
@@ -34,8 +48,22 @@ export const shared = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
 
+/** Short files that take long. Vitest starts the largest files first, so these would end the run alone. */
+const slow = /\/(released|sealed|attest|deletion|havoc|verify-question|query-chain|choices)[^/]*$/;
+
+class SlowFilesFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (slow.test(moduleId) ? 0 : 1);
+    // A worker is reused only while the next file is of the same project.
+    const projects = Map.groupBy(await super.sort(files), ({ project }) => project);
+    return [...projects.values()].flatMap((group) => group.sort((a, b) => rank(a) - rank(b)));
+  }
+}
+
 export default defineConfig({
   test: {
+    sequence: { sequencer: SlowFilesFirst },
+    globalSetup: 'test/support/rewrite-cache.ts',
     coverage: {
       include: ['{protocol,node,contracts-sim}/**/*.ts'],
       reporter: ['text-summary', 'html'],

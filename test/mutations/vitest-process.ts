@@ -33,7 +33,11 @@ const projects = (config.test!.projects as TestProjectInlineConfiguration[])
     plugins: [{ name: 'mutant', enforce: 'pre' as const, load: mutatedSource }],
     test: {
       ...test,
-      execArgv: ['--import', fileURLToPath(new URL('load-mutant.ts', import.meta.url))],
+      execArgv: [
+        ...test!.execArgv!,
+        '--import',
+        fileURLToPath(new URL('load-mutant.ts', import.meta.url)),
+      ],
       // A cache could supply the original file, or keep the mutated one.
       fsModuleCache: false,
       // A busy computer must not kill a mutant. The limit on processor time ends endless loops.
