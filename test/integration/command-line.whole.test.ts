@@ -1,7 +1,7 @@
 // Goal: `run` and `verify` keep their output contract. They print one document or the bare result,
 // write files where the caller expects, have a code for every verdict and leave nothing behind.
 // Method: run the real command line in separate processes and empty directories. The bare result is
-// tested in programs.whole.test.ts, and SIGTERM in command-line.long.test.ts.
+// tested in programs.long.test.ts, and SIGTERM in command-line.long.test.ts.
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';

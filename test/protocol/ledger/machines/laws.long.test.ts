@@ -1,4 +1,4 @@
-// Goal: as in machine-laws.whole.test.ts, with many more seeds. Random programs alone catch a bug for
+// Goal: as in laws.whole.test.ts, with many more seeds. Random programs alone catch a bug for
 // each law.
 // Method: run the same worlds with random programs, for WORLDS seeds starting at SEED.
 import { expect, test } from 'vitest';

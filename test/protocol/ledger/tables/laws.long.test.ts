@@ -1,5 +1,5 @@
 // Goal: the laws of tables hold for many more seeds than the quick test runs.
-// Method: as in table-laws.apart.test.ts, with other seeds and more batches.
+// Method: as in laws.apart.test.ts, with other seeds and more batches.
 import { expect, test } from 'vitest';
 import { liveTable } from '../../../support/tables/laws.ts';
 
