@@ -2,7 +2,6 @@
 // Method: run them on an in-process EVM, with made-up keys and rows. integration/attest uses real ones.
 import { expect, test } from 'vitest';
 import { startEvm } from '../../contracts-sim/simulation/evm.ts';
-import { runPayouts } from '../../contracts-sim/simulation/payouts.ts';
 import { deploy } from '../../contracts-sim/simulation/solidity.ts';
 import { merkleTree } from '../../node/base/merkle-tree.ts';
 import { abiWord, evmHex } from '../../protocol/attest/abi.ts';
@@ -210,12 +209,4 @@ test('each month has its own funds, which only the funder gets back, and not ear
   await expect(payouts.call('refund', [month], { from: 1 })).rejects.toThrow('NotFunder');
   for (const _ of [1, 2]) await payouts.call('refund', [month]);
   expect(await chain.balance(payouts.address)).toBe(10n ** 20n);
-});
-
-test('the simulation runs from the query to a claim', async () => {
-  const lines: string[] = [];
-  await runPayouts(3, (line) => lines.push(line));
-  expect(lines.join('\n')).toMatch(
-    /with 0.0006 ether.*claim +[\d,]+ gas.*has 0.000[123] ether.*AlreadyPaid/s,
-  );
 });

@@ -3,6 +3,7 @@
 // Method: seeded worlds in which owners request seat changes, seats lie and machines crash. Planted
 // faults must be caught.
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import {
@@ -19,16 +20,16 @@ import { type Machine, realMachine } from './machine.ts';
 
 reachEveryLine('epochs', linesElsewhere('epochs', [[40, 45]]));
 
-const seeds = Array.from({ length: 24 }, (_, seed) => seed);
+const seeds = Array.from({ length: rounds(24, 8) }, (_, seed) => seed);
 
-test('24 worlds of 4 to 7 seats keep all invariants over 4 epochs', () => {
+test('worlds of 4 to 7 seats keep all invariants over 4 epochs', () => {
   const outcomes = seeds.map((seed) => {
     const one = { ...epochCaseOf(seed, 4), seats: 4 + (Math.floor(seed / 2) % 4) };
     const outcome = runEpochs(one, epochWorld(one, { newcomers: 2 }));
     expect(outcome.violations, JSON.stringify(one)).toEqual([]);
     return outcome;
   });
-  expect(outcomes.filter(({ changes }) => changes > 0).length).toBeGreaterThan(12);
+  expect(outcomes.filter(({ changes }) => changes > 0).length).toBeGreaterThan(seeds.length / 2);
   expect(outcomes.some(({ convictions }) => convictions > 0)).toBe(true);
 });
 

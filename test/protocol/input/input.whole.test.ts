@@ -19,6 +19,7 @@ import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { defaultManifest, packProgram } from '../../../protocol/wasm/manifest.ts';
 import { custom, program } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 import { linesBut } from '../../support/spec/execution-lines.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
@@ -163,7 +164,7 @@ describe('lines', () => {
     for (const over of [0, 1]) {
       const file = utf8(`a,b\n1,${'x'.repeat(itemBytesMax - 3 + over)}\n`);
       const reading = (...ends: number[]) => expect(() => read({ kind: 'table' }, file, '', ends));
-      for (const ends of [[], [file.length - 1], [9, 5_000_000]])
+      for (const ends of [[file.length - 1], [], [9, 5_000_000]].slice(0, rounds(3)))
         if (over === 0) reading(...ends).not.toThrow();
         else reading(...ends).toThrow('16777216');
     }

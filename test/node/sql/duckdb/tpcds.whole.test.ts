@@ -1,6 +1,7 @@
 // Goal: the 99 queries of TPC-DS give DuckDB's rows in its dialect. Without a dialect, every query of TPC-DS
 // and TPC-H that differs gets a warning, and few others do.
-// Method: scale 0.01 in this process, planned as the command would. It needs TPCH_PYTHON.
+// Method: scale 0.01 in this process, planned as the command would. It needs TPCH_PYTHON. Only test:long
+// runs every query.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -12,6 +13,7 @@ import { generateTpcds, type TpcdsQueries, tpcdsNumbers } from '../../../support
 import { generateTpch, lacksTpch } from '../../../support/tpch/tpch.ts';
 import { differenceOf, loadQuery, resultOf, warningsOf } from './run.ts';
 
+const numbers = tpcdsNumbers.filter((number) => isLong || number % 5 === 0);
 const { directory, remove } = newPlace();
 afterAll(remove);
 const filesWith = (extension: string) => (name: string) =>
@@ -24,7 +26,7 @@ describe.skipIf(lacksTpch)('at scale 0.01', { timeout: 600_000 }, () => {
     queries = await generateTpcds(0.01, directory);
   }, 600_000);
 
-  test.each(tpcdsNumbers)('TPC-DS query %i equals DuckDB', async (number) => {
+  test.each(numbers)('TPC-DS query %i equals DuckDB', async (number) => {
     const { text, rows } = queries[number - 1]!;
     const found = await resultOf(
       await loadQuery(text, filesWith('.parquet'), { dialect: 'duckdb' }),
