@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import type { SubtaskOutcome } from '../../../node/base/interfaces.ts';
+import { installMemo } from '../../../node/cache/memo.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { program as harmless } from '../../fixtures/programs/assemble.ts';
@@ -19,7 +20,7 @@ export const plenty = 10_000_000n;
 export const hashed = (...texts: string[]): Uint8Array =>
   new Uint8Array(texts.flatMap((text) => [...sha256(bytes(text))]));
 
-type Wishes = { pool?: ChildPool; signal?: AbortSignal; fuel?: bigint; plan?: number[] };
+type RunOptions = { pool?: ChildPool; signal?: AbortSignal; fuel?: bigint; plan?: number[] };
 
 export type Sandbox = {
   readonly directory: string;
@@ -31,7 +32,7 @@ export type Sandbox = {
   readonly run: (
     program: Uint8Array,
     items: readonly string[],
-    options?: Wishes,
+    options?: RunOptions,
   ) => Promise<SubtaskOutcome>;
   /** Runs a harmless program, to assert that earlier runs had no lasting effect. */
   readonly expectHealthy: (pool?: ChildPool) => Promise<void>;
@@ -39,6 +40,8 @@ export type Sandbox = {
 
 /** Call once at the top of a test file. */
 export function openSandbox(): Sandbox {
+  // A validator has no cache, so its children have fewer permissions and arguments.
+  installMemo(undefined);
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-executor-'));
   let executor: ChildPool;
   let fileCount = 0;
