@@ -65,11 +65,11 @@ function differenceRows(): Row[] {
     return { what, unit: 'bytes', figure: exactly(bytes), note: `${hops} hops, both ways` };
   };
   const write = (from: number, length: number, isHeard: boolean): void => {
-    const wishes = Array.from({ length }, (_, at) =>
+    const drafts = Array.from({ length }, (_, at) =>
       putDraft(`${from + at}`, JSON.stringify(recordOf(from + at))),
     );
     world.nowMs += 1_000;
-    world.write(a, wishes);
+    world.write(a, drafts);
     for (const [, , news] of flights.splice(0)) if (isHeard) world.hear(b, a, news);
   };
   for (let from = 0; from < count; from += count / missing) {

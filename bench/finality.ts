@@ -8,7 +8,7 @@ import { startMeasured } from './network.ts';
 import { simulatedSettleMs } from './simulated-job.ts';
 
 const sizes = [4, 7, 13];
-/** Delays of which a block's hops outlast the least step of chain time: hops set the pace. */
+/** With these delays, a block takes longer than the minimum step of chain time, so its hops set the pace. */
 const delaysMs = [50, 75, 100];
 
 async function run(effort: Effort): Promise<readonly Row[]> {

@@ -84,10 +84,10 @@ async function run(effort: Effort): Promise<readonly Row[]> {
         await writeFile(path, code);
         const input = isGenerated ? null : linesOf(count);
         if (input !== null) await writeFile(`${path}.txt`, input);
-        const wish = { program: path, msMax: jobMsMax };
+        const options = { program: path, msMax: jobMsMax };
         const job = await compare(
           network,
-          input === null ? wish : { ...wish, inputPath: `${path}.txt` },
+          input === null ? options : { ...options, inputPath: `${path}.txt` },
           () => plainSum(code, count, input),
           count < onceCount ? effort.runs(3) : 1,
         );
@@ -111,7 +111,7 @@ type Compared = {
 
 async function compare(
   network: MeasuredNetwork,
-  wish: JobOptions,
+  options: JobOptions,
   plainly: () => Uint8Array,
   runs: number,
 ): Promise<Compared> {
@@ -121,7 +121,7 @@ async function compare(
     const alone = await take(plainly);
     let result = new Uint8Array(0);
     const job = await take(async () => {
-      const done = await runJob(network, wish);
+      const done = await runJob(network, options);
       result = new Uint8Array((await finishJob(network, done)).result);
       return done;
     });
