@@ -136,7 +136,15 @@ function store(database: Database, directory: string, found: OpenedStore): Store
         );
       }),
     compact: (bucket, from, to) =>
-      reading(() => database.compactRange(fullKey(bucket, from), fullKey(bucket, to))),
+      reading(async () => {
+        // LevelDB frees space only when it merges tables. It chooses the levels to merge before it writes
+        // its memory to a table, so it can leave that table as it is. So first write the table, which
+        // compacting an empty range does. Then force a merge with a newer table that spans the range.
+        await database.compactRange(pastAllKeys, pastAllKeys);
+        const ends = [from, to].map((key) => ({ bucket, key: unusedKeyAfter(key), value: null }));
+        await write.add(ends, false);
+        await database.compactRange(fullKey(bucket, from), fullKey(bucket, to));
+      }),
     close: async () => {
       if (!open) return;
       open = false;
@@ -253,6 +261,14 @@ async function lastBatch(database: Database, directory: string): Promise<number>
 
 function fullKey(bucket: Bucket, key: Uint8Array): Uint8Array {
   return concatBytes(Uint8Array.of(buckets[bucket]), key);
+}
+
+/** No bucket has this number. */
+const pastAllKeys = Uint8Array.of(0xff);
+
+/** A key that sorts right after the given one, and is too long to have a value. */
+function unusedKeyAfter(key: Uint8Array): Uint8Array {
+  return concatBytes(key, new Uint8Array(storeKeyBytesMax + 1));
 }
 
 async function openDatabase(directory: string): Promise<Database> {

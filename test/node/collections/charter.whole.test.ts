@@ -42,10 +42,16 @@ const timeLimit = { timeout: 120_000 };
 const range = (count: number): number[] => [...Array(count).keys()];
 const noise = (bytes: number): string => Buffer.from(randomBytes(bytes / 2)).toString('hex');
 
-/** Writes `count` readings, makes a cut, and then removes all but ten of them. */
-async function age(collection: Collection, count: number, bytes: number): Promise<void> {
+/** Writes `count` readings, makes a cut, waits until `copy` has both, and removes all but ten readings. */
+async function age(
+  collection: Collection,
+  count: number,
+  bytes: number,
+  copy = collection,
+): Promise<void> {
   await Promise.all(range(count).map((n) => collection.put(`${n}`, noise(bytes))));
   await makeCut(collection);
+  await converged(collection, copy);
   await Promise.all(range(count - 10).map((n) => collection.remove(`${n}`)));
 }
 
@@ -68,7 +74,7 @@ test('forgetting frees disk space for the owner and for a connected peer', async
   link(peers[0]!, peers[1]!);
   await owner!.put('file', { blob: await putBlob(owner!, Buffer.from(noise(60_000))) });
   await owner!.remove('file');
-  await age(owner!, 500, 4_000);
+  await age(owner!, 500, 4_000, other);
   await converged(owner!, other!);
   const [before, values] = [sizes(), await valuesIn(owner!)];
   await forget(owner!, { blobs: true });

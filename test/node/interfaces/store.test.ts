@@ -2,8 +2,9 @@
 // belongs to one network, one schema and one process, and reports a bad disk with a specific error.
 // Method: run one suite against both stores. Use real child processes for the lock and the kill.
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -55,6 +56,31 @@ test('on disk, written data survives a restart', async () => {
   expect(await second.range('vote', {})).toHaveLength(2);
   expect(await second.range('meta', {}), 'what the store knows of itself is hidden').toEqual([]);
 });
+
+// LevelDB keeps up to 4 MiB in memory, so the deleted values are still there, or are being written.
+test.each([2, 6])(
+  'compacting frees %i MB that were just written and deleted',
+  async (megabytes) => {
+    const directory = await folder();
+    const store = await opened(directory);
+    const kept = ['a', 'b', 'z'].map((key) => put('job', key, Uint8Array.of(1)));
+    const deleted = Array.from({ length: megabytes * 100 }, (_, at) =>
+      put('job', `b${at}`, new Uint8Array(randomBytes(10_000))),
+    );
+    await store.batch([...kept, ...deleted], { durable: true });
+    await store.batch(
+      deleted.map((change) => ({ ...change, value: null })),
+      { durable: true },
+    );
+    await store.compact!('job', utf8('a'), utf8('z'));
+    let bytes = 0;
+    for (const name of await readdir(directory)) bytes += (await stat(join(directory, name))).size;
+    expect(bytes).toBeLessThan(20_000);
+    await store.close();
+    const reopened = await opened(directory);
+    expect(await reopened.range('job', {})).toEqual(kept.map(({ key, value }) => [key, value]));
+  },
+);
 
 test('a database of another network or schema is refused, and the error says which', async () => {
   const directory = await folder();
