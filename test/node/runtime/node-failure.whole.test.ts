@@ -1,6 +1,6 @@
 // Goal: a node that cannot continue reports that in its health and once to its watchers, and never
 // earlier.
-// Method: a real node whose network fails in the middle of an effect; one whose lane fails; and one that
+// Method: a real node whose network fails in the middle of an effect; ones whose lanes fail; and one that
 // receives its own votes again, as well as a vote with its key that it did not make.
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -23,7 +23,7 @@ const machines = await createMachines(4);
 const { genesis, executor, directoryOf, root } = machines;
 afterAll(() => machines.remove());
 
-/** Starts all seats, optionally replacing the network and the sandbox of the last one. */
+/** Starts all seats, optionally replacing their sandbox, and the network of the last one. */
 async function startAll(change: {
   readonly network?: (real: Network) => Network;
   readonly executor?: typeof executor;
@@ -38,7 +38,7 @@ async function startAll(change: {
         seat,
         keys: nativeKeys(devSeatSeed(seat)),
         network: isLast ? (change.network?.(real) ?? real) : real,
-        executor: isLast ? (change.executor ?? executor) : executor,
+        executor: change.executor ?? executor,
         directory: directoryOf(seat),
         blobQuotaBytes: 256 * 1024 * 1024,
       });
@@ -115,15 +115,19 @@ test('a failed lane is not fatal: the node keeps running and stays ready', async
   const nodes = await startAll({
     executor: { ...executor, runSubtask: unable, runSubtasks: unable },
   });
-  const node = nodes.at(-1)!;
   try {
-    const failures = failuresOf(node);
-    for (let jobs = 0; failures.length === 0 && jobs < 8; jobs++) {
-      await nodes[0]!.submit(await primesJob(machines, nodes[0]!));
-      const { height } = node.state().final.header;
-      await until('blocks', () => node.state().final.header.height > height + 8);
-    }
-    expect(failures[0]).toMatchObject({ fatal: false, reason: { message: 'no sandbox today' } });
+    // The draw is random, so every sandbox fails, and the test follows a seat that was drawn.
+    const failures = nodes.map(failuresOf);
+    await nodes[0]!.submit(await primesJob(machines, nodes[0]!));
+    await until('a lane fails', () => failures.flat().length > 0);
+    const seat = failures.findIndex(({ length }) => length > 0);
+    const node = nodes[seat]!;
+    expect(failures[seat]![0]).toMatchObject({
+      fatal: false,
+      reason: { message: 'no sandbox today' },
+    });
+    const { height } = node.state().final.header;
+    await until('it continues', () => node.state().final.header.height > height + 2);
     expect(node.failure()).toBeNull();
     expect((await healthOf(node)).code).toBe(200);
   } finally {
