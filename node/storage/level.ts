@@ -142,7 +142,9 @@ function store(database: Database, directory: string, found: OpenedStore): Store
         // compacting an empty range does. Then force a merge with a newer table that spans the range.
         await database.compactRange(pastAllKeys, pastAllKeys);
         const ends = [from, to].map((key) => ({ bucket, key: unusedKeyAfter(key), value: null }));
-        await write.add(ends, false);
+        checkOpen();
+        await write.add(ends, true);
+        checkOpen();
         await database.compactRange(fullKey(bucket, from), fullKey(bucket, to));
       }),
     close: async () => {
