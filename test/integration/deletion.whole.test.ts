@@ -102,6 +102,7 @@ test("another submitter's job and `data put` keep their data", async () => {
   expect(out).toContain(`bytes: also used by job ${job.slice(0, 12)}`);
   expect(out).toContain('stored with `data put`');
   expect(err).toContain('some of the data was kept');
+  await advances('a', 'c');
   await cli('c', `job result ${job}`);
   await cli('a', 'job forget other.receipt --key-file other.key');
   expect(await holders(marker)).toEqual(['a']);

@@ -2,6 +2,7 @@
 // its seats refuse it with a specific error. A fault that no check finds does no harm.
 // Method: call `run` as a user would, on one network of four real hosts. Corrupt the cached law reports
 // between runs.
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -15,6 +16,7 @@ import { formatCid } from '../../protocol/merkle/cid.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { until } from '../support/until.ts';
 
 // A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
 // which helps on a slow computer.
@@ -23,6 +25,7 @@ const place = newPlace();
 const data = join(place.directory, 'data');
 const files = {
   averages: eightByteProgram('average'),
+  first: eightByteProgram('first'),
   'rare-fault': eightByteProgram('sum but for one'),
 } as const;
 let shared: Embedded;
@@ -34,10 +37,8 @@ beforeAll(async () => {
   for (const [name, bytes] of Object.entries(files))
     writeFileSync(join(place.directory, `${name}.wasm`), bytes);
   // Each subtask has one item, so all seats fold identically and the job itself reveals no fault.
-  writeFileSync(
-    join(place.directory, 'numbers'),
-    new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer),
-  );
+  const numbers = Float64Array.of(1, 2, 3, 4, 5, 6, 7, 8);
+  writeFileSync(join(place.directory, 'numbers'), new Uint8Array(numbers.buffer));
 });
 
 afterAll(async () => {
@@ -79,17 +80,19 @@ describe('a program that breaks the laws', () => {
 
   test('is refused by its seats with PROGRAM_LAWLESS if submitted anyway', async () => {
     const before = await jobCount();
-    const { exitCode, document } = await run('averages', '--unchecked');
+    // A seat's order is random, but always starts with another value, so every seat finds this fault.
+    const { exitCode, document } = await run('first', '--unchecked');
     expect(exitCode).toBe(8);
     expect(document.errors).toMatchObject([{ code: 'PROGRAM_LAWLESS' }]);
     expect(document.data).toMatchObject({ state: 'voided', result: null });
     expect(await jobCount()).toBe(before + 1);
-    const duties = await Promise.all(shared.nodes.map((node) => node.duties(null, 10)));
-    const refused = duties.flatMap(({ data: rows }) =>
-      rows.filter(({ state }) => state === 'abstained'),
-    );
-    expect(refused.length).toBeGreaterThan(1);
-    expect(refused[0]!.why).toContain('its own folds of the values differ');
+    const refused = async () =>
+      (await Promise.all(shared.nodes.map((node) => node.duties(null, 10))))
+        .flatMap(({ data }) => data)
+        .filter(({ state }) => state === 'abstained');
+    // Each node records its duty when the block is final there.
+    await until('two seats have abstained', async () => (await refused()).length > 1);
+    expect((await refused())[0]!.why).toContain('its own folds of the values differ');
   });
 
   test('settles normally if no check finds its fault', async () => {

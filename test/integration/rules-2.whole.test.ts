@@ -1,6 +1,7 @@
 // Goal: run, verify and show also work under rules 2. A job without checks says so, and its receipt is
 // not reported as verified.
 // Method: run the commands as a user would, on one network of four real nodes.
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobView } from '../../node/api/job-view.ts';
@@ -11,6 +12,7 @@ import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { until } from '../support/until.ts';
 
 const place = newPlace();
 let shared: Embedded;
@@ -44,8 +46,10 @@ test('a job settles, its receipt verifies, and the node reports it', async () =>
   const [node] = shared.nodes;
   const { ids } = await node!.jobs(null, 9);
   expect(await jobView(node!, ids[0]!)).toMatchObject({ state: 'settled', provisional: null });
-  const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
-  expect(duties.flatMap(({ data }) => data.map(({ state }) => state))).toContain('counted');
+  await until('a seat has recorded its duty', async () => {
+    const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
+    return duties.some(({ data }) => data.some(({ state }) => state === 'counted'));
+  });
 });
 
 test('with --loss none, the command warns and the receipt does not verify', async () => {

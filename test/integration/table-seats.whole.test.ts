@@ -233,6 +233,7 @@ test('no page is lost with any K disks, but a page is lost with the disks of all
   await start(range(4));
   const table = await createTableAt(nodes[0]!, 'bank', null);
   await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+  await recordAt(nodes[1]!, table, 0);
   // The first seat loses its pages right after the head moves. Each seat recovers before the next
   // loss.
   for (const seat of range(4)) {

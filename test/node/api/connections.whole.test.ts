@@ -119,10 +119,12 @@ test('drains a rejected upload so that the client receives the error', async () 
 });
 
 test('disconnects a client that sends headers or a body, or reads the response, too slowly', async () => {
-  const { port, events } = await listen({ headersMs: 60, requestMs: 150, idleMs: 500 });
-  const slowHeaders = raw(port, 'GET /livez HTTP/1.1\r\nHost: localh');
+  // Complete requests go to a server of their own, where a pause of this process cannot make them late.
+  const strict = await listen({ headersMs: 60, requestMs: 150 });
+  const { port, events } = await listen({ idleMs: 500 });
+  const slowHeaders = raw(strict.port, 'GET /livez HTTP/1.1\r\nHost: localh');
   const slowBody = raw(
-    port,
+    strict.port,
     'POST /v1/blobs HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\n' +
       'Content-Length: 1000000\r\n\r\nonly this',
   );

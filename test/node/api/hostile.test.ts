@@ -290,7 +290,7 @@ describe('a pending job', () => {
   });
 
   test('streams its current state once, then heartbeats, to a limited number of clients', async () => {
-    const limits = { streamCountMax: 2, heartbeatMs: 20, lifeMs: 400 };
+    const limits = { streamCountMax: 2, heartbeatMs: 20 };
     const { app, events } = testApi(lent(), {}, limits);
     const open = (last?: string) =>
       ask(
@@ -302,8 +302,10 @@ describe('a pending job', () => {
     expect(await refusal(app, `/v1/jobs/${id}/events`)).toBe('429 API_BUSY');
     const listen = async (stream: Response) => {
       const heard: string[] = [];
-      for await (const one of eventsOf(stream))
+      for await (const one of eventsOf(stream)) {
         heard.push(one.event ?? (one.comment ? 'beat' : 'retry'));
+        if (heard.filter((name) => name === 'beat').length === 2) break;
+      }
       return heard;
     };
     const [seen, again] = await Promise.all([listen(first), listen(second)]);
@@ -323,6 +325,12 @@ describe('a pending job', () => {
     }
     const counts = events.flatMap((one) => (one.kind === 'streams' ? [one.open] : []));
     expect([Math.max(...counts), counts.at(-1)]).toEqual([2, 0]);
+  });
+
+  test('ends a stream at its time limit, and frees its slot', async () => {
+    const { app, events } = testApi(lent(), {}, { lifeMs: 50 });
+    expect(await (await ask(app, `/v1/jobs/${id}/events`)).text()).toMatch(/^retry: /);
+    expect(events.findLast(({ kind }) => kind === 'streams')).toMatchObject({ open: 0 });
   });
 
   test('can be cancelled, and submitted again', async () => {

@@ -67,7 +67,9 @@ test('forgetting frees disk space for the owner and for a connected peer', async
   const sizes = (): number[] =>
     folders.map((folder) =>
       readdirSync(join(folder, 'store')).reduce(
-        (sum, name) => sum + statSync(join(folder, 'store', name)).size,
+        // LevelDB may delete a log in the background.
+        (sum, name) =>
+          sum + (statSync(join(folder, 'store', name), { throwIfNoEntry: false })?.size ?? 0),
         0,
       ),
     );

@@ -109,8 +109,8 @@ describe('hostile programs', () => {
   });
 
   test('exceeding the time guard is a local timeout, not a failure of the program', async () => {
-    const guard = () => 300;
-    const pool = await createExecutor({ children: 1, readable: [directory], guard });
+    let guardMs = 300;
+    const pool = await createExecutor({ children: 1, readable: [directory], guard: () => guardMs });
     const fuel = fuelCallMax;
     expect(await run(map(loop), ['item'], { pool, fuel })).toMatchObject(local('timeout'));
     const stuck = program({ anw_combine: loop });
@@ -119,6 +119,7 @@ describe('hostile programs', () => {
     expect(await pool.fold(file(stuck), two, { combine: fuel, fold: fuel }, never)).toMatchObject(
       local('timeout'),
     );
+    guardMs = 60_000;
     await expectHealthy(pool);
     await pool.close();
   });

@@ -1,6 +1,7 @@
 // Goal: a blob arrives complete and correct from any peer that has it, even if peers lie or disconnect,
 // and a verified block is never requested twice.
 // Method: an in-memory network whose answers the test counts and corrupts; one test uses libp2p.
+
 import { hash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { Network, NetworkHandlers } from '../../../node/base/interfaces.ts';
@@ -26,6 +27,7 @@ import { blobBlockBytes, blobBytesMax } from '../../../protocol/params.ts';
 import { createMemoryNetworks } from '../../support/network/memory-network.ts';
 import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
 import { type MemoryBlobs, openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { until } from '../../support/until.ts';
 import { eventually } from '../interfaces/network.ts';
 
 const elsewhere =
@@ -260,8 +262,11 @@ describe('fetching a blob', () => {
     const bytes = pattern(3 * blobBlockBytes);
     const [a, t] = [await giver('a'), await taker()];
     const cid = await openMemoryBlobs({ quotaBytes: 1 << 26 }).put(bytes);
-    const error = await t.take(cid, { ms: 250 }).catch((thrown) => thrown);
-    expect(error.detail).toMatchObject({
+    const timeout = new AbortController();
+    const failure = t.take(cid, { signal: timeout.signal }).catch((thrown) => thrown);
+    await until('it asks again', () => a.asked.length >= 2);
+    timeout.abort();
+    expect((await failure).detail).toMatchObject({
       code: 'NETWORK_BLOB_UNAVAILABLE',
       reasons: ['a does not have it'],
     });

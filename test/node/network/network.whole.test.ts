@@ -1,6 +1,7 @@
 // Goal: the libp2p network follows its page of the specification even when its peers do not.
 // Method: real hosts on loopback, against a bare libp2p peer that misbehaves in ways that our nodes
 // never do.
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Connection, Stream } from '@libp2p/interface';
@@ -17,6 +18,7 @@ import {
   responseBytesMax,
   topics,
 } from '../../../node/network/limits.ts';
+import { freePort } from '../../../node/operator/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept, ignore, reject } from '../../../protocol/errors.ts';
@@ -313,11 +315,10 @@ describe('requests against hostile peers', () => {
 });
 
 describe('finding peers', () => {
+  const freeAddress = async () => `/ip4/127.0.0.1/tcp/${await freePort()}`;
+
   test('reports why a peer is unreachable, and connects once it starts', async () => {
-    const taken = await ours('taken');
-    await taken.start(quiet);
-    const free = taken.addresses()[0]!.replace(/\/p2p\/.*$/, '');
-    await taken.stop();
+    const free = await freeAddress();
     const late = await ours('late', { listen: [free] });
     const a = await ours('a', { peers: [`${free}/p2p/${late.self}`] });
     await a.start(quiet);
@@ -369,10 +370,9 @@ describe('finding peers', () => {
 
   test('seven hosts that all know each other form one mesh', async () => {
     const seeds = Array.from({ length: 7 }, (_, i) => `host ${i}`);
-    const first = await Promise.all(seeds.map((seed) => ours(seed)));
-    await Promise.all(first.map((one) => one.start(quiet)));
-    const peers = first.map((one) => one.addresses()[0]!);
-    await Promise.all(first.map((one) => one.stop()));
+    const peers = await Promise.all(
+      seeds.map(async (seed) => `${await freeAddress()}/p2p/${(await ours(seed)).self}`),
+    );
     const hosts = await Promise.all(
       seeds.map((seed, i) => ours(seed, { peers, listen: [peers[i]!.replace(/\/p2p\/.*$/, '')] })),
     );

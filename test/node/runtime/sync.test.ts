@@ -77,9 +77,13 @@ test('returns no blocks if no certificate covers them', async () => {
 });
 
 test('stops at the end of an epoch, but includes the later blocks that made it final', async () => {
-  const last = (await readBlock(store, 4))!;
-  const certificate = (await readCertificate(store, 5))!;
-  const above = (await readBlock(store, 5))!;
+  // A block that became final through a later one has no certificate, but the highest block has one.
+  const top = state.final.header.height;
+  let height = 5;
+  while (height < top && (await readCertificate(store, height)) === null) height++;
+  const last = (await readBlock(store, height - 1))!;
+  const certificate = (await readCertificate(store, height))!;
+  const above = (await readBlock(store, height))!;
   const overrun = syncResponseCodec.encode({ kind: 'final', blocks: [above], certificate });
   const closed = hex(uint64(last.header.height));
   const ended: Store = {
@@ -91,7 +95,9 @@ test('stops at the end of an epoch, but includes the later blocks that made it f
   };
   const found = await ask({ kind: 'final', from: 2 }, ended);
   if (found.kind !== 'final') throw new Error('another answer than asked for');
-  expect(found.blocks.map(({ header }) => header.height)).toEqual([2, 3, 4, 5]);
+  expect(found.blocks.map(({ header }) => header.height)).toEqual(
+    Array.from({ length: height - 1 }, (_, at) => at + 2),
+  );
   expect(found.certificate).toEqual(certificate);
 });
 

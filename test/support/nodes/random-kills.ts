@@ -94,7 +94,14 @@ async function checkReceipt(fleet: Fleet, seat: number, id: string): Promise<voi
   // Get the receipt from another node, as soon as that node has also seen the job end.
   const other = (seat + 1) % fleet.layout.seats.length;
   const deadline = Date.now() + caughtUpMsMax;
-  while ((await fleet.client(other).job(id)).state !== 'settled') {
+  const heightOf = async (at: number): Promise<number> =>
+    (await fleet.client(at).status()).final.height;
+  // A node that has just restarted may not know the job yet.
+  const height = await heightOf(seat);
+  while (
+    (await heightOf(other)) < height ||
+    (await fleet.client(other).job(id)).state !== 'settled'
+  ) {
     if (Date.now() > deadline) throw new Error(`seat ${other} has not seen the end of ${id}`);
     await wait(100);
   }

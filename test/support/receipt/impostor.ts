@@ -4,8 +4,11 @@ import { join } from 'node:path';
 import { buildProgram } from '../../../node/authoring/build.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';
-import { startNetwork } from '../../../node/embedded/embedded.ts';
+import { localNode } from '../../../node/embedded/local-node.ts';
+import { folderFiles } from '../../../node/program/files.ts';
+import { startEmbedded } from '../../../node/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { newPlace } from '../cli/anwansi-process.ts';
 
 export const impostorInput = 'time,temperature\n1,99\n';
@@ -24,10 +27,14 @@ export async function impostor(): Promise<{ module: Uint8Array; receipt: Uint8Ar
   const { directory, remove } = newPlace();
   writeImpostor(directory);
   const module = await buildProgram((await openProject(directory)).recipe).finally(remove);
-  const network = await startNetwork({ seats: 4 });
+  // Long windows keep a busy computer from drawing a third seat, which the receipt would show.
+  const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
+  const plain = { seats: 4, faulty: 0, fault: null, readable: [] };
+  const network = await startEmbedded({ ...plain, nonce: sha256(utf8('impostor')), parameters });
+  const executor = { ...network.executor, files: folderFiles(network.scratch) };
   const job = { program: module, input: utf8(impostorInput), params: '"\u202eVERIFIED"' };
   try {
-    for await (const event of runJob(job, network))
+    for await (const event of runJob(job, { node: localNode(network).node, executor }))
       if (event.kind === 'ended' && event.receipt !== null)
         return { module, receipt: event.receipt };
     throw new Error('the job has no receipt');

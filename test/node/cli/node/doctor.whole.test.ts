@@ -1,6 +1,7 @@
 // Goal: `node doctor` checks the ports that the node actually uses, not just the default ones.
 // Method: a scripted node that reports its addresses, real listeners, and the settings of a stopped
 // node.
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { genesisNew } from '../../../../node/cli/network/genesis.ts';
 import { nodeDoctor, nodeInit } from '../../../../node/cli/node/node.ts';
 import type { Finding } from '../../../../node/client/http/http.ts';
+import { freePort } from '../../../../node/operator/dev-network.ts';
 import { readGenesis } from '../../../../node/operator/genesis.ts';
 import { lockKey } from '../../../../node/operator/key-lock.ts';
 import { readKey } from '../../../../node/operator/keys.ts';
@@ -38,12 +40,11 @@ afterEach(async () => {
 
 /** Returns a port that is listening if `taken` is true, and a free port otherwise. */
 async function port(taken: boolean): Promise<number> {
+  if (!taken) return freePort();
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port: found } = server.address() as AddressInfo;
-  if (taken) open.push(server);
-  else await new Promise((resolve) => server.close(resolve));
-  return found;
+  open.push(server);
+  return (server.address() as AddressInfo).port;
 }
 
 /** Returns the doctor's findings about ports and settings. */
