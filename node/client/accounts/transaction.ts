@@ -126,7 +126,9 @@ export async function transactOn(
     const bidder = createBidder(request, genesis, status);
     const { isHeldUp, ...claim } = await follow(bidder, request, { ...basis, status });
     const outcome = await checkedOutcome(claim, bidder.first, { node, genesis, retrier });
-    if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
+    // While chain time catches up, a transaction's lifetime is only a few blocks.
+    const hadNoTime = isHeldUp || status.catchUp !== undefined;
+    if (!hadNoTime || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
     status = await node.status({ signal });
   }
 }

@@ -77,6 +77,39 @@ test.each<[string, Script, string, number]>([
 });
 
 test.each([
+  ['catches up', { behindMs: 86_400_000, remainingMs: null }, true, 'ordered', 2],
+  [
+    'catches up, and the node has no proof',
+    { behindMs: 86_400_000, remainingMs: null },
+    false,
+    'unknown',
+    1,
+  ],
+  ['is current', undefined, true, 'gone', 1],
+])(
+  'an accepted transfer expires while chain time %s',
+  async (_, catchUp, proves, state, signatures) => {
+    const chain = expiryChain(4);
+    chain.grow(1_000);
+    const nonces = new Set<bigint>();
+    const node = {
+      genesis: async () => chain.genesis,
+      status: async () => ({ final: chain.chains.at(-1)!.header, openJobs: 0, catchUp }),
+      account: async () => ({ tokens: '1', seats: [] }),
+      submitTransaction: async ({ transaction }: SignedTransaction) => ({
+        state: nonces.add(transaction.nonce).size > 1 ? 'ordered' : 'pending',
+      }),
+      transaction: async () => ({ state: 'gone', height: null, reason: { code: late.code } }),
+      stateProof: async (key: Uint8Array) => chain.stateProof(key),
+      expiryProof: async (signed: SignedNonce) =>
+        proves ? atDeadline(signed, chain) : noProofs.expiryProof(),
+    } as unknown as Client;
+    const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
+    expect([(await transact({ node, actions })).state, nonces.size]).toEqual([state, signatures]);
+  },
+);
+
+test.each([
   ['the chain has passed its deadline', {}, null],
   ['only blocks past the end of an epoch have', { epochMs: 3_000 }, 'still waiting'],
   ['the proofs are from another network', { network: otherNetwork.nonce }, 'TABLE_ANSWER_WRONG'],
