@@ -287,6 +287,7 @@ test.each([0, 1, 2])(
 test.each([0, 1])(
   'all peers keep the same entries of a writer that exceeds its quota (seed %i)',
   async (seed) => {
+    clock();
     const { below, percent } = chance(seed, 'quota');
     const { all, keys } = await stores([0, 2, 3, 1, 1]);
     const [owner, honest, reader, ...floods] = all;

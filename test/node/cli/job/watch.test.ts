@@ -29,19 +29,21 @@ function node(now: JobView, events: readonly (readonly ['seen' | 'ended', JobVie
   });
 }
 
+const words = () => ['job', 'watch', digest, '--api', server.url];
+const watch = (...more: string[]) => runWords([jobWatch], [...words(), ...more]);
+
 /** Runs `job watch`, and sends Ctrl+C shortly after it has opened the event stream. */
-async function watch(...more: string[]) {
+async function interrupted(...more: string[]) {
+  const before = events();
   const interrupt = (give: (what: Interruption) => void): void => {
     const look = setInterval(() => {
-      if (!server.asked.some((one) => one.endsWith('/events'))) return;
+      if (events() === before) return;
       clearInterval(look);
       setTimeout(() => give('SIGINT'), 100);
     }, 10);
     look.unref();
   };
-  return runWords([jobWatch], ['job', 'watch', digest, '--api', server.url, ...more], {
-    interrupt,
-  });
+  return runWords([jobWatch], [...words(), ...more], { interrupt });
 }
 
 /** Parses the events that were printed before the final JSON document. */
@@ -57,21 +59,21 @@ const events = () => server.asked.filter((one) => one.endsWith('/events')).lengt
 
 test("prints the job's current state before any event arrives", async () => {
   node(job(7), []);
-  const plain = await watch();
+  const plain = await interrupted();
   expect(plain.err).toMatch(/^running\n/);
-  const { out, document } = await watch('--json');
+  const { out, document } = await interrupted('--json');
   expect(toldIn(out)).toEqual([{ kind: 'seen', job: job(7) }]);
   expect(document.success).toBe(false);
 });
 
 test('on Ctrl+C, prints the command to resume, both as text and in the JSON', async () => {
   node(job(7), [['seen', job(8)]]);
-  const plain = await watch();
+  const plain = await interrupted();
   expect([plain.exitCode, plain.out]).toEqual([130, '']);
   expect(plain.err).toContain(
     `the job keeps running if the node received it. To follow it again: ${attach()}\n`,
   );
-  const { exitCode, document } = await watch('--json');
+  const { exitCode, document } = await interrupted('--json');
   expect(exitCode).toBe(130);
   expect(document.data).toEqual({ job: digest, state: 'detached', attach: attach() });
   expect(document.errors).toMatchObject([{ code: 'INTERRUPTED' }]);
@@ -99,7 +101,7 @@ test('skips an event that repeats the current state, and prints new ones', async
     ['seen', waits(8)],
     ['seen', job(9)],
   ]);
-  const { out } = await watch('--json');
+  const { out } = await interrupted('--json');
   expect(toldIn(out).map((one) => one.job)).toEqual([job(7), waits(8), job(9)]);
 });
 
@@ -138,5 +140,7 @@ test('progress shows how much of the job the provisional result covers', async (
   const coverage = { lanes: 1, lanesAll: 2, items: 3, itemsAll: 6 };
   const guess: JobView = { ...job(8), provisional: { bound: '1', coverage, lanes: [] } };
   node(job(7), [['seen', guess]]);
-  expect((await watch('-v')).err).toContain('provisional guess for 1 of 2 lanes, 3 of 6 items');
+  expect((await interrupted('-v')).err).toContain(
+    'provisional guess for 1 of 2 lanes, 3 of 6 items',
+  );
 });
