@@ -33,7 +33,7 @@ const wheelWith = (name: string): NamedFiles => ({
   'tools.whl': zipSync({ [name]: utf8('pass') }),
 });
 
-async function submit(options: ScriptOptions): Promise<Submission> {
+export async function scriptSubmission(options: ScriptOptions): Promise<Submission> {
   const { source = script, engine = currentEngine, args = [], env = [] } = options;
   const time = options.time ?? (engine === 1 ? undefined : startMs / 1_000);
   const parts = {
@@ -64,7 +64,7 @@ async function submit(options: ScriptOptions): Promise<Submission> {
   };
 }
 
-export const choices: Choice[] = choicesOf<ScriptOptions>(submit, [
+export const choices: Choice[] = choicesOf<ScriptOptions>(scriptSubmission, [
   ...commandCases,
   {
     name: 'a time that the first engine ignores',
