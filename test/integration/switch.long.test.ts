@@ -53,18 +53,18 @@ test.each([2, 3])(
       return Date.parse(ends!) - final.timeMs;
     };
     let nonce = 1n;
-    /** Resubmits a job from the release, with lanes that wait a long time for a seat. */
+    /** Resubmits a job from the release, with one lane that waits 41 s for a seat, longer than an epoch. */
     const submit = async (): Promise<string> => {
       const { height, hash, timeMs } = (await client.status()).final;
       const job = {
         ...parseReceipt(bytesOf(`rules-${rules}-early.receipt`)).job.job,
-        ...{
-          nonce: nonce++,
-          anchorHeight: height,
-          anchorHash: unhex(hash)!,
-          includeByMs: timeMs + 60_000,
-        },
-        ...{ slowItemMs: 10_000, fee: 2n },
+        nonce: nonce++,
+        anchorHeight: height,
+        anchorHash: unhex(hash)!,
+        includeByMs: timeMs + 60_000,
+        subtasks: 1,
+        slowItemMs: 10_000,
+        fee: 2n,
       };
       const signature = devAccount(0).sign(
         signedMessage('job', networkId(genesis), jobCodec.encode(job)),
