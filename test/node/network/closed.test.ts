@@ -1,14 +1,17 @@
 // Goal: nobody but members and guests reaches a protocol of a closed node, and a refused node learns why.
-// Method: real hosts on loopback, with a gate whose members the test changes.
+// Method: real hosts on loopback, with a gate whose members the test changes. One test joins two gates
+// without Noise, so that it can choose whom each side takes for its peer.
+import type { ConnectionEncrypter, MessageStream, PeerId } from '@libp2p/interface';
+import { streamPair } from '@libp2p/utils';
 import { expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import type { NetworkGate } from '../../../node/network/closed.ts';
+import { type NetworkGate, withGate } from '../../../node/network/closed.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 import { until } from '../../support/until.ts';
-import { addressOf, bare, logged, type Ours, ours, quiet, soon } from './hosts.ts';
+import { addressOf, bare, logged, networkId, type Ours, ours, quiet, soon } from './hosts.ts';
 
 reachEveryLine('network', linesElsewhere('network', [[106, 107]]));
 
@@ -103,4 +106,38 @@ test('a proof cannot be replayed, even between the same peers', async () => {
   await other.start(quiet);
   await says(other, /rejects the proof/);
   expect(other.peers()).toEqual([]);
+});
+
+/** Runs a handshake in which each side signs for the given recipient. Returns the refusals, by side. */
+async function refusalsWith(recipients: Readonly<Record<'dialer' | 'listener', string>>) {
+  const refusals: Record<string, string> = {};
+  const streams = await streamPair();
+  const idOf = (name: string) => ({ toString: () => name }) as PeerId;
+  await Promise.allSettled(
+    (['dialer', 'listener'] as const).map(async (side, at) => {
+      const secure = async (connection: MessageStream) => ({
+        connection,
+        remotePeer: idOf(recipients[side]),
+      });
+      const plain = { protocol: '', secureInbound: secure, secureOutbound: secure };
+      const gated = withGate(() => plain as ConnectionEncrypter, {
+        gate: gateOf(seat(at)),
+        network: networkId,
+        refused: (_peer, _address, reason) => Object.assign(refusals, { [side]: reason }),
+      })({ peerId: idOf(side) });
+      await gated[side === 'dialer' ? 'secureOutbound' : 'secureInbound'](streams[at]!, {
+        signal: soon(),
+      }).catch(() => streams[at]!.abort(new Error('refused')));
+    }),
+  );
+  return refusals;
+}
+
+test('a proof that was signed for another recipient is refused', async () => {
+  expect(await refusalsWith({ dialer: 'listener', listener: 'dialer' })).toEqual({});
+  // The listener sees the right key, nonce and sender.
+  expect(await refusalsWith({ dialer: 'another', listener: 'dialer' })).toEqual({
+    listener: expect.stringContaining('key is wrong'),
+    dialer: expect.stringContaining('rejects the proof'),
+  });
 });

@@ -8,7 +8,7 @@ import { hash } from '../../../../protocol/crypto/hash.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { emptySize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
-import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
+import { keptOutcomes, orderFeePrices } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import {
   appendOrder,
   inRotation,
@@ -131,6 +131,20 @@ test('an order is refused for its writer, program, tag, budget or rules', () => 
   expect(world.step(first)).toEqual(['TABLE_TAG_USED']);
   begin(4, { version: 4 });
   expect(world.step(order(0))).toEqual(['TRANSACTION_UNSUPPORTED']);
+});
+
+test('a writer must be able to pay the fee in addition to the budget', () => {
+  const ledger = machineLedger(new StateCursor(world.tip.map), world.tip.header, world.rules);
+  const writer = world.address(1);
+  const [, change] = order(1);
+  const fee = orderFeePrices * ledger.price;
+  const sendWith = (held: bigint) => {
+    ledger.cursor.setTokens(writer, held);
+    return [changeTable(ledger, writer, change), ledger.cursor.tokens(writer)];
+  };
+  for (const held of [change.budget, change.budget + fee - 1n])
+    expect(sendWith(held)).toEqual(['TRANSACTION_TOKENS', held]);
+  expect(sendWith(change.budget + fee)).toEqual([null, 0n]);
 });
 
 test('no writer can fill the queue', () => {
