@@ -1,22 +1,31 @@
 // Goal: the data directories of release 0.3.0 (commit a4aa3fdc) open with their table pages, their chain
 // continues, and a node still offers every route and field of that release.
 // Method: start the current network on the release's files, and replay the commands recorded with it.
-import { expect, onTestFinished, test } from 'vitest';
+// Also verify the receipts that released-4.test.ts leaves out.
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { commandLine } from './fixtures/released-2/checkout.ts';
+import { sampledReceipts, sqlReceipts } from './fixtures/released-4/receipts.ts';
 import { releasedAnswers, releasedSurface, unpackRelease } from './fixtures/released-4/unpack.ts';
 import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
+import { describeFiles, expectSurface } from './support/released/checks.ts';
 import { type Answer, broken } from './support/released/released.ts';
-import { surfaceFaults, surfaceOf } from './support/released/surface.ts';
+
+const { directory, remove } = newPlace();
+const { online, reports } = releasedAnswers(directory);
+beforeAll(() => unpackRelease(directory));
+afterAll(remove);
+
+describeFiles(
+  directory,
+  sqlReceipts.filter((one) => !sampledReceipts.includes(one)),
+  reports,
+);
 
 test('the network resumes with its table, and still offers everything that it did', async () => {
-  const { directory, remove } = newPlace();
-  onTestFinished(remove);
-  unpackRelease(directory);
   const { ask, dev } = commandLine(packageRoot, directory);
   const { api, close } = await dev('net');
   onTestFinished(close);
 
-  const { online } = releasedAnswers(directory);
   const answers: Answer[] = [];
   for (const was of online) answers.push(await ask(was.words, api));
   expect(online.flatMap((was, at) => broken(was, answers[at]!))).toEqual([]);
@@ -28,8 +37,5 @@ test('the network resumes with its table, and still offers everything that it di
   const other = await ask(online[0]!.words.with(2, 'other'), api);
   expect(broken(online[0]!, other)).not.toEqual([]);
 
-  const surface = await surfaceOf(packageRoot, api);
-  expect(surfaceFaults(releasedSurface(), surface)).toEqual([]);
-  const { 'route get /v1/status 200': _, ...rest } = surface;
-  expect(surfaceFaults(releasedSurface(), rest)).toEqual(['route get /v1/status 200 is gone']);
+  await expectSurface(releasedSurface(), api);
 });

@@ -1,5 +1,5 @@
 // Goal: on a wide-area network, no fault loses or repeats a write, makes a validator vote twice, or stops
-// the network for good. Validators of release 0.3.0 work in the same network.
+// the network for good. Validators of releases 0.3.0 and 0.4.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
 // fault after another under a workload, and check its history. The logs stay in reports/internet/.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ import { until } from '../support/until.ts';
 const all = [0, 1, 2, 3];
 const mbitPerSecond = 20;
 const hourMs = 3_600_000;
-const release = 'a4aa3fdc';
+const releases = { '0.3.0': 'a4aa3fdc', '0.4.0': '2c5f7fac' };
 const reports = join(packageRoot, 'reports/internet');
 
 type Scene = Deployment & {
@@ -159,37 +159,50 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     });
   });
 
-  // A shallow clone lacks the release.
-  test.skipIf(!hasCommit(release))('validators of 0.3.0 share queries and tables', async () => {
-    const old = newPlace();
-    onTestFinished(old.remove);
-    installCommit(release, old.directory);
-    // With two of each version, every quorum needs both.
-    const checkouts = [old.directory, packageRoot, old.directory, packageRoot];
-    await withDeployment({ checkouts, logs: join(reports, 'mixed') }, async (deployment) => {
-      const { area, nodes, directory } = deployment;
-      await area.shape(mbitPerSecond);
-      const table = await createBank(deployment);
-      for (const side of [0, 1]) {
-        const { submit } = nodes[side]!;
-        const query = await writeSales(join(directory, 'sales.csv'), { megabytes: 8, seed: side });
-        query.check(await outputOf(submit(...query.words)));
-        const batch = Array.from({ length: 1_000 }, (_, at) =>
-          JSON.stringify({ key: `a${at}`, message: { to: `side${side}`, cents: 2 } }),
-        );
-        writeFileSync(join(directory, 'batch.jsonl'), batch.join('\n'));
-        await outputOf(submit('table', 'apply', table, 'batch.jsonl'));
-        await awaitSameHeight(nodes);
-        const row = await outputOf(nodes[1 - side]!.submit('table', 'get', table, `side${side}`));
-        expect(JSON.parse(row)).toMatchObject({ cents: 2_000 });
-      }
-      // The results would also be right if one version had done all the work.
-      for (const { client } of nodes) {
-        const { data } = await client.duties({ limit: 200 });
-        expect(data.map(({ state }) => state)).toContain('counted');
-        expect(data.filter(({ state }) => ['abstained', 'dissenting'].includes(state))).toEqual([]);
-      }
-      await expectAgreement(deployment);
-    });
-  });
+  // A shallow clone lacks the releases.
+  test.skipIf(!Object.values(releases).every(hasCommit)).each(Object.entries(releases))(
+    'validators of %s share queries and tables',
+    async (version, commit) => {
+      const old = newPlace();
+      onTestFinished(old.remove);
+      installCommit(commit, old.directory);
+      // With two of each version, every quorum needs both.
+      const checkouts = [old.directory, packageRoot, old.directory, packageRoot];
+      await withDeployment(
+        { checkouts, logs: join(reports, `mixed-${version}`) },
+        async (deployment) => {
+          const { area, nodes, directory } = deployment;
+          await area.shape(mbitPerSecond);
+          const table = await createBank(deployment);
+          for (const side of [0, 1]) {
+            const { submit } = nodes[side]!;
+            const query = await writeSales(join(directory, 'sales.csv'), {
+              megabytes: 8,
+              seed: side,
+            });
+            query.check(await outputOf(submit(...query.words)));
+            const batch = Array.from({ length: 1_000 }, (_, at) =>
+              JSON.stringify({ key: `a${at}`, message: { to: `side${side}`, cents: 2 } }),
+            );
+            writeFileSync(join(directory, 'batch.jsonl'), batch.join('\n'));
+            await outputOf(submit('table', 'apply', table, 'batch.jsonl'));
+            await awaitSameHeight(nodes);
+            const row = await outputOf(
+              nodes[1 - side]!.submit('table', 'get', table, `side${side}`),
+            );
+            expect(JSON.parse(row)).toMatchObject({ cents: 2_000 });
+          }
+          // The results would also be right if one version had done all the work.
+          for (const { client } of nodes) {
+            const { data } = await client.duties({ limit: 200 });
+            expect(data.map(({ state }) => state)).toContain('counted');
+            expect(data.filter(({ state }) => ['abstained', 'dissenting'].includes(state))).toEqual(
+              [],
+            );
+          }
+          await expectAgreement(deployment);
+        },
+      );
+    },
+  );
 });

@@ -1,4 +1,5 @@
 /** Node processes of any checkout on a wide-area network, set up with its own commands. */
+
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { newPlace, type Place, type Started, startAnwansi } from '../cli/anwansi-process.ts';
 import { until } from '../until.ts';
+import { wrongClock } from '../wrong-clock.ts';
 import { openWideArea, type WideArea } from './wide-area.ts';
 
 const seatCount = 4;
@@ -163,16 +165,4 @@ async function createNode(index: number, setting: Setting): Promise<DeployedNode
         .split('\n')
         .filter((line) => line.includes(text)),
   };
-}
-
-/** Node options that shift the time of day. As with a wrong system clock, timers are not affected. */
-function wrongClock(aheadMs: number): string[] {
-  const source = `
-    const { now } = Date;
-    Date.now = () => now() + ${aheadMs};
-    globalThis.Date = new Proxy(Date, {
-      construct: (real, given, target) =>
-        Reflect.construct(real, given.length > 0 ? given : [real.now()], target),
-    });`;
-  return ['--import', `data:text/javascript,${encodeURIComponent(source)}`];
 }

@@ -1,6 +1,7 @@
 /** Finds the checkout of a release, for the scripts that make its fixtures. */
 import { execFileSync } from 'node:child_process';
-import { resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 
 /** The script's first argument, which must be a checkout of this commit without changes. */
 export function releasedCheckout(commit: string): string {
@@ -10,4 +11,10 @@ export function releasedCheckout(commit: string): string {
   if (!git('rev-parse', 'HEAD').startsWith(commit) || git('diff', '--name-only', 'HEAD') !== '')
     throw new Error(`${root} is not an unchanged checkout of ${commit}`);
   return root;
+}
+
+/** Imports an entry of a checkout's `exports`, such as `./client`, wherever that release keeps it. */
+export function importEntry(root: string, entry: string) {
+  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  return import(join(root, exports[entry]));
 }

@@ -11,7 +11,7 @@ function readFixture(fixture: string): ReadonlyMap<string, Uint8Array> {
   const cwd = mkdtempSync(join(tmpdir(), 'anwansi-test-'));
   try {
     // Leaves out the databases of the nodes and the files of many megabytes.
-    const excluded = ['node-*', 'home', 'peer', 'phone', 'large*', 'padd*'];
+    const excluded = ['node-*', 'closed', 'home', 'peer', 'phone', 'large*', 'padd*'];
     unpackFiles(join(import.meta.dirname, '../../fixtures', fixture), cwd, ...excluded);
     const names = globSync(['*.*', '*/*.*'], { cwd });
     return new Map(names.map((name) => [name, new Uint8Array(readFileSync(join(cwd, name)))]));
@@ -43,6 +43,7 @@ function storedFiles(fixture: string) {
 /** The `make.ts` of each fixture says what its files are. */
 export const released3 = storedFiles('released-3');
 export const released4 = storedFiles('released-4');
+export const released5 = storedFiles('released-5');
 
 export const textFile = (name: string, content: string) => ({ name, data: utf8(content) });
 
