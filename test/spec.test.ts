@@ -13,6 +13,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const letters: Readonly<Record<string, string>> = {
   ...seriesLetters,
   account: 'QFU',
+  attestations: 'O',
   epochs: 'GF',
   execution: 'XF',
   job: 'JF',

@@ -9,7 +9,7 @@
  * - The *signer list* of an epoch is stored together with its first block. Validators sign it unasked,
  *   and all nodes fetch their signatures (`lists.ts`). `address.ts` publishes the seat's address.
  *
- * `wire.ts` has the messages. The rules are in docs/reference/attestations.md.
+ * `wire.ts` has the messages. The rules are in spec/protocol/attestations.md.
  */
 
 import { signedListCodec } from '../../protocol/attest/formats.ts';

@@ -2,6 +2,7 @@
 import { fork } from 'node:child_process';
 import { getCompileCacheDir } from 'node:module';
 import { extname } from 'node:path';
+import { code } from '../../protocol/assert.ts';
 import { AttestError } from '../../protocol/attest/error.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
@@ -57,7 +58,7 @@ export async function checkOwnChain(
       throw new AttestError('ATTEST_UNAVAILABLE', `it does not have block ${height}`);
     if (!sameBytes(headerHash(own.block.header), hash))
       throw new AttestError(
-        'ATTEST_OTHER_CHAIN',
+        code('O24', 'ATTEST_OTHER_CHAIN'),
         `block ${height} of the file is not in its chain`,
       );
   }

@@ -1,5 +1,6 @@
 /** Answers requests to sign: admits the account, fetches the subject, has it checked, and signs its statement. */
 import { createHash } from 'node:crypto';
+import { code } from '../../protocol/assert.ts';
 import { AttestError } from '../../protocol/attest/error.ts';
 import {
   type AttestRequest,
@@ -88,7 +89,7 @@ export function signHandler(
 
   return async (request) => {
     const reason = await whyNotAdmitted(host, request);
-    if (reason !== null) return refusal('ATTEST_ACCOUNT', reason);
+    if (reason !== null) return refusal(code('O19', 'ATTEST_ACCOUNT'), reason);
     const attempt = hex(request.signature);
     const known = answers.get(attempt);
     if (known !== undefined) return known;

@@ -10,9 +10,10 @@
  * signatures, and `formats.ts` has the request and the attestation file.
  *
  * The ledger knows none of this. Deployed contracts depend on every byte, so these encodings never
- * change. They are specified in docs/reference/attestations.md.
+ * change. They are specified in spec/protocol/attestations.md.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
+import { mark } from '../assert.ts';
 import { byteText, concatBytes, hex, joinBytes, utf8 } from '../bytes.ts';
 import { sha256 } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';
@@ -26,6 +27,7 @@ function structHash(type: string, fields: readonly (Uint8Array | number)[]): Uin
 }
 
 function typedDigest(network: Uint8Array, message: Uint8Array): Uint8Array {
+  mark('O12');
   const domain = structHash('EIP712Domain(string name,string version,bytes32 salt)', [
     textHash('Anwansi'),
     textHash('1'),
@@ -98,6 +100,7 @@ function payloadOf(network: Uint8Array, statement: ResultStatement): string {
 
 /** What a seat's own key signs. All other messages of that key start with `anwansi/` (K3). */
 export function envelopeMessage(network: Uint8Array, statement: ResultStatement): Uint8Array {
+  mark('O13');
   const payload = payloadOf(network, statement);
   return utf8(`DSSEv1 ${payloadType.length} ${payloadType} ${payload.length} ${payload}`);
 }

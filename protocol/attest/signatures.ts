@@ -1,6 +1,7 @@
 /** The secp256k1 keys of seats, and the form in which a contract receives their signatures. */
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { keccak_256 } from '@noble/hashes/sha3.js';
+import { mark } from '../assert.ts';
 import { concatBytes, hex, joinBytes, sameBytes } from '../bytes.ts';
 import { tagBytes } from '../crypto/domain.ts';
 import { hmacSha256 } from '../crypto/hash.ts';
@@ -20,6 +21,7 @@ function addressOf(uncompressedKey: Uint8Array): Uint8Array {
 
 /** The key is a fourth secret of the seat's seed (K2), so there is no new file to back up. */
 export function evmSigner(seed: Uint8Array): EvmSigner {
+  mark('O11');
   const secret = hmacSha256(seed, tagBytes('secret/attest'));
   const address = addressOf(secp256k1.getPublicKey(secret, false));
   return {
@@ -58,14 +60,12 @@ export function signedCount(
   return signers.filter((address) => addresses.has(hex(address))).length;
 }
 
-/**
- * One entry for each seat: its signature, or a zero byte and its address. Each signature costs gas, so
- * only a quorum is included. Returns null if there is none.
- */
+/** Each signature costs gas, so only a quorum is included. Returns null if there is none. */
 export function packSignatures(
   signers: readonly Uint8Array[],
   signed: readonly EvmSignature[],
 ): Uint8Array | null {
+  mark('O26');
   const byAddress = new Map(signed.map(({ address, signature }) => [hex(address), signature]));
   let missing = signerQuorum(signers.length);
   const entries = signers.map((address) => {

@@ -1,4 +1,5 @@
 /** Derives the signer list of an epoch from the state, and finds the lists that a contract must follow. */
+import { mark } from '../assert.ts';
 import { type Hex, hex, joinBytes, sameBytes, unhex } from '../bytes.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
@@ -27,8 +28,7 @@ export function nextSeats({ map }: ChainState, genesis: Genesis): readonly Seat[
 }
 
 /**
- * The list that a block starts. Null unless it is the first block of an epoch, and a quorum of the next
- * epoch's seats have an address. Without epochs, each day counts as one.
+ * The list that a block starts, or null if it starts none.
  * @param known - The addresses that need no entry, by the key of their seat.
  */
 export function signerListAt(
@@ -37,6 +37,7 @@ export function signerListAt(
   genesis: Genesis,
   known: (seat: Hex) => Uint8Array | null,
 ): SignerList | null {
+  mark('O25');
   const epochOf = (header: Header): number =>
     hasEpochs({ genesis }) ? header.epoch : Math.floor((header.timeMs - genesis.timeMs) / dayMs);
   const epoch = epochOf(chain.header);
@@ -90,6 +91,7 @@ export function updatePath(
   signers: readonly Uint8Array[],
   later: readonly SignedList[],
 ): readonly ListUpdate[] {
+  mark('O27');
   const paths: (readonly ListUpdate[])[] = [[]];
   for (const { list, signatures } of later)
     for (const path of paths.toSorted((a, b) => a.length - b.length)) {

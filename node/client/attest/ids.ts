@@ -1,4 +1,5 @@
 /** The ids that a contract pins, and the rows of a result in the types that it asks for. */
+import { code, mark } from '../../../protocol/assert.ts';
 import { type AbiCell, type AbiValue, abiType, cellText } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { AttestSubject, ResultStatement } from '../../../protocol/attest/formats.ts';
@@ -32,6 +33,7 @@ export function queryIds(
   query: PinnedQuery,
   { abi, adversary }: Pick<AttestSubject, 'abi' | 'adversary'>,
 ): PinnedIds {
+  mark('O15');
   // The earlier versions ignore these options, so a receipt could claim any.
   const { dialect = 'sqlite', params = {} } = plannerFeatures(query).settings
     ? pickSettings(query.options)
@@ -103,7 +105,7 @@ export function abiValues(
   const types = abi.map(abiType);
   if (types.length !== columns.length)
     throw new AttestError(
-      'ATTEST_TERMS',
+      code('O17', 'ATTEST_TERMS'),
       oneLine(`the types ${abi.join(', ')} do not match the columns ${columns.join(', ')}`),
     );
   return rows.map((row, index) =>
@@ -112,7 +114,7 @@ export function abiValues(
       if (value !== null) return value;
       const shown = cutText(typeof cell === 'string' ? JSON.stringify(cell) : cellText(cell), 80);
       throw new AttestError(
-        'ATTEST_CELL',
+        code('O18', 'ATTEST_CELL'),
         oneLine(
           `row ${index + 1}, column ${columns[at]}: ${shown} does not fit the type ${abi[at]}`,
         ),

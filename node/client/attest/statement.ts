@@ -1,4 +1,5 @@
 /** Decides whether a verifier's report may be attested, and derives the statement that validators sign. */
+import { code, mark } from '../../../protocol/assert.ts';
 import { type AbiValue, abiType, encodeAbiRow } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { AttestSubject, ResultStatement } from '../../../protocol/attest/formats.ts';
@@ -46,7 +47,7 @@ export type DerivedStatement<Tree> = Pick<ProvedCells, 'columns' | 'finals'> & {
 
 export function notAttestable(): AttestError {
   return new AttestError(
-    'ATTEST_KIND',
+    code('O20', 'ATTEST_KIND'),
     'the file proves neither the result of one whole query nor an existing row of a table',
   );
 }
@@ -65,6 +66,7 @@ export function deriveStatement<Tree extends { readonly root: Uint8Array }>(
   const { ids, columns, timeMs, source, finals } = proved;
   const rows = abiValues(proved, subject.abi);
   const types = subject.abi.map(abiType);
+  mark('O14');
   const tree = treeOf(rows.map((row) => encodeAbiRow(types, row)));
   const time = Math.floor(timeMs / 1_000);
   return {
@@ -115,7 +117,7 @@ function provedTables(
     const scans = staged.scans.get(table.name);
     if (scans === undefined ? cids.length > 0 : !hasItems(scans, cids))
       throw new AttestError(
-        'ATTEST_ITEMS',
+        code('O23', 'ATTEST_ITEMS'),
         oneLine(`the query read other items of ${table.name} than those listed`),
       );
     return { ...table, items: cids.length, root: listRoot(cids) };
@@ -129,7 +131,7 @@ function checkAgreement({ assurance }: Audit, { adversary }: AttestSubject): voi
   const agreed = Math.min(...validators);
   if (agreed < needed)
     throw new AttestError(
-      'ATTEST_SAMPLED',
+      code('O21', 'ATTEST_SAMPLED'),
       `only ${agreed} of ${seats} validators agreed on a part of the query, and the adversary share ${adversary} needs ${needed}`,
     );
 }
@@ -143,6 +145,7 @@ function checkCautions(
   signers: readonly Signers[],
   recorded: readonly string[],
 ): void {
+  mark('O22');
   const allowed = [...signerWarnings(signers), ...recorded];
   const others = warnings.filter((warning) => !allowed.includes(warning));
   if (others.length > 0)
@@ -159,7 +162,7 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
   const { table, head, key, value } = report.proved;
   if (adversaryDenominator(head.adversary) > adversaryDenominator(adversary))
     throw new AttestError(
-      'ATTEST_SAMPLED',
+      code('O21', 'ATTEST_SAMPLED'),
       `the table tolerates the adversary share ${head.adversary}, not ${adversary}`,
     );
   checkCautions(report, [report.signers!], []);
@@ -167,7 +170,7 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
   const named = new Map(typeof parsed === 'object' ? Object.entries(parsed ?? {}) : []);
   if (named.size > 0 && (fields.length === 0 || fields.some((field) => !named.has(field))))
     throw new AttestError(
-      'ATTEST_TERMS',
+      code('O16', 'ATTEST_TERMS'),
       oneLine(`name the fields to attest; the row has ${[...named.keys()].join(', ')}`),
     );
   const values = fields.length === 0 ? [parsed] : fields.map((field) => named.get(field));

@@ -10,6 +10,16 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { devAccount, devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devWorld } from '../../support/ledger/world.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
+
+reachEveryLine(
+  'outputs',
+  linesElsewhere('outputs', [
+    [19, 19],
+    [24, 24],
+  ]),
+);
 
 const { rules } = devWorld(4);
 const chain = genesisChain(rules);

@@ -27,6 +27,10 @@ import {
 } from '../../../support/receipt/staged-scene.ts';
 import { everyKind } from '../../../support/released/every-kind.ts';
 import { released3, released4 } from '../../../support/released/stored-files.ts';
+import { linesElsewhere } from '../../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../../support/spec/lines.ts';
+
+reachEveryLine('outputs', linesElsewhere('outputs', [[20, 23]]));
 
 const terms = { abi: ['string', 'uint64:2'], fields: [], adversary: '1/5', items: [] } as const;
 
