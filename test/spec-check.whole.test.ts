@@ -505,6 +505,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       'table',
       'machine',
       'stages',
+      'attestations',
     ];
     for (const name of names) {
       const text = readFileSync(join(vectors, `${name}.json`), 'utf8');

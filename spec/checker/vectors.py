@@ -4,6 +4,7 @@ from fractions import Fraction
 from struct import pack
 from types import SimpleNamespace
 
+from . import attest
 from .audit import audited, id_of
 from .lanes import Table, adversarial, lane_size, noise_plan, permutation
 from .machine import account_for
@@ -180,6 +181,18 @@ FUNCTIONS = {
         'elementDigest': lambda tag, content: digest_of(element(tag, raw(content))),
         'partitionsDigest': lambda count: digest_of(partitions_sum(count)),
         'exchange': exchange,
+    },
+    'attestations': {
+        'signature': lambda seed, digest: attest.signed(raw(seed), raw(digest)),
+        'validSignature': lambda digest, address, signature: (
+            attest.recovered(raw(digest), raw(signature)) == raw(address)),
+        'statement': attest.statement_messages,
+        'rows': attest.result_rows,
+        'queryIds': attest.query_ids,
+        'row': attest.table_row,
+        'signerList': attest.signer_list,
+        'packed': attest.packed,
+        'update': attest.update,
     },
 }
 
