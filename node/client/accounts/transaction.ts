@@ -2,7 +2,7 @@
  * Submits a transaction, bids again while it is outbid, and waits until it is final: `transact`.
  *
  * This folder holds what a client does in the name of an account, which is a key pair. The clients of
- * machines and tables make all their changes through `transact`.
+ * machines and tables make all their changes through `transactOn`, which is `transact` with hooks.
  *
  * - A *bid* is the transaction signed with one price. `bids.ts` signs a higher one when the price rises.
  * - A node may restart and forget a pending transaction. The client then submits it again.
@@ -16,8 +16,9 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
-import { ApiError, isOverload, nullIfFailed } from '../http/error.ts';
+import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
+import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
 import { type FateSource, provedFailure, provedFate } from './fate.ts';
@@ -94,37 +95,48 @@ export async function transact(request: TransactionRequest): Promise<Transaction
   const { node, signal } = request;
   await checkActions(request.actions, { node, signal, own: request.keys?.publicKey });
   const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
-  return transactOn({ status, genesis }, request);
+  return transactOn(request, { genesis, status });
 }
 
-/** The network information needed to sign a transaction. */
-export type TransactionBasis = {
+/** The network information needed to sign a transaction, and the hooks of {@link transactOn}. */
+export type TransactionOptions<Found = never> = {
   readonly genesis: Genesis;
   readonly status: Status;
-  /** Milliseconds before the first poll of the transaction's status. */
-  readonly firstPauseMs?: number;
+  /** Awaited before every submission of a bid. If it throws, that bid is not sent. */
+  readonly beforeSend?: ((bid: SignedTransaction) => unknown) | undefined;
+  /** Called with the id of a bid, every time that the node has taken it. */
+  readonly afterSend?: (id: string) => void;
+  /**
+   * Looks for the transaction's effect before every poll of its status. A result other than null ends
+   * the bidding, and is returned instead of the outcome.
+   */
+  readonly until?: () => Promise<Found | null>;
   /**
    * Selects the refusals after which the caller would sign again. They are not thrown: the client waits
    * for the deadline, and returns the proved outcome.
    */
   readonly needsProof?: ((code: string) => boolean) | undefined;
+  /** Milliseconds before the first poll of the transaction's status. */
+  readonly firstPauseMs?: number | undefined;
 };
 
 /** {@link transact} for a caller that already has the genesis and status. */
-export async function transactOn(
-  basis: TransactionBasis,
+export async function transactOn<Found = never>(
   request: TransactionRequest,
-): Promise<TransactionOutcome> {
+  options: TransactionOptions<Found>,
+): Promise<TransactionOutcome | NoInfer<Found>> {
   const { node, signal = new AbortController().signal } = request;
   // An accusation cannot wait: the bond could be released while chain time runs fast.
   const isUrgent = request.actions.some(({ kind }) => kind === 'accuse');
   const retrier = { ...retryPolicyOf(request), signal };
-  const { genesis } = basis;
-  let { status } = basis;
+  const { genesis } = options;
+  let { status } = options;
   for (let renewals = 0; ; renewals++) {
     if (!isUrgent) status = await awaitChainTime(node, { genesis, status }, retrier);
     const bidder = createBidder(request, genesis, status);
-    const { isHeldUp, ...claim } = await follow(bidder, request, { ...basis, status });
+    const end = await follow(bidder, request, { ...options, status }, retrier);
+    if ('found' in end) return end.found;
+    const { isHeldUp, ...claim } = end;
     const outcome = await checkedOutcome(claim, bidder.first, { node, genesis, retrier });
     // While chain time catches up, a transaction's lifetime is only a few blocks.
     const hadNoTime = isHeldUp || status.catchUp !== undefined;
@@ -162,14 +174,17 @@ type Followed = TransactionOutcome & {
 
 const idOf = ({ transaction }: SignedTransaction): string => transactionHexId(transaction);
 
-async function follow(
+/** Submits the bids of one nonce, until the node reports an end or the hook `until` finds one. */
+async function follow<Found>(
   bidder: Bidder,
   request: TransactionRequest,
-  { status, firstPauseMs = pauseMs.first, needsProof }: TransactionBasis,
-): Promise<Followed> {
-  const { node, signal = new AbortController().signal } = request;
-  const retrier = { ...retryPolicyOf(request), signal };
-  const bids = trackBids(bidder, request, signal);
+  options: TransactionOptions<Found>,
+  retrier: Retrier,
+): Promise<Followed | { readonly found: Found }> {
+  const { node } = request;
+  const { status, until, needsProof, firstPauseMs = pauseMs.first } = options;
+  const { signal } = retrier;
+  const bids = trackBids(bidder, request, options, signal);
   const signedAt = performance.now();
   let isKnown = false;
   let isHeldUp = false;
@@ -201,6 +216,8 @@ async function follow(
   try {
     for (;;) {
       try {
+        const found = isKnown && until ? await retryWhileDown(until, retrier) : null;
+        if (found !== null) return { found };
         const view = await retryWhileDown(ask, retrier);
         if (!isKnown && bids.isFirstSubmission())
           isHeldUp = performance.now() - signedAt > lifeMs / 2;
@@ -212,7 +229,7 @@ async function follow(
         // A restarted node has forgotten the transaction, but still knows that its nonce was used.
         if (code === 'TRANSACTION_REPLAYED') return await orOtherBid(ended('ordered'));
         if (code === lateCode) return await orOtherBid({ ...ended('gone', code), isHeldUp: true });
-        const isRefused = error.detail.status === 422;
+        const isRefused = isRefusal(error);
         if (isRefused && bids.isFirstSubmission() && needsProof?.(code)) return ended('gone', code);
         // Whatever the reason for this refusal, an earlier submission may still be ordered.
         const isInDoubt = isRefused && !bids.isFirstSubmission();
@@ -255,6 +272,7 @@ type TrackedBids = {
 function trackBids(
   bidder: Bidder,
   { node, sending }: TransactionRequest,
+  { beforeSend, afterSend }: TransactionOptions<unknown>,
   signal: AbortSignal,
 ): TrackedBids {
   let current = bidder.first;
@@ -273,29 +291,36 @@ function trackBids(
     if (next !== null) announce(next);
     return next;
   };
-  const submit = async (): Promise<TransactionView> => {
-    const signed = current;
-    const wasSent = sent.has(signed);
-    const before = submissions++;
+  /** The only place where a bid leaves the client. */
+  const send = async (signed: SignedTransaction, how: Submitting): Promise<TransactionView> => {
+    const isNew = !sent.has(signed);
+    const count = ++submissions;
+    const repeating = () => submissions++;
     sent.add(signed);
+    try {
+      await beforeSend?.(signed);
+      const view = await node.submitTransaction(signed, { ...how, signal, repeating });
+      afterSend?.(view.id);
+      return view;
+    } catch (error) {
+      const isOnlyRequest = isNew && submissions === count;
+      if (isOnlyRequest && (isOverload(error) || isRefusal(error))) sent.delete(signed);
+      throw error;
+    }
+  };
+  const submit = (): Promise<TransactionView> => {
+    const signed = current;
     const givesUp = async ({ code }: ApiError): Promise<boolean> => {
       // A full pool will not make room by itself, so the first bid need not wait.
       const isShutOut = code === 'POOL_FULL' && bidder.canRaise && signed === bidder.first;
       if (isShutOut || isDue()) current = (await raised()) ?? current;
       return current !== signed;
     };
-    try {
-      return await node.submitTransaction(signed, {
-        signal,
-        repeating: () => submissions++,
-        givesUp,
-      });
-    } catch (error) {
+    return send(signed, { givesUp }).catch((error: unknown) => {
       if (current === signed || !isOverload(error)) throw error;
       submissions--;
-      if (!wasSent && submissions === before) sent.delete(signed);
       return submit();
-    }
+    });
   };
   announce(current);
   return {
@@ -306,18 +331,8 @@ function trackBids(
     renewIfDue: async () => {
       if (!isDue()) return;
       const next = (await raised()) ?? current;
-      const wasSent = sent.has(next);
-      const before = ++submissions;
-      sent.add(next);
-      try {
-        await node.submitTransaction(next, { signal, repeating: () => submissions++, once: true });
-        current = next;
-      } catch (error) {
-        nullIfFailed(signal)(error);
-        const isRefused =
-          isOverload(error) || (error instanceof ApiError && error.detail.status === 422);
-        if (isRefused && !wasSent && submissions === before) sent.delete(next);
-      }
+      const view = await send(next, { once: true }).catch(nullIfFailed(signal));
+      if (view !== null) current = next;
     },
   };
 }

@@ -42,6 +42,11 @@ export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.detail.status === 404;
 }
 
+/** Whether the node responded with status 422: it claims that a job or transaction is not valid. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof ApiError && error.detail.status === 422;
+}
+
 /** Whether the node refused a job or transaction because it currently has no room for it. */
 export function isOverload(error: unknown): error is ApiError {
   return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);

@@ -6,7 +6,7 @@ import { immediate } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
 import {
   outcomeText,
-  type TransactionBasis,
+  type TransactionOptions,
   type TransactionRequest,
   transactOn,
 } from '../accounts/transaction.ts';
@@ -25,7 +25,7 @@ const defaultAnswerMs = 1_000;
 /** It is proved that the update has not taken effect and never will, so it may be signed again. */
 export class UpdateGoneError extends MachineError {}
 
-export type NeedsProof = TransactionBasis['needsProof'];
+export type NeedsProof = TransactionOptions['needsProof'];
 
 /** These functions resolve when the update is final, and reject as the functions of an account do. */
 export type AccountOutbox = {
@@ -65,6 +65,7 @@ export function openOutbox(
     const actions = [{ ...emptyUpdate, writes }, ...updates].map(
       (one) => ({ kind: 'update', ...one }) as const,
     );
+    // Unlike the hook `until`, a signal also ends a submission or the wait for a proof.
     const answered = new AbortController();
     answer?.then(
       () => answered.abort(null),
@@ -72,13 +73,8 @@ export function openOutbox(
     );
     try {
       const outcome = await transactOn(
-        {
-          genesis,
-          status: await status(''),
-          needsProof,
-          ...(answer && { firstPauseMs: defaultAnswerMs }),
-        },
         { ...request, actions, signal: AbortSignal.any([signal, answered.signal]) },
+        { genesis, status: await status(''), needsProof, firstPauseMs: answer && defaultAnswerMs },
       );
       if (outcome.state === 'gone')
         throw new UpdateGoneError(outcome.reason!, outcomeText(outcome));

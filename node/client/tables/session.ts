@@ -7,7 +7,12 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
-import { outcomeText, type TransactionRequest, transactOn } from '../accounts/transaction.ts';
+import {
+  outcomeText,
+  type TransactionOptions,
+  type TransactionRequest,
+  transactOn,
+} from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import type { TableEndpoints } from './endpoints.ts';
@@ -37,12 +42,17 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
 };
 
 /** Signs a change, and waits until it is final. Returns the price of the transaction. */
-export async function orderChange(session: TableSession, change: TableChange): Promise<bigint> {
-  const { node, keys, signal, priceLimit, retryPolicy = {} } = session;
-  const actions = [{ kind: 'table', change } as const];
+export async function orderChange(
+  session: TableSession,
+  change: TableChange,
+  beforeSend?: TransactionOptions['beforeSend'],
+): Promise<bigint> {
   // The session's genesis is used, because the proofs about this change are checked against it.
-  const basis = { genesis: session.genesis, status: await node.status({ signal }) };
-  const outcome = await transactOn(basis, { node, keys, signal, priceLimit, retryPolicy, actions });
+  const { node, genesis, signal } = session;
+  const outcome = await transactOn(
+    { ...session, actions: [{ kind: 'table', change }] },
+    { genesis, status: await node.status({ signal }), beforeSend },
+  );
   if (outcome.state === 'ordered') return outcome.price;
   throw new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
 }
