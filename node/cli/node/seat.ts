@@ -146,7 +146,10 @@ const startingMs = 60_000;
 /** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
 const oldMs = 10_000;
 
-/** Waits until the node has caught up. A node that has just started has stale balances and seats. */
+/**
+ * Waits until the node has the latest blocks. A node that has just started has stale balances and seats.
+ * This does not wait for chain time, because an accusation cannot.
+ */
 export async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
   const status = () => client.status({ signal });
   const check = async (checks: number): Promise<true | undefined> => {

@@ -13,6 +13,15 @@ const pollMs = 1_000;
 /** Number of polls between two reports, and number of polls without progress that end the wait. */
 const reportPolls = 30;
 const stuckPollsMax = 60;
+/** Polls that a resubmission waits on a development network: while the gap closes, and otherwise. */
+const devPollsMax = { closing: 300, otherwise: 8 } as const;
+
+type ChainTimeBasis = {
+  readonly genesis: Genesis;
+  readonly status: Status;
+  /** Whether an earlier submission was lost. Only then does a development network wait. */
+  readonly isResubmission?: boolean | undefined;
+};
 
 /**
  * Returns the first status in which chain time is current. Only the node's clock is used.
@@ -20,21 +29,24 @@ const stuckPollsMax = 60;
  */
 export async function awaitChainTime(
   node: Pick<Client, 'status'>,
-  { genesis, status: first }: { readonly genesis: Genesis; readonly status: Status },
+  { genesis, status: first, isResubmission }: ChainTimeBasis,
   retrier: Retrier,
 ): Promise<Status> {
+  if (first.catchUp === undefined) return first;
   // A development network is often resumed after days, and its dates prove nothing.
-  if (first.catchUp === undefined || isDevGenesis(genesis)) return first;
+  const isDev = isDevGenesis(genesis);
+  if (isDev && !isResubmission) return first;
   const { signal, catchingUp } = retrier;
   let status = first;
   let best = { behindMs: first.catchUp.behindMs, poll: 0 };
   let reported = { poll: -reportPolls, hasEstimate: false };
   for (let poll = 0; status.catchUp !== undefined || status.sync === 'stalled'; poll++) {
-    if (status.reason?.code === 'NETWORK_NO_QUORUM') throw noQuorum(status);
     const { behindMs = best.behindMs, remainingMs = null } = status.catchUp ?? {};
+    const hasEstimate = remainingMs !== null;
+    if (isDev && poll >= devPollsMax[hasEstimate ? 'closing' : 'otherwise']) break;
+    if (status.reason?.code === 'NETWORK_NO_QUORUM') throw noQuorum(status);
     if (behindMs < best.behindMs) best = { behindMs, poll };
     if (poll - best.poll >= stuckPollsMax) throw new TimeBehindError(behindMs);
-    const hasEstimate = remainingMs !== null;
     if (poll - reported.poll >= reportPolls || (hasEstimate && !reported.hasEstimate)) {
       reported = { poll, hasEstimate };
       catchingUp?.(`waiting to submit: ${catchUpText({ behindMs, remainingMs })}`);

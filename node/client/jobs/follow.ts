@@ -52,7 +52,7 @@ export type JobEnding = {
  * NETWORK_NO_QUORUM, NODE_FAILED, OBJECT_UNAVAILABLE; errors of the gateway; the signal's reason
  */
 export async function followJob(options: FollowOptions): Promise<JobEnding> {
-  const { renewal, pulseMs = defaultPulseMs } = options;
+  const { renewal } = options;
   const startedAt = Date.now();
   for (let { prepared } = options; ; ) {
     let reason: RenewalReason = 'INPUT_UNAVAILABLE';
@@ -71,8 +71,9 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
       const seen = await options.gateway.look(prepared.id, options.signal);
       if (seen?.state === 'cancelled') throw error;
     }
-    const part = { ...options, ...renewal, pulseMs };
-    await (renewal.calm ?? untilCaughtUp)(part);
+    // While chain time catches up, it runs fast, so the deadlines of a new job would pass early.
+    await options.gateway.anchor(options.signal, true);
+    const part = { ...options, ...renewal };
     prepared = await submitRenewing(await renewed(prepared, part, reason), part);
   }
 }
@@ -188,14 +189,6 @@ function notIncluded({ signed, renewals }: PreparedJob): ClientError {
 
 /** Maximum number of resubmissions. */
 export const renewalCountMax = 3;
-/** Maximum wait for the chain to catch up, in ms. */
-const catchUpMsMax = 300_000;
-/** Clock difference that is ignored, in ms. */
-const ignoredLagMs = 10_000;
-/** Minimum interval over which the pace of chain time is measured, in ms. */
-const paceIntervalMs = 8_000;
-/** Maximum ratio of chain time to local time at which the chain has caught up. */
-const caughtUpPace = 1.5;
 
 /** The error code of a node for a job that arrives after its deadline. */
 const lateCode = 'JOB_NOT_INCLUDED_IN_TIME';
@@ -215,8 +208,6 @@ export type ResubmitOptions = {
   readonly keys: SeatKeys;
   /** Called with the new job just before it is submitted. */
   readonly renewing: (renewal: Renewal) => void;
-  /** Waits until the chain has caught up. Default: {@link untilCaughtUp}. */
-  readonly calm?: typeof untilCaughtUp;
 };
 
 type Way = { readonly gateway: Gateway; readonly signal: AbortSignal };
@@ -272,37 +263,6 @@ async function wasIncluded(prepared: PreparedJob, { gateway, signal }: Way): Pro
 function fateUnknown({ id, signed }: PreparedJob): ClientError {
   const includeBy = new Date(signed.job.includeByMs).toISOString();
   return new ClientError({ code: 'JOB_FATE_UNKNOWN', job: hex(id), includeBy });
-}
-
-/**
- * Waits until the chain has caught up after an outage. Until then chain time runs fast, so the
- * deadlines of a new job would pass early. The chain has caught up when its time is close to the
- * local clock, or advances at about the same pace, which also works if one of the clocks is wrong.
- */
-export async function untilCaughtUp({
-  gateway,
-  signal,
-  pulseMs,
-}: {
-  readonly gateway: Pick<Gateway, 'pulse'>;
-  readonly signal: AbortSignal;
-  readonly pulseMs: number;
-}): Promise<void> {
-  const begunAt = performance.now();
-  let at = begunAt;
-  let { timeMs } = await gateway.pulse(signal);
-  for (;;) {
-    if (Math.abs(Date.now() - timeMs) <= ignoredLagMs) return;
-    await wait(pulseMs, signal);
-    const pulse = await gateway.pulse(signal);
-    const now = performance.now();
-    if (Math.abs(Date.now() - pulse.timeMs) <= ignoredLagMs || now - begunAt > catchUpMsMax) return;
-    // A shorter interval may contain only a single block.
-    if (now - at < paceIntervalMs) continue;
-    if (pulse.timeMs - timeMs <= caughtUpPace * (now - at)) return;
-    timeMs = pulse.timeMs;
-    at = now;
-  }
 }
 
 function isLate(error: unknown): boolean {

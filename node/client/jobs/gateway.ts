@@ -72,8 +72,8 @@ export type Gateway = {
   readonly rules: number;
   /** The number of seats when the gateway was opened. */
   readonly seats: number;
-  /** Waits while chain time catches up with the clock. */
-  readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
+  /** Waits while chain time catches up with the clock. See {@link awaitChainTime}. */
+  readonly anchor: (signal: AbortSignal, isResubmission?: boolean) => Promise<Anchor>;
   /** See {@link Client.uplink}. */
   readonly uplink?: (inputBytes: number, signal: AbortSignal) => Promise<number | null>;
   /** Uploads a blob. Bytes that the node already has are not sent again. */
@@ -170,8 +170,8 @@ export async function remoteGateway(
       return rules;
     },
     seats: status.seats,
-    anchor: async (signal) => {
-      const basis = { genesis, status: await client.status({ signal }) };
+    anchor: async (signal, isResubmission) => {
+      const basis = { genesis, status: await client.status({ signal }), isResubmission };
       const now = await awaitChainTime(client, basis, { ...retryPolicy, signal });
       const { final, openJobs, backlogMs } = now;
       rules = Math.max(rules, rulesOf(now, genesis));

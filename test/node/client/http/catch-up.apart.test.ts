@@ -98,3 +98,39 @@ describe('a client', () => {
     expect(lost).toMatchObject({ end: 'NETWORK_NO_QUORUM', polls: 3 });
   });
 });
+
+describe('a resubmission on a development network', () => {
+  afterEach(() => void vi.useRealTimers());
+
+  /** Returns the seconds spent waiting for a chain that is `lagMs` behind and advances at `pace`. */
+  async function waited({ lagMs = 0, pace = 1, wrongMs = 0 }): Promise<number> {
+    vi.useFakeTimers();
+    const begun = Date.now();
+    const nodeNow = () => Date.now() + wrongMs;
+    const meter = createLagMeter(0, 2_000, nodeNow);
+    const status = async () => {
+      meter.note(wrongMs + Math.min(begun - lagMs + pace * (Date.now() - begun), Date.now()));
+      return statusWith(meter.lag());
+    };
+    const waiting = awaitChainTime(
+      { status },
+      { genesis: idle.genesis, status: await status(), isResubmission: true },
+      { signal: new AbortController().signal },
+    );
+    await vi.runAllTimersAsync();
+    await waiting;
+    return (Date.now() - begun) / 1_000;
+  }
+
+  test('waits until chain time reaches the clock, even if it is slow', async () => {
+    expect(await waited({ lagMs: 600_000, pace: 16 })).toBe(Math.ceil(590 / 15));
+    expect(await waited({ lagMs: 600_000, pace: 4 })).toBe(Math.ceil(590 / 3));
+    expect(await waited({ lagMs: 5_000 })).toBe(0);
+  });
+
+  test('ignores a wrong clock, waits only briefly if the gap stays, and never indefinitely', async () => {
+    for (const wrongMs of [-hourMs, hourMs]) expect(await waited({ wrongMs })).toBe(0);
+    expect(await waited({ lagMs: hourMs })).toBe(8);
+    expect(await waited({ lagMs: 9e8, pace: 4 })).toBe(300);
+  });
+});

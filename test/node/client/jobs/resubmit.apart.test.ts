@@ -13,7 +13,6 @@ import {
   type Renewal,
   renewalCountMax,
   submitRenewing,
-  untilCaughtUp,
 } from '../../../../node/client/jobs/follow.ts';
 import type { Gateway, JobSnapshot } from '../../../../node/client/jobs/gateway.ts';
 import { type PreparedJob, renewJob } from '../../../../node/client/jobs/prepare.ts';
@@ -167,9 +166,6 @@ type Ran = {
   readonly end: string;
 };
 
-/** Does not wait, since the model's chain time is unrelated to real time. */
-const atOnce = async (): Promise<void> => undefined;
-
 /** Submits one job to a model network and follows it to its end. */
 async function ran(
   { gateway, jobs, anchor }: ReturnType<typeof model>,
@@ -187,7 +183,6 @@ async function ran(
     },
     show: () => undefined,
     pulseMs: 0,
-    calm: atOnce,
   };
   let end: string;
   try {
@@ -397,7 +392,7 @@ describe('an expired job', () => {
       control.abort(new Error('enough'));
     };
     const prepared = await submitRenewing(anchor(), { ...options, renewing });
-    const renewal = { keys, renewing, calm: atOnce };
+    const renewal = { keys, renewing };
     await expect(followJob({ ...options, prepared, renewal })).rejects.toThrow('enough');
     expect(told).toHaveLength(1);
     const renewed = await renewJob(prepared, gateway, keys, AbortSignal.timeout(1_000));
@@ -438,37 +433,15 @@ describe('a stalled network', () => {
   });
 });
 
-describe('a chain that is catching up', () => {
-  /** Returns the seconds spent waiting for a chain that is `lagMs` behind and advances at `pace`. */
-  async function waited({ lagMs, pace, wrongMs = 0 }: Record<string, number>): Promise<number> {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance', 'Date'] });
-    try {
-      const begun = Date.now();
-      const pulse = async () => {
-        const passed = Date.now() - begun;
-        const caught = begun - lagMs! + pace! * passed;
-        return { timeMs: wrongMs + Math.min(caught, Date.now()), height: 1, heard: 4, absent: [] };
-      };
-      const signal = new AbortController().signal;
-      let over = false;
-      const waiting = untilCaughtUp({ gateway: { pulse } as never, signal, pulseMs: 100 });
-      void waiting.then(() => (over = true));
-      while (!over) await vi.advanceTimersByTimeAsync(100);
-      return (Date.now() - begun) / 1_000;
-    } finally {
-      vi.useRealTimers();
-    }
-  }
-
-  test('is waited for until chain time reaches local time, even if it is slow', async () => {
-    expect(await waited({ lagMs: 600_000, pace: 16 })).toBeCloseTo(590 / 15, 0);
-    expect(await waited({ lagMs: 600_000, pace: 4 })).toBeCloseTo(590 / 3, 0);
-    expect(await waited({ lagMs: 5_000, pace: 1 })).toBe(0.1);
-  });
-
-  test('is waited for only briefly if a clock is wrong, and never indefinitely', async () => {
-    for (const wrongMs of [-3_600_000, 3_600_000])
-      expect(await waited({ lagMs: 0, pace: 1, wrongMs })).toBeCloseTo(8, 0);
-    expect(await waited({ lagMs: 9e8, pace: 4 })).toBeCloseTo(300, 0);
-  });
+test('a lost job waits for chain time before it is signed again', async () => {
+  const waits: (boolean | undefined)[] = [];
+  const { told } = await ran(model([{ steps: 1, lag: 0, takes: false }], false), (same) => ({
+    ...same,
+    anchor: (signal, isResubmission) => {
+      waits.push(isResubmission);
+      return same.anchor(signal);
+    },
+  }));
+  expect(told).toHaveLength(renewalCountMax);
+  expect(waits).toEqual(told.flatMap(() => [true, undefined]));
 });
