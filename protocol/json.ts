@@ -1,4 +1,4 @@
-/** Parses JSON identically in every process. */
+/** Parses JSON identically in every process, and recognizes the values that JSON cannot represent. */
 
 /**
  * Like `JSON.parse`. In Node 24, that function can mistake a key that contains an escape for another key
@@ -55,4 +55,33 @@ function withNames(numbered: unknown, names: readonly string[]): unknown {
       open.push(value);
     }
   return top[0];
+}
+
+/** Describes a value whose type JSON lacks, such as `a bigint`; otherwise null. Its parts are not checked. */
+export function nonJsonType(value: unknown): string | null {
+  if (typeof value === 'number') return Number.isFinite(value) ? null : String(value);
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
+  if (typeof value !== 'object') return value === undefined ? 'undefined' : `a ${typeof value}`;
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype === null || Array.isArray(value)) return null;
+  // Another realm, such as an iframe, has its own `Object.prototype`.
+  if (Object.getPrototypeOf(prototype) === null || Object.hasOwn(prototype, 'isPrototypeOf'))
+    return null;
+  return `an instance of ${value.constructor?.name || 'a class'}`;
+}
+
+/** Like {@link nonJsonType}, but also describes a list or an object with fields that JSON would drop. */
+export function lostInJson(value: unknown): string | null {
+  const type = nonJsonType(value);
+  if (type !== null || typeof value !== 'object' || value === null) return type;
+  if (Array.isArray(value)) {
+    const hasHoles = Array.prototype.findIndex.call(value, (_, at) => !(at in value)) >= 0;
+    return hasHoles || Object.keys(value).length > value.length
+      ? 'a list with holes or named fields'
+      : null;
+  }
+  const isField = (key: symbol): boolean => Object.prototype.propertyIsEnumerable.call(value, key);
+  return Object.getOwnPropertySymbols(value).some(isField)
+    ? 'an object with a symbol as a key'
+    : null;
 }

@@ -1,5 +1,5 @@
 /** Reads and writes the JSON of messages so that no value is rounded, emptied or replaced. */
-import { parseJson } from '../../protocol/json.ts';
+import { lostInJson, parseJson } from '../../protocol/json.ts';
 import { MachineError } from './machine-error.ts';
 
 /** Missing before Node 21, and in some browsers. */
@@ -77,7 +77,7 @@ export function sentJson(data: unknown, visit: Visit = (_key, part) => part): st
     return JSON.stringify(data ?? null, function (key) {
       // Use the original value, not the result of its `toJSON`.
       const part = this[key];
-      const lost = part === undefined && !Array.isArray(this) ? null : lostKind(part);
+      const lost = part === undefined && !Array.isArray(this) ? null : lostInJson(part);
       if (lost !== null)
         refuse(
           `${key === '' ? 'the value' : `its part ${key}`} is ${lost}, which JSON does not keep`,
@@ -88,21 +88,4 @@ export function sentJson(data: unknown, visit: Visit = (_key, part) => part): st
     if (error instanceof MachineError) throw error;
     return refuse(`the value is not JSON: ${(error as Error).message}`);
   }
-}
-
-/** Describes a value that would not survive a JSON round trip; null for plain data. */
-function lostKind(part: unknown): string | null {
-  if (typeof part === 'number') return Number.isFinite(part) ? null : String(part);
-  if (part === null || typeof part === 'string' || typeof part === 'boolean') return null;
-  if (typeof part !== 'object') return part === undefined ? 'undefined' : `a ${typeof part}`;
-  if (Array.isArray(part))
-    return Object.keys(part).length > part.length ? 'a list with named fields' : null;
-  const prototype = Object.getPrototypeOf(part);
-  // This also accepts plain objects from another realm.
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
-    return `an instance of ${part.constructor?.name || 'a class'}`;
-  const isField = (key: symbol): boolean => Object.prototype.propertyIsEnumerable.call(part, key);
-  return Object.getOwnPropertySymbols(part).some(isField)
-    ? 'an object with a symbol as a key'
-    : null;
 }

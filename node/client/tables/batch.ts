@@ -1,5 +1,6 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/bytes.ts';
+import { nonJsonType } from '../../../protocol/json.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import {
   bytesOfLines,
@@ -62,15 +63,11 @@ export function checkedValue(value: unknown, key: string | null, line: number | 
 
 /** Rejects non-JSON values. `JSON.stringify` would silently turn them into null, which deletes a row. */
 function checkIsJson(value: unknown, depth: number): void {
-  const type = typeof value;
-  if (value === null || type === 'string' || type === 'number' || type === 'boolean') return;
-  const isList = Array.isArray(value);
-  const isPlain =
-    type === 'object' && [Object.prototype, null].includes(Object.getPrototypeOf(value));
-  if (!isList && !isPlain)
-    throw new InvalidRow(`a value must be JSON, but found ${type === 'object' ? 'a class' : type}`);
-  if (depth < rowDepthMax)
-    for (const one of isList ? value : Object.values(value as object)) checkIsJson(one, depth + 1);
+  const type = nonJsonType(value);
+  if (type !== null) throw new InvalidRow(`a value must be JSON, but found ${type}`);
+  if (typeof value !== 'object' || value === null || depth >= rowDepthMax) return;
+  for (const one of Array.isArray(value) ? value : Object.values(value))
+    checkIsJson(one, depth + 1);
 }
 
 /** Lines of `[key, message]`. */
