@@ -160,7 +160,12 @@ const leadingWord = /^(help|--json|--quiet|--verbose|--no-color|-[qv]+)$/;
 /** Loads the commands that are needed to run a command line, or to print its help or usage error. */
 export async function commandsFor(words: readonly string[]): Promise<readonly Command[]> {
   if (words[0] === '--version' || words[0] === '-V') return [];
-  const first = words.find((word) => !leadingWord.test(word));
+  const [first, second] = words.filter((word) => !leadingWord.test(word));
+  // The process that holds a validator's key loads no other command, and so no client or engine.
+  if (first === 'node' && (second === 'start' || second === 'restore')) {
+    const { nodeStart, nodeRestore } = await import('./node/start.ts');
+    return [...(await loaded(() => false)), nodeStart, nodeRestore];
+  }
   if (firstWords.some(({ word }) => word === first)) return loaded(({ word }) => word === first);
   // The general help shows the arguments of single commands, but only the summary of a group.
   return loaded(({ word, summary }) => summary === undefined || words.includes(word));

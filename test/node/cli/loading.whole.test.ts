@@ -57,6 +57,9 @@ test.for([
   'job lsit',
   'job',
   '--json -vv node strat',
+  'node start --help',
+  'help node restore',
+  'node start --gensis x',
   '--unknown table get',
   '-- data nothing',
 ])('`%s` prints the same as with all commands loaded', { timeout: 60_000 }, async (line) => {
