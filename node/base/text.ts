@@ -105,3 +105,7 @@ export function validatorText({
 }: Readonly<Record<'key' | 'name' | 'url', string>>): string {
   return `${quotedName(name)} (${url === '' ? '' : `${oneLine(url)}, `}key ${key.slice(0, 12)})`;
 }
+
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -30,8 +30,8 @@ import type {
   SubtaskOutcome,
   SubtaskRun,
 } from '../base/interfaces.ts';
+import { nameBlob } from '../base/name-blob.ts';
 import { systemRefusal } from '../base/system-error.ts';
-import { nameBlob } from '../storage/blob-files.ts';
 import { type StoreAccess, selectStore } from './allowed.ts';
 import { errorReason, StoreError } from './error.ts';
 import { placedBytes, rangeBytesMax } from './places.ts';

@@ -14,8 +14,6 @@ const messages = {
     `${detail.key} (${detail.origin}): ${detail.reason}`,
   DIRECTORY_UNSAFE: (detail: { path: string; reason: string }) =>
     `${detail.path} is not safe for locks: ${detail.reason}`,
-  HOME_MISSING: () =>
-    'this user has no home folder (HOME is empty or missing), so there is no default data directory',
   KEY_MISSING: (detail: { file: string; madeBy?: string }) =>
     `there is no key ${detail.file}; make one with: anwansi ${detail.madeBy ?? 'node init'}`,
   KEY_MALFORMED: (detail: { file: string; reason: string }) =>

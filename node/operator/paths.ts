@@ -1,8 +1,16 @@
 /** The paths of a node's files, in its data directory or in the user's standard folders. */
 import { existsSync } from 'node:fs';
 import { basename, isAbsolute, join } from 'node:path';
+import { ProtocolError } from '../../protocol/errors.ts';
 import { defaultConfigFile } from '../base/defaults.ts';
-import { OperatorError } from './error.ts';
+
+class HomeError extends ProtocolError {
+  constructor(options?: ErrorOptions) {
+    const message =
+      'this user has no home folder (HOME is empty or missing), so there is no default data directory';
+    super({ code: 'HOME_MISSING' }, message, options);
+  }
+}
 
 /** The paths of all files of a node. They are absolute if the directory is. */
 export type OperatorPaths = {
@@ -37,7 +45,7 @@ export type OperatorPaths = {
 
 /**
  * The files of a node: all under `directory`, or in the system's standard folders (XDG on Linux).
- * @throws OperatorError `HOME_MISSING`
+ * @throws HomeError `HOME_MISSING`
  */
 export async function operatorPaths(directory: string | null): Promise<OperatorPaths> {
   const {
@@ -79,12 +87,12 @@ export function isCredential(path: string): boolean {
   return path === credential(basename(path));
 }
 
-/** The user's cache folder. @throws OperatorError `HOME_MISSING` */
+/** The user's cache folder. @throws HomeError `HOME_MISSING` */
 export async function cacheFolder(): Promise<string> {
   return (await defaultFolders('cache')).cache;
 }
 
-/** The user's standard folders, by purpose. @throws OperatorError `HOME_MISSING` */
+/** The user's standard folders, by purpose. @throws HomeError `HOME_MISSING` */
 async function defaultFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
   ...names: readonly K[]
 ): Promise<Readonly<Record<K, string>>> {
@@ -92,12 +100,11 @@ async function defaultFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
   const folders = await import('env-paths').then(
     ({ default: envPaths }) => envPaths('anwansi', { suffix: '' }),
     (cause: unknown) => {
-      throw new OperatorError({ code: 'HOME_MISSING' }, cause);
+      throw new HomeError({ cause });
     },
   );
   // With an empty HOME the paths would be relative, and secret keys would be written to the current
   // folder.
-  if (!names.every((name) => isAbsolute(folders[name])))
-    throw new OperatorError({ code: 'HOME_MISSING' });
+  if (!names.every((name) => isAbsolute(folders[name]))) throw new HomeError();
   return folders;
 }

@@ -1,5 +1,5 @@
 /** Runs a node until it is stopped, and restarts it to install a snapshot or to finish a restore. */
-import { validatorWarnings } from '../client/verify/confidence.ts';
+import { validatorWarnings } from '../base/validator-warnings.ts';
 import type { AssembledSnapshot } from '../runtime/snapshots/assemble.ts';
 import type { SnapshotEvent } from '../runtime/snapshots/catch-up.ts';
 import type { Log } from './log.ts';

@@ -17,7 +17,8 @@ import {
 } from '../../protocol/merkle/cid.ts';
 import { runInSlices, turns } from '../base/async.ts';
 import type { Store, StoreChange } from '../base/interfaces.ts';
-import { isList, nameBlob } from '../storage/blob-files.ts';
+import { nameBlob } from '../base/name-blob.ts';
+import { isList } from '../storage/blob-files.ts';
 import { type BlobUser, firstUse, useChanges, useCidCountMax } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { blobsOfJobs, type SweepOutcome, type SweepParts, sweepBlobs } from '../storage/sweep.ts';

@@ -33,6 +33,7 @@ import { blobBlockBytes } from '../../protocol/params.ts';
 import { runInSlices } from '../base/async.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import { flushFolder, makeFolder } from '../base/folders.ts';
+import { nameBlob } from '../base/name-blob.ts';
 import { systemCode } from '../base/system-error.ts';
 import { isFull, StorageError } from './error.ts';
 import { packCid } from './packs.ts';
@@ -340,16 +341,6 @@ async function blockAt(
 }
 
 // Content ids of blobs, computed with the native hash.
-
-/** The content id of a blob, its size, and its manifest if it has one. @throws BLOB_TOO_LONG */
-export function nameBlob(bytes: Uint8Array): FinishedBlob {
-  let draft = emptyBlob;
-  for (let at = 0; at < bytes.length; at += blobBlockBytes) {
-    const block = bytes.subarray(at, at + blobBlockBytes);
-    draft = pushBlock(draft, nativeSha256(block) as Digest, block.length);
-  }
-  return finishBlob(draft);
-}
 
 /** Whether a content id belongs to a list, whose id is not the hash of its bytes. */
 export function isList(cid: Cid): boolean {

@@ -16,13 +16,13 @@ import {
 import { blobBlockBytes } from '../../protocol/params.ts';
 import { runInSlices, type Turns, turns } from '../base/async.ts';
 import { nativeSha256 } from '../base/crypto.ts';
+import { nameBlob } from '../base/name-blob.ts';
 import { systemCode } from '../base/system-error.ts';
 import {
   type BlobChecks,
   type BlobFolder,
   isList,
   nameAs,
-  nameBlob,
   nameText,
   openChecks,
   openFolder,

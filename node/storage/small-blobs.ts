@@ -12,7 +12,8 @@ import {
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import type { BlobStore, FileSource } from '../base/interfaces.ts';
-import { nameBlob, pinName } from './blob-files.ts';
+import { nameBlob } from '../base/name-blob.ts';
+import { pinName } from './blob-files.ts';
 import { type BlobEraser, blobEraser, type EraserParts } from './erase.ts';
 import { StorageError } from './error.ts';
 import {

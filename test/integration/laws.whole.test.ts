@@ -6,10 +6,10 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { nameBlob } from '../../node/base/name-blob.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { readLawReport } from '../../node/program/laws/report.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
-import { nameBlob } from '../../node/storage/blob-files.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';

@@ -1,7 +1,7 @@
 // Goal: a page never advises a flag, and still says everything else that the verifier found.
 // Method: messages of each shape, and the reports of every kind of file with an old trust file.
 import { expect, test } from 'vitest';
-import { validatorWarnings } from '../../node/client/verify/confidence.ts';
+import { validatorWarnings } from '../../node/base/validator-warnings.ts';
 import { browserReport, browserText } from '../../pages/browser-text.ts';
 import { everyKind } from '../support/released/every-kind.ts';
 import { released3 } from '../support/released/stored-files.ts';

@@ -1,6 +1,6 @@
 /** The implementation and output of the data set commands. */
 
-import { oneLine } from '../../base/text.ts';
+import { counted, oneLine } from '../../base/text.ts';
 import { checkItems, formsOf } from '../../data-sets/check.ts';
 import {
   changesOf,
@@ -30,9 +30,6 @@ import type { StoreValues } from './store-options.ts';
 import { dataUser } from './user.ts';
 
 type Named = { readonly name: string };
-
-const counted = (count: number, word: string): string =>
-  `${count.toLocaleString('en')} ${word}${count === 1 ? '' : 's'}`;
 
 /** Formats a URL for display, because the full URL may contain a secret. */
 const shown = (url: string): string => oneLine(isStoreUrl(url) ? shownUrl(url) : url);

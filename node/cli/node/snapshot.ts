@@ -10,7 +10,7 @@ import type { ProvedManifest } from '../../../protocol/snapshot/manifest.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import { systemReason } from '../../base/system-error.ts';
-import { validatorWarnings } from '../../client/verify/confidence.ts';
+import { validatorWarnings } from '../../base/validator-warnings.ts';
 import { adoptGenesis, genesisOf } from '../../operator/genesis.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { readNodeTrust } from '../../operator/trust-renewal.ts';

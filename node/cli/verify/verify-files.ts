@@ -5,8 +5,8 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { sourceOf } from '../../../protocol/receipt/job/question.ts';
+import { mapLimit } from '../../base/async.ts';
 import { shellWord } from '../../base/text.ts';
-import { deliver } from '../../client/jobs/fetch-outputs.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { JobReport } from '../../client/verify/chain.ts';
 import { VerifyError } from '../../client/verify/error.ts';
@@ -170,7 +170,11 @@ export async function writeFolder(
   const files = named.some(({ bytes }) => bytes === null)
     ? [{ path: sumsName, place: sumsName, digest: digestOf(result), bytes: result }]
     : named;
-  const { refusals } = await deliver(files, await folderSink(folder, replaces), null);
+  const sink = await folderSink(folder, replaces);
+  const outcomes = await mapLimit(files, sink.width, async (file) =>
+    (await sink.has(file)) ? null : sink.write(file, file.bytes!),
+  );
+  const refusals = outcomes.filter((refusal) => refusal !== null);
   if (refusals.length > 0) throw unwritten(folder, refusals);
   return files.length;
 }

@@ -20,8 +20,8 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { replacementPrice, spentBy } from '../../../protocol/replica/bids.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import type { AccountView, Status } from '../../api-schema/schemas.ts';
 import { ClientError } from '../../program/error.ts';
-import type { AccountView, Status } from '../http/http.ts';
 import { freshNonce } from '../nonce.ts';
 
 /** How long a transaction can be ordered, in milliseconds of chain time. */

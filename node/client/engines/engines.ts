@@ -1,27 +1,23 @@
 /**
- * The list of engines, through which the commands submit jobs and the verifier describes them.
+ * The list of engines, through which the commands submit jobs.
  *
- * An *engine* turns a request, such as a query or a script, into a program and its input. It has a folder
- * here, and implements two interfaces:
+ * An *engine* turns a request, such as a query or a script, into a program and its input. Each has up
+ * to three parts:
  *
- * - To submit, it turns its request into work for the pipeline (`../jobs/engine.ts`).
- * - To verify, it recognizes its program in a receipt, and says what was asked
- *   (`../verify/job-description.ts`). Plain programs need no description of their own.
+ * - A folder here turns its request into work for the pipeline (`../jobs/engine.ts`).
+ * - The verifier recognizes its program in a receipt, and says what was asked
+ *   (`node/client/verify/describers.ts`).
+ * - Both use the same planner, reader or linker, so that they build the same bytes.
  *
- * Each part is loaded when it is first called, so a command does not wait for engines that it does not
- * use. Each is also a separate export, so a bundle of the verifier has no code for submitting.
+ * Each engine is loaded when it is first called, so a command does not wait for those it does not use.
  */
 import type { EngineWork } from '../jobs/arrangement.ts';
 import type { EngineContext } from '../jobs/engine.ts';
-import type { JobDescriber } from '../verify/job-description.ts';
 import type { CommandRequest, InvocationRequest } from './exec/work.ts';
 import type { ProgramRequest } from './program/work.ts';
-import type { PythonFields } from './python/verify/python.ts';
 import type { ScriptRequest } from './python/work.ts';
 import type { QueryRequest } from './sql/open-query.ts';
 import type * as rerun from './sql/reexecute.ts';
-import type { QueryFields } from './sql/verify/query.ts';
-import type * as staged from './sql/verify/staged.ts';
 
 export type { InvocationRequest, QueryRequest };
 
@@ -38,24 +34,6 @@ export const commandWork: WorkPreparer<CommandRequest> = async (request, context
 
 export const scriptWork: WorkPreparer<ScriptRequest> = async (request, context) =>
   (await import('./python/work.ts')).scriptWork(request, context);
-
-/** The fields that the engines add to the report of a job. */
-export type EngineFields = QueryFields & PythonFields;
-
-export const noEngineFields: EngineFields = { sql: null, fromPrevious: [] };
-
-/** The first that recognizes a job describes it. Engines that rebuild a program from a recipe come first. */
-export const jobDescribers: readonly JobDescriber<Partial<EngineFields>>[] = [
-  async (job, request) =>
-    (await import('./python/verify/python.ts')).describePythonJob(job, request),
-  async (job, request) => (await import('./sql/verify/query.ts')).describeSqlJob(job, request),
-  async (job, request) =>
-    (await import('./exec/verify/command.ts')).describeCommandJob(job, request),
-];
-
-/** Reads a staged receipt. Only queries run in stages. */
-export const stagedEvidence: typeof staged.stagedEvidence = async (file, request) =>
-  (await import('./sql/verify/staged.ts')).stagedEvidence(file, request);
 
 /** Runs the stages of a receipt again on this computer. */
 export const reexecuteStages: typeof rerun.reexecuteStages = async (work, session) =>

@@ -1,24 +1,13 @@
 /** The error type of table operations. */
 import { ProtocolError } from '../../../protocol/errors.ts';
-import type { TransitionCostView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
 
-/** The tokens that a batch cost its writer, as reported by the node. `total` is the sum of the rest. */
-export type BatchCost = TransitionCostView & {
-  readonly transaction: string;
-  readonly total: string;
-};
-
-export type TableErrorDetail = {
+export interface TableErrorDetail {
   readonly code: string;
   /** The row and the line that caused the error, if known. */
   readonly key: string | null;
   readonly line: number | null;
-  /** For a failed transition: its record, and the receipt that proves it. */
-  readonly transition?: TransitionView;
-  readonly receipt?: Uint8Array;
-  readonly cost?: BatchCost | null;
-};
+}
 
 /** An error in an operation on a table. */
 export class TableError extends ProtocolError<TableErrorDetail> {

@@ -4,13 +4,12 @@ import { sameBytes } from '../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../protocol/input/form.ts';
 import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import { oneLine, utf8Text } from '../../base/text.ts';
+import { counted, oneLine, utf8Text } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkParameters } from '../../program/input.ts';
 import { countItems } from '../../program/measure.ts';
 import type { InputComparison } from './job-copies.ts';
 import type { VerifyHost } from './request.ts';
-import { counted } from './text.ts';
 
 /** The parameters that select the rows and values which a program gets from a table. */
 const readingNames = ['read', 'headerLine', 'keepTotals'];

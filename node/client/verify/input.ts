@@ -9,12 +9,12 @@ import { type InputCopy, isInputOf } from '../../../protocol/receipt/job/questio
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { SqlError } from '../../base/sql-error.ts';
+import { counted } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import type { InputOf, JobInput } from '../../program/input.ts';
 import { TableError } from '../tables/error.ts';
 import type { CopyComparison } from './evidence.ts';
 import type { JobProgram } from './program.ts';
-import { counted } from './text.ts';
 
 /** What a receipt or bundle says that it ran, before any of that is proved. */
 export type ClaimedWork = InputOf & {

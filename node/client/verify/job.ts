@@ -20,12 +20,7 @@ import { findingOf } from '../../../protocol/receipt/verdict.ts';
 import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
 import { readEnvelope } from '../../python/receipt/envelope.ts';
-import {
-  type EngineFields,
-  jobDescribers,
-  noEngineFields,
-  stagedEvidence,
-} from '../engines/engines.ts';
+import { type EngineFields, jobDescribers, noEngineFields, stagedEvidence } from './describers.ts';
 import type { FileEvidence, ProvedOutcome } from './evidence.ts';
 import { countCautions } from './input-cautions.ts';
 import { type JobCopies, readJobCopies } from './job-copies.ts';

@@ -27,8 +27,9 @@ import {
   verdictOf,
 } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
+import { validatorWarnings } from '../../base/validator-warnings.ts';
 import { boundSentences, checkBound } from './bounds.ts';
-import { confidenceSentences, validatorWarnings } from './confidence.ts';
+import { confidenceSentences } from './confidence.ts';
 import {
   type Dependency,
   type ErrorBound,

@@ -10,11 +10,11 @@ import {
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { oneLine } from '../../base/text.ts';
+import { counted, oneLine } from '../../base/text.ts';
 import { controlText } from '../tables/control-text.ts';
 import type { Fact, PartAccount } from './evidence.ts';
 import { accountText } from './submitters.ts';
-import { counted, dateText } from './text.ts';
+import { dateText } from './text.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));

@@ -11,7 +11,7 @@ import {
   versionRangeText,
 } from '../../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { oneLine } from '../../base/text.ts';
+import { counted, oneLine } from '../../base/text.ts';
 import type { ControlView } from '../tables/control-text.ts';
 import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
@@ -19,7 +19,7 @@ import { stateParts } from './state.ts';
 import { accountText } from './submitters.ts';
 import { compareBlob } from './table.ts';
 import { controlFacts, idText } from './table-facts.ts';
-import { counted, dateText } from './text.ts';
+import { dateText } from './text.ts';
 
 /** A program or a writer, with the number of audited versions that it made. */
 type VersionMaker = { readonly id: string; readonly versions: number };

@@ -12,6 +12,7 @@ import {
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
+import { counted } from '../../base/text.ts';
 import { oneBatch } from '../tables/batch.ts';
 import { messagesIn } from '../tables/json-file.ts';
 import { VerifyError } from './error.ts';
@@ -28,7 +29,7 @@ import {
 import type { FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
-import { counted, sentence } from './text.ts';
+import { sentence } from './text.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';

@@ -12,10 +12,6 @@ export function sentence(clause: string): string {
   return `${capitalized(clause)}.`;
 }
 
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
-}
-
 /** A chain time. A forged file can put it beyond all dates. */
 export function dateText(timeMs: number): string {
   const date = new Date(timeMs);

@@ -11,7 +11,7 @@ import { costTableVersion, itemCountMax, rewriterVersion } from '../../../protoc
 import { nativeSha256 } from '../../base/crypto.ts';
 import { makeFolder } from '../../base/folders.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
-import { nameBlob } from '../../storage/blob-files.ts';
+import { nameBlob } from '../../base/name-blob.ts';
 import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { trackedFiles } from '../tracked-files.ts';

@@ -26,7 +26,7 @@ import { programForm } from '../../../protocol/input/form.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
-import { nameBlob } from '../../storage/blob-files.ts';
+import { nameBlob } from '../../base/name-blob.ts';
 import { isPythonProgram } from '../kind.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { tryEncodings } from './encoding.ts';

@@ -20,7 +20,7 @@ import {
 import { isPlan } from '../../../protocol/execution/evaluate.ts';
 import { type Cid, isCid } from '../../../protocol/merkle/cid.ts';
 import { cidBytes, digestBytes, itemBytesMax, itemCountMax } from '../../../protocol/params.ts';
-import { nameBlob } from '../../storage/blob-files.ts';
+import { nameBlob } from '../../base/name-blob.ts';
 import { combineLaws, doublingMax, lawNames, type Origin, type Tree } from './property.ts';
 import { failedClasses } from './runner.ts';
 

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/base/crypto.ts';
+import { nameBlob } from '../../../node/base/name-blob.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { checkLaws, quickBounds } from '../../../node/program/laws/check.ts';
 import { seededStream } from '../../../node/program/laws/generate.ts';
@@ -28,7 +29,6 @@ import {
 import { type Items, noItems } from '../../../node/program/laws/runner.ts';
 import { describeOrigin } from '../../../node/program/laws/text.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
-import { nameBlob } from '../../../node/storage/blob-files.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import {

@@ -1,5 +1,7 @@
 /** An in-memory blob store for tests and simulations, with the quota and checks of the disk store. */
-import { isList, nameAs, nameBlob, nameText, pinName } from '../../../node/storage/blob-files.ts';
+
+import { nameBlob } from '../../../node/base/name-blob.ts';
+import { isList, nameAs, nameText, pinName } from '../../../node/storage/blob-files.ts';
 import type { Blobs } from '../../../node/storage/blobs.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { openQuota } from '../../../node/storage/quota.ts';

@@ -9,6 +9,7 @@ import { mark } from '../../../../protocol/assert.ts';
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { type CheckOutcome, fails, holds, skips } from '../../../../protocol/receipt/verdict.ts';
+import { counted } from '../../../base/text.ts';
 import { JobError } from '../../../program/job-error.ts';
 import { readTable } from '../../../sql/job.ts';
 import { parseQuery } from '../../../sql/planner/parse.ts';
@@ -18,7 +19,6 @@ import { addSums, isSameSum, type PieceSum, sumsOf } from '../../../sql/stages/e
 import type { ScannedTable, StagedRun, StageHost } from '../../../sql/stages/run.ts';
 import { isUnreadable, neededRows } from '../../verify/input.ts';
 import type { StagedWork } from '../../verify/request.ts';
-import { counted } from '../../verify/text.ts';
 import { hostStages } from './host-stages.ts';
 import { type LocalSession, localHost, scratchItems } from './local.ts';
 

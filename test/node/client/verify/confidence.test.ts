@@ -1,12 +1,9 @@
 // Goal: the sentence that says how sure a result is never claims more than the receipt proves.
 // Method: one example for each kind of guarantee.
 import { expect, test } from 'vitest';
+import { validatorWarnings } from '../../../../node/base/validator-warnings.ts';
 import { boundSentences } from '../../../../node/client/verify/bounds.ts';
-import {
-  confidenceSentences,
-  jobConfidence,
-  validatorWarnings,
-} from '../../../../node/client/verify/confidence.ts';
+import { confidenceSentences, jobConfidence } from '../../../../node/client/verify/confidence.ts';
 import { one, ratio } from '../../../../protocol/ratio.ts';
 import type { Assurance } from '../../../../protocol/receipt/job/assurance.ts';
 import { signerSentences } from '../../../../protocol/receipt/signers.ts';

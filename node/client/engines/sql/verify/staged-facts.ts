@@ -1,11 +1,11 @@
 /** The rows of a report that describe a staged query: its tables, its stages and its row order. */
 
 import { hex } from '../../../../../protocol/bytes.ts';
-import { oneLine } from '../../../../base/text.ts';
+import { counted, oneLine } from '../../../../base/text.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import type { Dependency, Fact } from '../../../verify/evidence.ts';
 import { copyToGive } from '../../../verify/job-description.ts';
-import { counted, dateText } from '../../../verify/text.ts';
+import { dateText } from '../../../verify/text.ts';
 import { queryRows, shownName } from './query-facts.ts';
 import type { StagedQuery } from './staged-audit.ts';
 import type { ComparedTables } from './staged-input.ts';

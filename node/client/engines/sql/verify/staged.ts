@@ -2,6 +2,7 @@
 import { hex } from '../../../../../protocol/bytes.ts';
 import type { Question } from '../../../../../protocol/receipt/job/question.ts';
 import { type CheckOutcome, cannotTell, skips } from '../../../../../protocol/receipt/verdict.ts';
+import { counted } from '../../../../base/text.ts';
 import { pathsOf } from '../../../../program/input.ts';
 import { pickVersions } from '../../../../sql/features.ts';
 import { tableOf } from '../../../../sql/format.ts';
@@ -16,7 +17,6 @@ import {
   type SideFileEvidence,
   sideFileEvidence,
 } from '../../../verify/table-input.ts';
-import { counted } from '../../../verify/text.ts';
 import { commandCaution, queryCautions } from './cautions.ts';
 import type { JoinedTable, QueryFields } from './query.ts';
 import { spellingFindings } from './spellings.ts';
