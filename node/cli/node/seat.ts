@@ -7,12 +7,11 @@ import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
-import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { shellWord } from '../../base/text.ts';
+import { awaitLatestBlocks } from '../../client/http/catch-up.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
-import { retryWhileDown } from '../../client/http/retry.ts';
 import { readValidator } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
@@ -113,7 +112,8 @@ export async function withSeats(
     undefined;
   return askNode({ ...values, api }, context, async (client) => {
     const { signal } = context;
-    await caughtUp(client, context);
+    // This does not wait for chain time, because an accusation cannot.
+    await awaitLatestBlocks(client, { signal: context.signal, catchingUp: context.output.note });
     const [epoch, genesis] = await Promise.all([
       client.epoch({ signal }),
       client.genesis({ signal }),
@@ -136,35 +136,6 @@ async function offered({ values, context, genesis, owner }: SeatState): Promise<
     'this computer has no validator key, and no offer was given',
     `On the validator’s computer: anwansi node offer --owner ${hex(owner.publicKey)} --out offer.json\nThen add --offer offer.json here. If this is that computer, give its --data-dir, or run \`anwansi node init\`.`,
   );
-}
-
-/** The timeout for a node to catch up, and the polling interval, in milliseconds. */
-const catchUpMsMax = 3_600_000;
-const pollMs = 500;
-/** Milliseconds after startup during which a node may not yet know how far ahead its peers are. */
-const startingMs = 60_000;
-/** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
-const oldMs = 10_000;
-
-/**
- * Waits until the node has the latest blocks. A node that has just started has stale balances and seats.
- * This does not wait for chain time, because an accusation cannot.
- */
-export async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
-  const status = () => client.status({ signal });
-  const check = async (checks: number): Promise<true | undefined> => {
-    // A node that is far behind restarts from a snapshot.
-    const { sync, final, startedAt } = await (checks === 1
-      ? status()
-      : retryWhileDown(status, { signal }));
-    const isOld = Date.now() - final.timeMs > oldMs;
-    const isNew = Date.now() - Date.parse(startedAt) < startingMs;
-    if (sync !== 'syncing' && !(isOld && isNew)) return true;
-    if (checks === 1)
-      output.note('the node has not caught up with the network yet: waiting for it');
-    return undefined;
-  };
-  await poll(check, { intervalMs: pollMs, timeoutMs: catchUpMsMax, signal });
 }
 
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */

@@ -1,4 +1,4 @@
-/** Finds the rules and the date for a submission, waiting while chain time catches up with the clock. */
+/** Waits for a node that is behind: for its missing blocks, or for chain time to catch up with the clock. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
@@ -16,6 +16,42 @@ const stuckPollsMax = 60;
 /** Polls that a resubmission waits on a development network: while the gap closes, and otherwise. */
 const devPollsMax = { closing: 300, otherwise: 8 } as const;
 
+/** Milliseconds after its start during which a node may not yet know that it is behind. */
+const startingMs = 60_000;
+/** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
+const oldMs = 10_000;
+const syncingPollsMax = 3_600;
+
+type StatusSource = Pick<Client, 'status'>;
+
+/** Returns the first status that is not behind. A node may restart meanwhile, to install a snapshot. */
+async function untilCaughtUp(
+  node: StatusSource,
+  status: Status,
+  retrier: Retrier,
+  isBehind: (status: Status, poll: number) => boolean,
+): Promise<Status> {
+  const { signal } = retrier;
+  for (let poll = 0; isBehind(status, poll); poll++) {
+    await wait(pollMs, signal);
+    status = await retryWhileDown(() => node.status({ signal }), retrier);
+  }
+  return status;
+}
+
+/** Waits for a limited time until a node has the latest blocks, and thus current balances and seats. */
+export async function awaitLatestBlocks(node: StatusSource, retrier: Retrier): Promise<void> {
+  const first = await node.status({ signal: retrier.signal });
+  await untilCaughtUp(node, first, retrier, ({ sync, final, startedAt }, poll) => {
+    const isOld = Date.now() - final.timeMs > oldMs;
+    const isNew = Date.now() - Date.parse(startedAt) < startingMs;
+    if (sync !== 'syncing' && !(isOld && isNew)) return false;
+    if (poll === 0)
+      retrier.catchingUp?.('the node has not caught up with the network yet: waiting for it');
+    return poll < syncingPollsMax;
+  });
+}
+
 type ChainTimeBasis = {
   readonly genesis: Genesis;
   readonly status: Status;
@@ -28,7 +64,7 @@ type ChainTimeBasis = {
  * @throws ClientError NETWORK_NO_QUORUM, NETWORK_TIME_BEHIND; errors of the node; the signal's reason
  */
 export async function awaitChainTime(
-  node: Pick<Client, 'status'>,
+  node: StatusSource,
   { genesis, status: first, isResubmission }: ChainTimeBasis,
   retrier: Retrier,
 ): Promise<Status> {
@@ -36,25 +72,22 @@ export async function awaitChainTime(
   // A development network is often resumed after days, and its dates prove nothing.
   const isDev = isDevGenesis(genesis);
   if (isDev && !isResubmission) return first;
-  const { signal, catchingUp } = retrier;
-  let status = first;
   let best = { behindMs: first.catchUp.behindMs, poll: 0 };
   let reported = { poll: -reportPolls, hasEstimate: false };
-  for (let poll = 0; status.catchUp !== undefined || status.sync === 'stalled'; poll++) {
+  return untilCaughtUp(node, first, retrier, (status, poll) => {
+    if (status.catchUp === undefined && status.sync !== 'stalled') return false;
     const { behindMs = best.behindMs, remainingMs = null } = status.catchUp ?? {};
     const hasEstimate = remainingMs !== null;
-    if (isDev && poll >= devPollsMax[hasEstimate ? 'closing' : 'otherwise']) break;
+    if (isDev && poll >= devPollsMax[hasEstimate ? 'closing' : 'otherwise']) return false;
     if (status.reason?.code === 'NETWORK_NO_QUORUM') throw noQuorum(status);
     if (behindMs < best.behindMs) best = { behindMs, poll };
     if (poll - best.poll >= stuckPollsMax) throw new TimeBehindError(behindMs);
     if (poll - reported.poll >= reportPolls || (hasEstimate && !reported.hasEstimate)) {
       reported = { poll, hasEstimate };
-      catchingUp?.(`waiting to submit: ${catchUpText({ behindMs, remainingMs })}`);
+      retrier.catchingUp?.(`waiting to submit: ${catchUpText({ behindMs, remainingMs })}`);
     }
-    await wait(pollMs, signal);
-    status = await retryWhileDown(() => node.status({ signal }), retrier);
-  }
-  return status;
+    return true;
+  });
 }
 
 class TimeBehindError extends ProtocolError<{ code: 'NETWORK_TIME_BEHIND'; behindMs: number }> {

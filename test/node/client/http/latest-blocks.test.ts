@@ -1,7 +1,7 @@
 // Goal: the seat commands wait through the restart of a node that is catching up, but not for an absent node.
 // Method: a client whose status answers are scripted.
 import { expect, test } from 'vitest';
-import { caughtUp } from '../../../../node/cli/node/seat.ts';
+import { awaitLatestBlocks } from '../../../../node/client/http/catch-up.ts';
 import { ClientError } from '../../../../node/program/error.ts';
 
 function waitFor(answers: string[]) {
@@ -11,10 +11,7 @@ function waitFor(answers: string[]) {
       throw new ClientError({ code: 'CLIENT_UNREACHABLE', url: 'node', reason: 'refused' });
     return { sync, final: { timeMs: 0 }, startedAt: new Date(0).toISOString() };
   };
-  return caughtUp(
-    { status } as never,
-    { output: { note() {} }, signal: new AbortController().signal } as never,
-  );
+  return awaitLatestBlocks({ status } as never, { signal: new AbortController().signal });
 }
 
 test('a restart during the wait is tolerated', async () => {
