@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createExecutor } from '../node/executor/pool.ts';
+import { createExecutor } from '../node/sandbox/executor/pool.ts';
 import { type InstrumentLimits, largeLimits, protocolLimits } from '../protocol/wasm/limits.ts';
 import { unsigned } from '../test/fixtures/programs/assemble.ts';
 import { type AddedBody, programWith, repeated } from '../test/support/execution/large-programs.ts';

@@ -1,6 +1,6 @@
 /** Build the blocks that rules 4 admit and that take longest, and measure how long they take to apply. */
 import { nativeKeys, nativeSuite } from '../node/base/crypto.ts';
-import { installHashes } from '../node/runtime/hashes.ts';
+import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { offerSeat } from '../protocol/account/seat.ts';
 import type { Action } from '../protocol/account/transaction.ts';
 import { hash } from '../protocol/crypto/hash.ts';

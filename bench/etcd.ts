@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { wait } from '../node/base/async.ts';
-import { freePort } from '../node/operator/dev-network.ts';
+import { freePort } from '../node/validator/operator/dev-network.ts';
 
 const program = '/usr/bin/etcd';
 const readyMsMax = 30_000;

@@ -2,7 +2,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { engine, type Memory } from '../node/executor/engine.ts';
+import { engine, type Memory } from '../node/sandbox/executor/engine.ts';
 import { sameBytes, utf8 } from '../protocol/bytes.ts';
 import { itemCountMax } from '../protocol/params.ts';
 import { packProgram } from '../protocol/wasm/manifest.ts';

@@ -1,6 +1,6 @@
 /** Time original and instrumented kernels in turns, in a process of its own. */
 import { readFileSync } from 'node:fs';
-import { engine, type Module } from '../node/executor/engine.ts';
+import { engine, type Module } from '../node/sandbox/executor/engine.ts';
 import { instrument } from '../protocol/wasm/instrument.ts';
 import { depthLimit } from '../protocol/wasm/outcome.ts';
 

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { hasClang } from '../node/authoring/languages/c.ts';
+import { hasClang } from '../node/extras/authoring/languages/c.ts';
 
 const run = promisify(execFile);
 

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createExecutor } from '../node/executor/pool.ts';
+import { createExecutor } from '../node/sandbox/executor/pool.ts';
 import { packageRoot } from '../test/support/cli/anwansi-process.ts';
 import { buildMachine } from '../test/support/machines/programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

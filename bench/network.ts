@@ -3,9 +3,9 @@
 import { randomBytes } from 'node:crypto';
 import { wait } from '../node/base/async.ts';
 import type { Network } from '../node/base/interfaces.ts';
-import type { ChildPool } from '../node/executor/pool.ts';
-import { startEmbedded } from '../node/runtime/dev-network.ts';
-import type { AnwansiNode } from '../node/runtime/node.ts';
+import type { ChildPool } from '../node/sandbox/executor/pool.ts';
+import { startEmbedded } from '../node/validator/runtime/dev-network.ts';
+import type { AnwansiNode } from '../node/validator/runtime/node.ts';
 import { defaultRules } from '../protocol/versions.ts';
 
 export type MeasuredNetwork = {

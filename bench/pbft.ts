@@ -10,7 +10,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nativeKeys, nativeSha256, nativeSuite } from '../node/base/crypto.ts';
-import type { ChildPool } from '../node/executor/pool.ts';
+import type { ChildPool } from '../node/sandbox/executor/pool.ts';
 import { hex, unhex, utf8 } from '../protocol/bytes.ts';
 import { quorum } from '../protocol/consensus/seats.ts';
 import { madeBy } from '../protocol/machine/capability.ts';

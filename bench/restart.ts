@@ -2,8 +2,8 @@
 import { appendFile } from 'node:fs/promises';
 import { wait } from '../node/base/async.ts';
 import { nativeSha256 } from '../node/base/crypto.ts';
-import { openLevelStore } from '../node/storage/level.ts';
-import { readKept } from '../node/storage/recovery.ts';
+import { openLevelStore } from '../node/validator/storage/level.ts';
+import { readKept } from '../node/validator/storage/recovery.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { installSha256, sha256, uint64 } from '../protocol/crypto/hash.ts';
 import { defaultRules } from '../protocol/versions.ts';

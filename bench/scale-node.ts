@@ -1,7 +1,8 @@
 /** Measure what an idle epoch and a request cost a running node, before and after its state has grown. */
-import { createMetrics } from '../node/api/metrics.ts';
+
 import { replyTo } from '../node/program/machine.ts';
-import type { AnwansiNode } from '../node/runtime/node.ts';
+import { createMetrics } from '../node/validator/api/metrics.ts';
+import type { AnwansiNode } from '../node/validator/runtime/node.ts';
 import { type Action, type Transaction, transactionId } from '../protocol/account/transaction.ts';
 import { hex, utf8 } from '../protocol/bytes.ts';
 import { hash } from '../protocol/crypto/hash.ts';

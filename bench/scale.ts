@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { installHashes } from '../node/runtime/hashes.ts';
-import type { LevelStoreOptions } from '../node/storage/level.ts';
+import { installHashes } from '../node/validator/runtime/hashes.ts';
+import type { LevelStoreOptions } from '../node/validator/storage/level.ts';
 import { hex } from '../protocol/bytes.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { machineKeys } from '../protocol/ledger/machines/store.ts';

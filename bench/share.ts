@@ -1,7 +1,7 @@
 /** Measure the useful share of all executed items: sampled lanes against full replication. */
 
 import type { ItemSource } from '../node/base/interfaces.ts';
-import { runLane } from '../node/runtime/lanes/execute.ts';
+import { runLane } from '../node/validator/runtime/lanes/execute.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { jobId } from '../protocol/job/job.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

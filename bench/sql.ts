@@ -3,20 +3,20 @@ import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
-import type { CallResult } from '../node/executor/instance.ts';
+import { sqlEngine } from '../node/engines/sql/engine.ts';
+import { withTables } from '../node/engines/sql/linked-tables.ts';
+import { parseQuery } from '../node/engines/sql/planner/parse.ts';
+import { planQuery } from '../node/engines/sql/planner/plan.ts';
+import { readSqlResult } from '../node/engines/sql/result.ts';
+import type { LinkedTable, SqlType } from '../node/engines/sql/table.ts';
+import type { CallResult } from '../node/sandbox/executor/instance.ts';
 import {
   combine,
   mapItem,
   type OpenedProgram,
   openProgram,
   render,
-} from '../node/executor/program.ts';
-import { sqlEngine } from '../node/sql/engine.ts';
-import { withTables } from '../node/sql/linked-tables.ts';
-import { parseQuery } from '../node/sql/planner/parse.ts';
-import { planQuery } from '../node/sql/planner/plan.ts';
-import { readSqlResult } from '../node/sql/result.ts';
-import type { LinkedTable, SqlType } from '../node/sql/table.ts';
+} from '../node/sandbox/executor/program.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { fuelCallMax, itemBytesTarget } from '../protocol/params.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

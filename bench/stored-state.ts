@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nativeSuite } from '../node/base/crypto.ts';
 import type { Store } from '../node/base/interfaces.ts';
-import { createKeeper } from '../node/runtime/driver.ts';
-import { type LevelStoreOptions, openLevelStore } from '../node/storage/level.ts';
+import { createKeeper } from '../node/validator/runtime/driver.ts';
+import { type LevelStoreOptions, openLevelStore } from '../node/validator/storage/level.ts';
 import {
   type ChainState,
   childHistory,

@@ -1,5 +1,5 @@
 /** Measure what the size of a table costs: for one transfer, and for a seat's disk. */
-import type { Embedded } from '../node/runtime/dev-network.ts';
+import type { Embedded } from '../node/validator/runtime/dev-network.ts';
 import { tablesAt, transfersBatch } from '../test/support/tables/owner.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { paired, processor, type Taken, take, wall } from './measure.ts';

@@ -6,8 +6,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as Y from 'yjs';
-import { latest, memoryStore } from '../node/collections/index.ts';
-import { folderStore, nodeStreams, openNodePeer } from '../node/collections/node.ts';
+import { latest, memoryStore } from '../node/extras/collections/index.ts';
+import { folderStore, nodeStreams, openNodePeer } from '../node/extras/collections/node.ts';
 
 export const recordCount = 10_000;
 export const recordOf = (at: number) => ({

@@ -5,9 +5,9 @@
 import { wait } from '../node/base/async.ts';
 import type { Executor } from '../node/base/interfaces.ts';
 import { temporaryFolder } from '../node/base/temporary.ts';
-import { runWorker } from '../node/fleet/worker.ts';
-import { readWorkerSettings } from '../node/operator/fleet-worker.ts';
-import { openBlobStore } from '../node/storage/blobs.ts';
+import { runWorker } from '../node/validator/fleet/worker.ts';
+import { readWorkerSettings } from '../node/validator/operator/fleet-worker.ts';
+import { openBlobStore } from '../node/validator/storage/blobs.ts';
 import { outcomeOf, quiet } from '../test/support/fleet/scene.ts';
 
 const [ms, , file, , count] = process.argv.slice(2) as [string, '', string, '', string];

@@ -1,7 +1,7 @@
 /** Measures how long the reader takes for a workbook of a million cells. */
 import { resolve } from 'node:path';
+import { readFile } from '../node/engines/reader/read-file.ts';
 import { memoryFile } from '../node/program/input.ts';
-import { readFile } from '../node/reader/read-file.ts';
 import { joinBytes, sameBytes } from '../protocol/bytes.ts';
 import { arrayOf, workbook } from '../test/support/formats/workbook.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

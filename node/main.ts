@@ -12,7 +12,7 @@ const { version } = JSON.parse(readFileSync(new URL('../package.json', import.me
 
 const words = process.argv.slice(2);
 resolveImportsDirectly();
-if (usesCache(words)) await (await import('./cache/cache.ts')).enableMemo();
+if (usesCache(words)) await (await import('./base/cache/cache.ts')).enableMemo();
 const commands = await commandsFor(words);
 tuneHeap();
 if (process.argv.includes('sql')) tuneHeapForStreaming();

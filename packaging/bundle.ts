@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, buildSync } from 'esbuild';
 import { codeCatalogue } from '../node/base/codes.ts';
-import { sqlEngine } from '../node/sql/engine.ts';
+import { sqlEngine } from '../node/engines/sql/engine.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -28,7 +28,7 @@ function bundle(entry: string, options: BuildOptions): string {
 
 /** The worker of `anwansi/browser`, as one classic script. */
 export function workerText(): string {
-  return bundle('node/browser/worker.ts', { format: 'iife', target: 'es2022' });
+  return bundle('node/sandbox/browser/worker.ts', { format: 'iife', target: 'es2022' });
 }
 
 /** The command `anwansi-verify`. */

@@ -1,6 +1,6 @@
 /** Removes advice about command-line flags from the messages that pages share with the commands. */
-import type { Fact } from '../node/client/verify/evidence.ts';
-import type { CommonReport } from '../node/client/verify/report.ts';
+import type { Fact } from '../node/verifier/evidence.ts';
+import type { CommonReport } from '../node/verifier/report.ts';
 
 /** Quoted names and cells come from a file. They neither end a clause nor count as advice. */
 const quoted = /(?<!')"(?:[^"\\]|\\.)*"/g;

@@ -41,7 +41,7 @@ test.each(['index', 'gossip', 'merge', 'node', 'react'])(
   async (name) => {
     const entry = name === 'index' ? 'anwansi-replicate' : `anwansi-replicate/${name}`;
     const script = `console.log(Object.keys(await import('${entry}')).join())`;
-    const own = Object.keys(await import(`../node/collections/${name}.ts`)).sort();
+    const own = Object.keys(await import(`../node/extras/collections/${name}.ts`)).sort();
     expect(await run(process.execPath, '--input-type=module', '-e', script)).toBe(`${own}\n`);
     const forPage = () =>
       buildSync({

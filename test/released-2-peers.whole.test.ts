@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import * as today from '../node/collections/index.ts';
+import * as today from '../node/extras/collections/index.ts';
 import { meet, testFolder, testPeer } from './support/network/collection-peers.ts';
 import { extractCommit, hasCommit } from './support/released/commit-sources.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { nativeKeys } from '../node/base/crypto.ts';
 import type { Network } from '../node/base/interfaces.ts';
-import { type AnwansiNode, startNode } from '../node/runtime/node.ts';
+import { type AnwansiNode, startNode } from '../node/validator/runtime/node.ts';
 import { devGenesis, devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { createMemoryNetworks } from './support/network/memory-network.ts';
 import { createMachines } from './support/nodes/in-process.ts';

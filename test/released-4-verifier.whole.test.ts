@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { currentVersions } from '../node/sql/features.ts';
+import { currentVersions } from '../node/engines/sql/features.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { newPlace } from './support/cli/anwansi-process.ts';
 import { singleJobWith, stagedWith, tableFile } from './support/receipt/future-query.ts';

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { verify } from '../node/client/index.ts';
-import { createLibp2pNetwork } from '../node/network/network.ts';
+import { createLibp2pNetwork } from '../node/validator/network/network.ts';
 import { accept } from '../protocol/errors.ts';
 import { parseTrust } from '../protocol/receipt/trust/trust.ts';
 import { commandLine } from './fixtures/released-2/checkout.ts';

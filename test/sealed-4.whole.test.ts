@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createClient } from '../node/client/http/http.ts';
-import { freePort } from '../node/operator/dev-network.ts';
+import { freePort } from '../node/validator/operator/dev-network.ts';
 import { commandLine } from './fixtures/released-2/checkout.ts';
 import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
 import { type Answer, broken } from './support/released/released.ts';

@@ -54,22 +54,22 @@ const protocolPackages: Readonly<Record<string, RegExp>> = {
 
 /** Packages that only one part of node/ may import. */
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
-  [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
-  [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
-  [/^#job-host$/, 'node/client/((jobs|verify)/library|tables/tables|attest/attestation).ts'],
-  [/^#python-tools$/, 'node/client/verify/library.ts'],
-  [/^classic-level$/, 'node/storage/'],
-  [/^(idb|ignore|ws|node-diff3)$/, 'node/collections/'],
+  [/^@chainsafe\/hashtree$/, 'node/validator/runtime/hashes.ts'],
+  [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/validator/network/'],
+  [/^#job-host$/, 'node/client/(jobs/library|verify|tables/tables|attest/attestation).ts'],
+  [/^#python-tools$/, 'node/client/verify.ts'],
+  [/^classic-level$/, 'node/validator/storage/'],
+  [/^(idb|ignore|ws|node-diff3)$/, 'node/extras/collections/'],
   [/^commander$/, 'node/cli/'],
   [/^(aws4fetch|@aws-sdk\/.*)$/, 'node/object-store/'],
-  [/^fast-xml-parser$/, 'node/(object-store|reader/workbook)/'],
-  [/^@nats-io\//, 'node/fleet/'],
+  [/^fast-xml-parser$/, 'node/(object-store|engines/reader/workbook)/'],
+  [/^@nats-io\//, 'node/validator/fleet/'],
   [/^merkletreejs$/, 'node/base/merkle-tree.ts'],
-  [/^@hono\/zod-openapi$/, 'node/api(-schema)?/'],
-  [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
+  [/^@hono\/zod-openapi$/, 'node/(validator/api|api-schema)/'],
+  [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/validator/api/'],
   [/^eventsource-parser/, 'node/client/'],
-  [/^(smol-toml|pino)$/, 'node/operator/'],
-  [/^env-paths$/, 'node/(operator|cache)/'],
+  [/^(smol-toml|pino)$/, 'node/validator/operator/'],
+  [/^env-paths$/, 'node/base/(paths.ts|cache/)'],
 ];
 
 /** Constructs that are banned in protocol/, and what to use instead. */
@@ -88,10 +88,11 @@ const bans: readonly (readonly [word: RegExp, instead: string])[] = [
 /** Files that classify or trim a message that has no suitable field, and the source of that message. */
 const messageReaders: Readonly<Record<string, string>> = {
   'node/cli/frame/frame.ts': 'commander',
-  'node/network/dial-peers.ts': 'libp2p, which keeps only the message of a failed handshake',
-  'node/network/network.ts': 'libp2p',
-  'node/operator/config.ts': 'smol-toml',
-  'node/storage/error.ts': 'LevelDB',
+  'node/validator/network/dial-peers.ts':
+    'libp2p, which keeps only the message of a failed handshake',
+  'node/validator/network/network.ts': 'libp2p',
+  'node/validator/operator/config.ts': 'smol-toml',
+  'node/validator/storage/error.ts': 'LevelDB',
   'pages/browser-text.ts': 'the commands, whose warnings include advice about flags',
 };
 

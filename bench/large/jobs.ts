@@ -1,6 +1,6 @@
 /** Takes a job through a simulated network, with the real node inside or outside its lanes. */
 import { nativeKeys } from '../../node/base/crypto.ts';
-import { type LaneParts, runLane } from '../../node/runtime/lanes/execute.ts';
+import { type LaneParts, runLane } from '../../node/validator/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { jobCodec, jobId, type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';

@@ -13,9 +13,15 @@ const [root, directory] = process.argv.slice(2) as [string, string];
 const load = <T>(path: string): Promise<T> => import(join(root, path));
 const heap = await load<typeof import('../../node/base/heap.ts')>('node/base/heap.ts');
 const crypto = await load<typeof import('../../node/base/crypto.ts')>('node/base/crypto.ts');
-const pool = await load<typeof import('../../node/executor/pool.ts')>('node/executor/pool.ts');
-const p2p = await load<typeof import('../../node/network/network.ts')>('node/network/network.ts');
-const runtime = await load<typeof import('../../node/runtime/node.ts')>('node/runtime/node.ts');
+const pool = await load<typeof import('../../node/sandbox/executor/pool.ts')>(
+  'node/sandbox/executor/pool.ts',
+);
+const p2p = await load<typeof import('../../node/validator/network/network.ts')>(
+  'node/validator/network/network.ts',
+);
+const runtime = await load<typeof import('../../node/validator/runtime/node.ts')>(
+  'node/validator/runtime/node.ts',
+);
 const ledger = await load<typeof import('../../protocol/ledger/genesis.ts')>(
   'protocol/ledger/genesis.ts',
 );

@@ -13,8 +13,8 @@ import {
   createClient,
   sql,
 } from '../../node/client/index.ts';
-import { layDevNetwork, startDevTogether } from '../../node/operator/dev-network.ts';
-import { openLog } from '../../node/operator/log.ts';
+import { layDevNetwork, startDevTogether } from '../../node/validator/operator/dev-network.ts';
+import { openLog } from '../../node/validator/operator/log.ts';
 import { type EvmHex, evmHex } from '../../protocol/attest/abi.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';

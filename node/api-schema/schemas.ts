@@ -1,7 +1,7 @@
 /**
  * The schemas of the HTTP API, shared by routes, clients and the OpenAPI document.
  *
- * Server (`../api/`) and client (`../client/`) both import this folder, and neither imports the other,
+ * Server (`../validator/api/`) and client (`../client/`) both import this folder, and neither imports the other,
  * so that a web page bundles no node code.
  *
  * - A *schema* is a zod type. Routes declare their responses with schemas, and the client checks them.

@@ -19,14 +19,20 @@ export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
 export type { Freshness } from '../api-schema/freshness.ts';
 export { SqlError } from '../base/sql-error.ts';
-export type { FiledExecutor } from '../executor/thread.ts';
+export { PythonError } from '../engines/python/error.ts';
+export { formatResult } from '../engines/sql/format.ts';
+export type { SqlResult } from '../engines/sql/result.ts';
+export type { ResultType, ResultTypeName } from '../engines/sql/result-types.ts';
+export { CommandError } from '../engines/wasi/error.ts';
 export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
-export { PythonError } from '../python/error.ts';
-export { formatResult } from '../sql/format.ts';
-export type { SqlResult } from '../sql/result.ts';
-export type { ResultType, ResultTypeName } from '../sql/result-types.ts';
-export { CommandError } from '../wasi/error.ts';
+export type { FiledExecutor } from '../sandbox/executor/thread.ts';
+export { VerifyError } from '../verifier/error.ts';
+export type { Dependency, Fact, ReportFinding } from '../verifier/evidence.ts';
+export { type FileKind, fileKindOf } from '../verifier/kinds.ts';
+export type { Requirements, VerifyCondition } from '../verifier/request.ts';
+export type { TableMessage, TableRow } from '../verifier/tables/batch.ts';
+export type { VerifyReport } from '../verifier/verify.ts';
 export {
   type AddressOptions,
   type AddressWish,
@@ -43,6 +49,12 @@ export {
 export type { Attestation } from './attest/attestation.ts';
 export { type AttestOptions, attest, attestSigners, openAttestation } from './attest/library.ts';
 export type { ContractSigners, SignersOptions } from './attest/signers.ts';
+export {
+  type CompareOptions,
+  compareNodes,
+  type NodeComparison,
+  type NodeVerdict,
+} from './compare-nodes.ts';
 export { type ExecOptions, exec } from './engines/exec/library.ts';
 export { type ProgramOptions, run } from './engines/program/library.ts';
 export { type PythonOptions, python } from './engines/python/library.ts';
@@ -66,7 +78,6 @@ export type {
   TransitionOptions,
 } from './tables/apply.ts';
 export type { AuditedTable, TableAuditOptions } from './tables/audit.ts';
-export type { TableMessage, TableRow } from './tables/batch.ts';
 export type { DryRunOptions, DryRunResult } from './tables/dry-run.ts';
 export type { BatchTicket } from './tables/follow.ts';
 export type { OwnerSettings } from './tables/owners.ts';
@@ -79,15 +90,4 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
-export {
-  type CompareOptions,
-  compareNodes,
-  type NodeComparison,
-  type NodeVerdict,
-} from './verify/compare-nodes.ts';
-export { VerifyError } from './verify/error.ts';
-export type { Dependency, Fact, ReportFinding } from './verify/evidence.ts';
-export { type FileKind, fileKindOf } from './verify/kinds.ts';
-export { type FileCopy, type VerifyOptions, verify } from './verify/library.ts';
-export type { Requirements, VerifyCondition } from './verify/request.ts';
-export type { VerifyReport } from './verify/verify.ts';
+export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

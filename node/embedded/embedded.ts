@@ -3,7 +3,7 @@
  *
  * This folder is the only place that connects a client directly to a node:
  *
- * - `../runtime/dev-network.ts` starts the validators, with publicly known keys.
+ * - `../validator/runtime/dev-network.ts` starts the validators, with publicly known keys.
  * - `local-node.ts` creates the first validator's HTTP API, and a client that calls it without a socket.
  *
  * A job on an embedded network therefore takes the same path as one on a remote node, with the same
@@ -15,9 +15,9 @@ import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versio
 import { defaultSeatCount } from '../base/defaults.ts';
 import { checkNodeVersion } from '../base/node-version.ts';
 import type { Client } from '../client/http/http.ts';
-import type { FiledExecutor } from '../executor/thread.ts';
 import { folderFiles } from '../program/files.ts';
-import { startEmbedded } from '../runtime/dev-network.ts';
+import type { FiledExecutor } from '../sandbox/executor/thread.ts';
+import { startEmbedded } from '../validator/runtime/dev-network.ts';
 import { localNode } from './local-node.ts';
 
 /** A running network. Spread it into the options of `run`, `sql` or `exec`. */

@@ -1,11 +1,11 @@
 /** An HTTP client of a node in the same process: its API is called without a socket. */
 import { type Hex, hex, unhex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { createApi } from '../api/app.ts';
-import type { ApiParts } from '../api/dependencies.ts';
 import { type Client, createClient } from '../client/http/http.ts';
 import { ClientError } from '../program/error.ts';
-import type { Embedded } from '../runtime/dev-network.ts';
+import { createApi } from '../validator/api/app.ts';
+import type { ApiParts } from '../validator/api/dependencies.ts';
+import type { Embedded } from '../validator/runtime/dev-network.ts';
 
 export type LocalNode = {
   readonly node: Client;

@@ -1,11 +1,12 @@
 /** Opens a data set as the input of a job, and makes its items available to the seats. */
+
+import { listItems } from '../client/data-sets/items.ts';
+import { markManaged } from '../client/data-sets/managed-tables.ts';
+import { type DataUser, openData } from '../client/data-sets/open.ts';
+import { openSupply } from '../client/data-sets/supply.ts';
 import type { Emit } from '../client/jobs/events.ts';
 import type { DataSetInput } from '../client/jobs/host.ts';
 import { reportReading } from '../client/jobs/read-progress.ts';
-import { listItems } from '../data-sets/items.ts';
-import { markManaged } from '../data-sets/managed-tables.ts';
-import { type DataUser, openData } from '../data-sets/open.ts';
-import { openSupply } from '../data-sets/supply.ts';
 import { checkParameters, type ReadItem } from '../program/input.ts';
 
 /** @throws DataError */

@@ -1,6 +1,6 @@
 /** Finds the files of a query's table, on disk or in S3. */
-import { markManaged } from '../data-sets/managed-tables.ts';
-import type { DataUser } from '../data-sets/open.ts';
+import { markManaged } from '../client/data-sets/managed-tables.ts';
+import type { DataUser } from '../client/data-sets/open.ts';
 import { ClientError } from '../program/error.ts';
 import { findFiles } from '../program/find-files.ts';
 import { type InputFile, pathsOf } from '../program/input.ts';
@@ -30,7 +30,7 @@ export async function findTable(
 
 async function findInStore(source: string, user: TableUser): Promise<readonly InputFile[]> {
   const { openStore } = await import('../object-store/client.ts');
-  const { listObjects, objectFile } = await import('../data-sets/stored-files.ts');
+  const { listObjects, objectFile } = await import('../client/data-sets/stored-files.ts');
   const { environment, signal } = user;
   const store = await openStore(source, { environment });
   const objects = await listObjects(store, { source, to: null }, user);

@@ -22,10 +22,10 @@ import { nativeSha256, nativeSuite } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
 import type { TreeBuilder } from '../base/interfaces.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
-import type { LawFinder } from '../client/verify/request.ts';
-import { type FileSink, isPrefix } from '../outputs/files.ts';
-import { checkFolder, folderSink } from '../outputs/folder.ts';
+import { type FileSink, isPrefix } from '../engines/outputs/files.ts';
+import { checkFolder, folderSink } from '../engines/outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
+import type { LawFinder } from '../verifier/request.ts';
 
 /** Also makes hashing native. */
 export function fastestSuite(): CryptoSuite {
@@ -46,14 +46,14 @@ export function openHost(options: HostOptions): JobHost {
   };
   const openSink = async (out: string): Promise<FileSink> =>
     isPrefix(out)
-      ? (await import('../outputs/store.ts')).storeSink(out, user)
+      ? (await import('../client/jobs/outputs-store.ts')).storeSink(out, user)
       : folderSink(out, true);
   return {
     findFiles,
     findLinkedFiles,
     findTable: async (paths) => (await import('./find-table.ts')).findTable(paths, user),
     loadProgram: async (name) =>
-      (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath, {
+      (await import('../extras/authoring/load-program.ts')).loadProgram(name, resolvePath, {
         signal,
         warn: user.warn,
         tell: (text) => emit({ kind: 'note', text }),
@@ -61,9 +61,9 @@ export function openHost(options: HostOptions): JobHost {
     preparePython: async (program, earlier) =>
       (await import('./python-program.ts')).preparePython(program, earlier, user),
     readCommand: async (path) =>
-      (await import('../wasi/read-command.ts')).readCommand(resolvePath(path), path),
+      (await import('../engines/wasi/read-command.ts')).readCommand(resolvePath(path), path),
     linkScript: async (job) =>
-      (await import('../python/script.ts')).scriptProgram(job, {
+      (await import('../engines/python/script.ts')).scriptProgram(job, {
         signal,
         tell: (text) => emit({ kind: 'note', text }),
       }),

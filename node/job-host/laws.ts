@@ -1,16 +1,21 @@
 /** Rejects a program that breaks the laws before its job is submitted, and caches the result. */
 
 import { join } from 'node:path';
+import { cacheFolder } from '../base/paths.ts';
+import type { DataUser } from '../client/data-sets/open.ts';
 import type { Emit } from '../client/jobs/events.ts';
 import type { JobOptions, Submitter } from '../client/jobs/prepare.ts';
-import type { LawFinder } from '../client/verify/request.ts';
-import type { DataUser } from '../data-sets/open.ts';
-import { cacheFolder } from '../operator/paths.ts';
+import {
+  forgetful,
+  lawsBefore,
+  type ReportCache,
+  rememberedIn,
+} from '../client/preflight/laws/cache.ts';
+import { combinesNothing, exampleLines, lawCode } from '../client/preflight/laws/text.ts';
 import { admittedProgram } from '../program/admitted.ts';
 import { JobError } from '../program/job-error.ts';
 import { isPythonProgram } from '../program/kind.ts';
-import { forgetful, lawsBefore, type ReportCache, rememberedIn } from '../program/laws/cache.ts';
-import { combinesNothing, exampleLines, lawCode } from '../program/laws/text.ts';
+import type { LawFinder } from '../verifier/request.ts';
 
 type CacheOwner = Pick<DataUser, 'dataDir' | 'environment'>;
 

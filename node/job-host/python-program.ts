@@ -2,11 +2,11 @@
 import { sameBytes } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
+import { claimedEngine, programFromRecipe } from '../engines/python/program.ts';
+import { programWarnings } from '../engines/python/program-warnings.ts';
+import { programRecipe, recipeSources } from '../engines/python/recipe.ts';
 import { admittedProgram } from '../program/admitted.ts';
 import type { Program } from '../program/program.ts';
-import { claimedEngine, programFromRecipe } from '../python/program.ts';
-import { programWarnings } from '../python/program-warnings.ts';
-import { programRecipe, recipeSources } from '../python/recipe.ts';
 
 /** @param earlier - The bundle that the job continues. It keeps the engine of its first run. */
 export async function preparePython(

@@ -3,7 +3,7 @@
 import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
-import { judgeForAny } from '../executor/program.ts';
+import { judgeForAny } from '../sandbox/executor/program.ts';
 import { rejected } from './error.ts';
 import { isPythonProgram, pythonUnsupported, refuseTableProgram } from './kind.ts';
 import type { Program } from './program.ts';

@@ -4,7 +4,7 @@ import { concatBytes, lineFeed, utf8 } from '../../protocol/bytes.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
-import { customSection } from '../linker/sections.ts';
+import { customSection } from './linker/sections.ts';
 
 /**
  * With every kind, the result contains the output of all items, so it grows with the input. `joined`

@@ -4,7 +4,7 @@
  * A *program* is a WebAssembly module with a manifest. It exports `anw_map`, which computes a value
  * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which turns the
  * final value into the result. This folder contains what every submitter needs. The tools that find
- * and build programs are in `../authoring/`.
+ * and build programs are in `../extras/authoring/`.
  *
  * - `input.ts` reads a file and splits it into items.
  * - Before a job is submitted, `measure.ts` runs a few of its items. `fuel-limits.ts` derives its

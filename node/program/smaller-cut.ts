@@ -3,7 +3,7 @@ import { concatBytes, lineFeed, sameBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
 import { headerLength } from '../../protocol/input/input.ts';
-import { shownBytes } from './laws/property.ts';
+import { shownBytes } from './laws.ts';
 import type { JobItems, Measured } from './measure.ts';
 import type { SandboxedProgram } from './program.ts';
 

@@ -20,7 +20,7 @@ const manifestIn = (folder: string): PackageManifest =>
 export function buildReplicate(tsc: string): void {
   const { exports, dependencies } = manifestIn(here);
   const entries = Object.values(exports).map(
-    (one) => `node/collections/${basename(one.default, '.js')}.ts`,
+    (one) => `node/extras/collections/${basename(one.default, '.js')}.ts`,
   );
   rmSync(dist, { recursive: true, force: true });
   const { metafile } = buildSync({

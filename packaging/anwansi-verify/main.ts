@@ -6,7 +6,6 @@ import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
 import { nativeSuite } from '../../node/base/crypto.ts';
 import { systemRefusal } from '../../node/base/system-error.ts';
-import type { PageWorker } from '../../node/browser/executor.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/frame/error.ts';
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
 import { verdictCode } from '../../node/cli/verify/print-report.ts';
@@ -18,11 +17,12 @@ import {
   savedPrograms,
   verifyAndPrint,
 } from '../../node/cli/verify/verify-files.ts';
-import { workerHost } from '../../node/client/verify/host.ts';
-import type { FileContent, ProgramSource } from '../../node/client/verify/request.ts';
+import { programOrigin } from '../../node/engines/wasi/origin.ts';
+import { readCommand } from '../../node/engines/wasi/read-command.ts';
 import { findFiles } from '../../node/program/find-files.ts';
-import { programOrigin } from '../../node/wasi/origin.ts';
-import { readCommand } from '../../node/wasi/read-command.ts';
+import type { PageWorker } from '../../node/sandbox/browser/executor.ts';
+import { workerHost } from '../../node/verifier/host.ts';
+import type { FileContent, ProgramSource } from '../../node/verifier/request.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 
 /** Defined by the bundler. */

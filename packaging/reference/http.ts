@@ -1,10 +1,15 @@
 /** Generates the reference of the HTTP API from the declarations of its routes. */
 
 import { OpenAPIHono } from '@hono/zod-openapi';
-import { bodyProblems, commonProblems, documentOf, problemType } from '../../node/api/route.ts';
 import type { RouteDeclaration } from '../../node/api-schema/routes/declaration.ts';
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import { defaultHost, defaultPorts } from '../../node/base/defaults.ts';
+import {
+  bodyProblems,
+  commonProblems,
+  documentOf,
+  problemType,
+} from '../../node/validator/api/route.ts';
 import type { FieldComments } from './field-comments.ts';
 import {
   type DescribeField,

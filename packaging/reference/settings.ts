@@ -1,7 +1,7 @@
 /** Generates the reference of a node's settings from their schema. */
 import type { Command } from 'commander';
 import { z } from 'zod';
-import { configSchema, flagOf, settings } from '../../node/operator/config.ts';
+import { configSchema, flagOf, settings } from '../../node/validator/operator/config.ts';
 import { type JsonSchema, typeText, valueText } from './json-schema.ts';
 import { codeBlock, headingLink, inlineCode, page, prose, table } from './markdown.ts';
 
@@ -21,7 +21,7 @@ export function settingsPage(tree: Command): string {
       overrides.map(inlineCode).join(', '),
     ];
   };
-  return page('Node settings', 'node/operator/config.ts', [
+  return page('Node settings', 'node/validator/operator/config.ts', [
     'A node reads its settings from `config.toml` in its data directory, or from the file that you pass to [`anwansi node start --config`](commands.md#anwansi-node-start). Each section of this page is a table in that file:',
     codeBlock('toml', '[network]\npeers = ["192.0.2.7:26920"]\n\n[log]\nlevel = "debug"'),
     'Flags override environment variables, and environment variables override the file. In a variable, separate the items of an array with commas. An unknown setting in the file is an error.',

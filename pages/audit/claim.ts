@@ -1,7 +1,8 @@
 /** Finds the network that a file says it is from, so that its claim can be read without a trust file. */
-import { readAttestation } from '../../node/client/attest/file.ts';
-import { type FileKind, fileKindOf } from '../../node/client/verify/kinds.ts';
-import { withoutEnvelope } from '../../node/python/receipt/envelope.ts';
+
+import { withoutEnvelope } from '../../node/engines/python/receipt/envelope.ts';
+import { readAttestation } from '../../node/verifier/attest/file.ts';
+import { type FileKind, fileKindOf } from '../../node/verifier/kinds.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { tiers } from '../../protocol/job/job.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';

@@ -1,15 +1,19 @@
 /** Classifies the files that a reader drops on the page as copies for the verifier. */
 
-import { isExportStart, isSideFile } from '../../node/client/tables/input.ts';
-import { type CopyRole, fileKindOf, fileKinds } from '../../node/client/verify/kinds.ts';
-import { moduleSource } from '../../node/client/verify/program.ts';
-import type { VerifyRequest } from '../../node/client/verify/request.ts';
-import { moduleBytesMax } from '../../node/linker/module.ts';
+import {
+  envelopeKind,
+  readEnvelope,
+  withoutEnvelope,
+} from '../../node/engines/python/receipt/envelope.ts';
+import { readScriptRecipe } from '../../node/engines/python/receipt/receipt.ts';
+import { commandName } from '../../node/engines/python/script-layout.ts';
+import { commandCall, programOrigin } from '../../node/engines/wasi/origin.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
-import { envelopeKind, readEnvelope, withoutEnvelope } from '../../node/python/receipt/envelope.ts';
-import { readScriptRecipe } from '../../node/python/receipt/receipt.ts';
-import { commandName } from '../../node/python/script-layout.ts';
-import { commandCall, programOrigin } from '../../node/wasi/origin.ts';
+import { moduleBytesMax } from '../../node/program/linker/module.ts';
+import { type CopyRole, fileKindOf, fileKinds } from '../../node/verifier/kinds.ts';
+import { moduleSource } from '../../node/verifier/program.ts';
+import type { VerifyRequest } from '../../node/verifier/request.ts';
+import { isExportStart, isSideFile } from '../../node/verifier/tables/input.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
 import { moduleMagic } from '../../protocol/wasm/sections.ts';

@@ -1,8 +1,8 @@
 /** Shows the labeled rows of a report, with their hashes under the technical details. */
-import type { JobReport } from '../../node/client/verify/chain.ts';
-import type { Fact } from '../../node/client/verify/evidence.ts';
-import { capitalized } from '../../node/client/verify/text.ts';
-import type { VerifyReport } from '../../node/client/verify/verify.ts';
+import type { JobReport } from '../../node/verifier/chain.ts';
+import type { Fact } from '../../node/verifier/evidence.ts';
+import { capitalized } from '../../node/verifier/text.ts';
+import type { VerifyReport } from '../../node/verifier/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sourceOf } from '../../protocol/receipt/job/question.ts';

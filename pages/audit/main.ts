@@ -10,9 +10,9 @@
  */
 
 import { savedText } from '../../node/base/saved-text.ts';
-import { workerHost } from '../../node/client/verify/host.ts';
-import { fileKindOf } from '../../node/client/verify/kinds.ts';
-import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
+import { workerHost } from '../../node/verifier/host.ts';
+import { fileKindOf } from '../../node/verifier/kinds.ts';
+import { type VerifyReport, verifyFile } from '../../node/verifier/verify.ts';
 import keeper from '../../programs/runtime/outputs/keeper-1.wasm';
 import shim1 from '../../programs/runtime/wasi/shim-1.wasm';
 import shim2 from '../../programs/runtime/wasi/shim-2.wasm';

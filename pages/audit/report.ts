@@ -1,12 +1,12 @@
 /** Displays the verifier's report: the verdict, the result, the question, the assurance and the findings. */
 
-import type { JobReport } from '../../node/client/verify/chain.ts';
-import type { ReportFinding } from '../../node/client/verify/evidence.ts';
-import { jobParts } from '../../node/client/verify/job-fields.ts';
-import { remainingWarnings } from '../../node/client/verify/report.ts';
-import { sentence } from '../../node/client/verify/text.ts';
-import { validatorsOf } from '../../node/client/verify/validators.ts';
-import type { VerifyReport } from '../../node/client/verify/verify.ts';
+import type { JobReport } from '../../node/verifier/chain.ts';
+import type { ReportFinding } from '../../node/verifier/evidence.ts';
+import { jobParts } from '../../node/verifier/job-fields.ts';
+import { remainingWarnings } from '../../node/verifier/report.ts';
+import { sentence } from '../../node/verifier/text.ts';
+import { validatorsOf } from '../../node/verifier/validators.ts';
+import type { VerifyReport } from '../../node/verifier/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';

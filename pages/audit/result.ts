@@ -1,8 +1,8 @@
 /** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
 
 import { utf8Text } from '../../node/base/text.ts';
-import { formatResult } from '../../node/sql/format.ts';
-import type { SqlResult } from '../../node/sql/result.ts';
+import { formatResult } from '../../node/engines/sql/format.ts';
+import type { SqlResult } from '../../node/engines/sql/result.ts';
 import { count, element, section, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 

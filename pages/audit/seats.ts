@@ -1,7 +1,7 @@
 /** Lists the seats that were drawn for a job, each once, with what it did. */
 
 import { quotedName } from '../../node/base/text.ts';
-import type { NamedValidator } from '../../node/client/verify/validators.ts';
+import type { NamedValidator } from '../../node/verifier/validators.ts';
 import type { LaneReport } from '../../protocol/receipt/job/lane.ts';
 import { count, element } from '../elements.ts';
 

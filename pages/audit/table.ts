@@ -1,6 +1,6 @@
 /** Shows the result of a query as a table. */
-import { cellText, rowTexts } from '../../node/sql/format.ts';
-import type { SqlResult } from '../../node/sql/result.ts';
+import { cellText, rowTexts } from '../../node/engines/sql/format.ts';
+import type { SqlResult } from '../../node/engines/sql/result.ts';
 import { count, element } from '../elements.ts';
 
 /** Cells that are shown at once. */

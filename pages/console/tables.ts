@@ -3,7 +3,6 @@
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
 import type { Client } from '../../node/client/http/http.ts';
 import { short } from '../../node/client/machines/capability-text.ts';
-import { controlText } from '../../node/client/tables/control-text.ts';
 import { type TableEndpoints, tableEndpoints } from '../../node/client/tables/endpoints.ts';
 import { openVersion } from '../../node/client/tables/read.ts';
 import {
@@ -13,6 +12,7 @@ import {
   stageText,
   versionText,
 } from '../../node/client/tables/text.ts';
+import { controlText } from '../../node/verifier/tables/control-text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
 import { byId, element, visible } from '../elements.ts';

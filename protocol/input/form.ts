@@ -22,7 +22,7 @@ export type TypedColumns = Readonly<Record<string, (typeof declaredTypes)[number
  * `rows` and `series` separate data from header rows and totals. In `rows`, every item begins with the
  * header row. `series` has normalized numbers in the column that a job parameter selects.
  *
- * `rows-2` has the layout of `rows`. Its items are built by the reader of tables, in `node/reader/`.
+ * `rows-2` has the layout of `rows`. Its items are built by the reader of tables, in `node/engines/reader/`.
  *
  * The other table forms pass on every record: `table` keeps cells as they are, `numbers` converts all
  * numbers to plain decimals, and `column` converts only the selected column.
@@ -30,7 +30,7 @@ export type TypedColumns = Readonly<Record<string, (typeof declaredTypes)[number
  * `numbered` and `files` are unchanged bytes preceded by a line with the item's index (`numbered.ts`).
  * In `files`, each item is one file, and that line also has its path.
  *
- * `sql` is the form of the SQL engine. Its rows depend on the query and are built by `node/sql/legacy/`.
+ * `sql` is the form of the SQL engine. Its rows depend on the query and are built by `node/engines/sql/legacy/`.
  *
  * The items that a form produces from a file must never change, because receipts are checked against
  * files.

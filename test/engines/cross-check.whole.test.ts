@@ -123,7 +123,7 @@ describe('the WebAssembly spec suite', () => {
   test('values are compared bit by bit, NaNs by their kind', () => {
     const identity = moduleOf([{ name: 'same', params: [0x7d], results: [0x7d], body: [0x20, 0] }]);
     const web = globalThis as unknown as {
-      WebAssembly: typeof import('../../node/executor/engine.ts').engine;
+      WebAssembly: typeof import('../../node/sandbox/executor/engine.ts').engine;
     };
     const { Instance, Module } = web.WebAssembly;
     const { same } = new Instance(new Module(identity), {}).exports;

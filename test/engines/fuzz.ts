@@ -1,6 +1,6 @@
 /** Fuzzes the rewriter with mutated modules, and compares the valid ones on two compilers. */
 import { setFlagsFromString } from 'node:v8';
-import { type Exports, engine, validateModule } from '../../node/executor/engine.ts';
+import { type Exports, engine, validateModule } from '../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
 import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { wide } from '../support/execution/modules.ts';

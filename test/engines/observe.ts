@@ -1,6 +1,6 @@
 /** Runs every case at every fuel limit on this process's engine, and records everything observable. */
 import { createHash } from 'node:crypto';
-import { type Exports, engine } from '../../node/executor/engine.ts';
+import { type Exports, engine } from '../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
 import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { exampleCalls, exampleNames, plainCases } from './cases.ts';

@@ -3,7 +3,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Exports, engine } from '../../node/executor/engine.ts';
+import { type Exports, engine } from '../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
 import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { wide } from '../support/execution/modules.ts';

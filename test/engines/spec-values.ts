@@ -1,5 +1,5 @@
 /** Calls a WebAssembly function with bit-exact arguments, by generating a small module for each call. */
-import { engine } from '../../node/executor/engine.ts';
+import { engine } from '../../node/sandbox/executor/engine.ts';
 import { header, section, unsigned } from '../fixtures/programs/assemble.ts';
 
 /** A constant or a pattern, as `wast2json` writes it: numbers are unsigned bits in decimal. */

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { type BaseError, createTestClient, http, publicActions, walletActions } from 'viem';
 import { afterAll, describe } from 'vitest';
 import type { EvmChain } from '../../contracts-sim/simulation/evm.ts';
-import { freePort } from '../../node/operator/dev-network.ts';
+import { freePort } from '../../node/validator/operator/dev-network.ts';
 import type { EvmHex } from '../../protocol/attest/abi.ts';
 import { attestScenario } from '../support/attest/scenario.ts';
 import { until } from '../support/until.ts';

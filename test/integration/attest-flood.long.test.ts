@@ -3,16 +3,16 @@
 // prints how long transactions take, with and without the flood.
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { attestMessageCodec, seatAnswerCodec } from '../../node/attest/wire.ts';
 import { wait } from '../../node/base/async.ts';
 import { attest, type Client, sql, transact } from '../../node/client/index.ts';
-import { createLibp2pNetwork } from '../../node/network/network.ts';
+import { attestMessageCodec, seatAnswerCodec } from '../../node/validator/attest/wire.ts';
+import { createLibp2pNetwork } from '../../node/validator/network/network.ts';
 import { attestRequestMessage } from '../../protocol/attest/formats.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import { emptyUpdate } from '../../protocol/machine/value.ts';
 import { devSeatKeys } from '../../protocol/receipt/trust/dev-keys.ts';
-import { quiet } from '../node/network/hosts.ts';
+import { quiet } from '../node/validator/network/hosts.ts';
 import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 import { until } from '../support/until.ts';
 

@@ -14,14 +14,14 @@ import { buildSync } from 'esbuild';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
-import { type App, guardedApp } from '../../node/api/app.ts';
-import { pageRoutes } from '../../node/api/pages.ts';
-import { json, route } from '../../node/api/route.ts';
-import { type Listening, startApi } from '../../node/api/server.ts';
-import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { nodeAuditPage } from '../../node/cli/node/audit-page.ts';
 import { runSql, sql } from '../../node/client/index.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
+import { bundledProgram } from '../../node/extras/authoring/load-program.ts';
+import { type App, guardedApp } from '../../node/validator/api/app.ts';
+import { pageRoutes } from '../../node/validator/api/pages.ts';
+import { json, route } from '../../node/validator/api/route.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
@@ -242,7 +242,9 @@ describe('the page', () => {
   });
 
   browse('reads Excel and compressed files as the command does', async () => {
-    const sheet = readFileSync(new URL('../node/reader/samples/openpyxl.xlsx', import.meta.url));
+    const sheet = readFileSync(
+      new URL('../node/engines/reader/samples/openpyxl.xlsx', import.meta.url),
+    );
     const csv = 'day;x\n31.12.2023;1.200,50\n';
     const copies = { 'a.xlsx': sheet, 'a.gz': gzipSync(csv), 'a.zst': zstdCompressSync(csv) };
     const network = await startNetwork({ seats: 4 });

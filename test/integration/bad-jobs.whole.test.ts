@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { itemBytesMax } from '../../protocol/params.ts';

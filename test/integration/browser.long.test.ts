@@ -14,9 +14,9 @@ import fc from 'fast-check';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import { nativeSuite } from '../../node/base/crypto.ts';
-import { type ChildPool, createExecutor } from '../../node/executor/pool.ts';
 import { foldWork } from '../../node/program/audit-result.ts';
 import { folderFiles } from '../../node/program/files.ts';
+import { type ChildPool, createExecutor } from '../../node/sandbox/executor/pool.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import {

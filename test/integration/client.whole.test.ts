@@ -7,9 +7,9 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { run } from '../../node/cli/job/run.ts';
-import type { AnwansiNode } from '../../node/runtime/node-interface.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import type { AnwansiNode } from '../../node/validator/runtime/node-interface.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import {
   anwansi,

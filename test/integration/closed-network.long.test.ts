@@ -1,14 +1,14 @@
 // Goal: only members and guests get into a closed network, and no member is ever locked out of it.
 // Method: firms with separate processes close their network, expel a member, seat another, and recover
-// from lost disks and keys. `test/node/network/closed.test.ts` covers the handshake itself.
+// from lost disks and keys. `test/node/validator/network/closed.test.ts` covers the handshake itself.
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { nativeKeys } from '../../node/base/crypto.ts';
-import { createLibp2pNetwork } from '../../node/network/network.ts';
-import { multiaddrOf } from '../../node/operator/config.ts';
-import { readGenesis } from '../../node/operator/genesis.ts';
-import { readAccountKey } from '../../node/operator/keys.ts';
-import { quiet } from '../node/network/hosts.ts';
+import { createLibp2pNetwork } from '../../node/validator/network/network.ts';
+import { multiaddrOf } from '../../node/validator/operator/config.ts';
+import { readGenesis } from '../../node/validator/operator/genesis.ts';
+import { readAccountKey } from '../../node/validator/operator/keys.ts';
+import { quiet } from '../node/validator/network/hosts.ts';
 import { founders, newConsortium } from '../support/nodes/consortium.ts';
 import { until } from '../support/until.ts';
 

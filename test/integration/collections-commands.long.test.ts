@@ -17,7 +17,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { collectionCommands } from '../../node/cli/collection/collection.ts';
 import { folderCommands } from '../../node/cli/collection/folder.ts';
-import { servePeer } from '../../node/collections/node.ts';
+import { servePeer } from '../../node/extras/collections/node.ts';
 import { script } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { testFolder, testPeer } from '../support/network/collection-peers.ts';
@@ -211,7 +211,7 @@ test.skipIf(!canMount)(
     write(
       'steps.mjs',
       `import { execSync } from 'node:child_process';
-    import { files, openNodePeer, syncFolder } from '${new URL('../../node/collections/node.ts', import.meta.url)}';
+    import { files, openNodePeer, syncFolder } from '${new URL('../../node/extras/collections/node.ts', import.meta.url)}';
     const collection = openNodePeer().collection('f', files);
     for (const [command, root, acceptDisks] of JSON.parse(process.argv[2])) {
       execSync(command);

@@ -9,7 +9,7 @@ import { delimiter, dirname, join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
-import { freePort } from '../../node/operator/dev-network.ts';
+import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
 

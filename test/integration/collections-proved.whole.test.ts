@@ -5,20 +5,20 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { collectionCommands } from '../../node/cli/collection/collection.ts';
 import { folderCommands } from '../../node/cli/collection/folder.ts';
 import { collectionCut, collectionProve } from '../../node/cli/collection/prove.ts';
 import { openAccount } from '../../node/client/index.ts';
-import { latest, putBlob, webSocket } from '../../node/collections/index.ts';
+import { bundledProgram } from '../../node/extras/authoring/load-program.ts';
+import { latest, putBlob, webSocket } from '../../node/extras/collections/index.ts';
 import {
   guessResult,
   machineOrder,
   program,
   prove,
   provedResults,
-} from '../../node/collections/prove.ts';
-import { makeCut, readCuts } from '../../node/collections/react.ts';
+} from '../../node/extras/collections/prove.ts';
+import { makeCut, readCuts } from '../../node/extras/collections/react.ts';
 import { keepDraft } from '../../protocol/collections/verbs.ts';
 import { checkpointOf, devPolicy, devTrust as trust } from '../../protocol/receipt/trust/trust.ts';
 import { anwansi, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';

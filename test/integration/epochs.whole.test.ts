@@ -4,7 +4,7 @@
 import { rename, rm } from 'node:fs/promises';
 import { afterAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSuite } from '../../node/base/crypto.ts';
-import type { AnwansiNode } from '../../node/runtime/node.ts';
+import type { AnwansiNode } from '../../node/validator/runtime/node.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';

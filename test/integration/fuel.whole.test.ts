@@ -5,12 +5,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
 import { quote } from '../../node/cli/job/quote.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { endlessAbove, programs } from '../fixtures/programs/hostile.ts';

@@ -2,10 +2,10 @@
 // Method: run an embedded network under rules 4 in which every draw, or every job end, fails an
 // assertion.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
 import { runOn } from '../../node/cli/job/run.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { AssertionError, observeMarks } from '../../protocol/assert.ts';
 import { unhex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';

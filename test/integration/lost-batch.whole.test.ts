@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 import type { Network } from '../../node/base/interfaces.ts';
 import { runJob } from '../../node/client/jobs/generator.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { isBatchRequest } from '../../node/network/blob-batch.ts';
-import { startEmbedded } from '../../node/runtime/dev-network.ts';
+import { isBatchRequest } from '../../node/validator/network/blob-batch.ts';
+import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 
 test('items are fetched in batches again after a lost request', async ({ onTestFinished }) => {

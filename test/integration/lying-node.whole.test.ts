@@ -12,8 +12,8 @@ import { submitRenewing } from '../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../node/client/jobs/gateway.ts';
 import type { PreparedJob } from '../../node/client/jobs/prepare.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
-import { secondEndCountMax } from '../../node/runtime/expiry.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
+import { secondEndCountMax } from '../../node/validator/runtime/expiry.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import {
   devAccount,

@@ -6,13 +6,13 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import { type MachineAccount, openAccount } from '../../node/client/machines/machines.ts';
-import { verify } from '../../node/client/verify/library.ts';
-import { threadExecutor } from '../../node/executor/thread.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { verify } from '../../node/client/verify.ts';
+import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';

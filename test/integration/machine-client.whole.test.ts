@@ -5,7 +5,6 @@
 // programs and Chromium.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import {
   type Client,
@@ -13,10 +12,11 @@ import {
   type MachineAccount,
   openAccount,
 } from '../../node/client/index.ts';
-import { verify } from '../../node/client/verify/library.ts';
-import { threadExecutor } from '../../node/executor/thread.ts';
+import { verify } from '../../node/client/verify.ts';
 import { draftUpdate, endpointOf } from '../../node/program/machine.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue, plainMessage } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';

@@ -11,8 +11,12 @@ import type { Network } from '../../node/base/interfaces.ts';
 import { execOn } from '../../node/cli/job/exec.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { blobRequestCodec, encodeBlobAnswer } from '../../node/network/blob-codec.ts';
-import { type Embedded, seatDirectory, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { blobRequestCodec, encodeBlobAnswer } from '../../node/validator/network/blob-codec.ts';
+import {
+  type Embedded,
+  seatDirectory,
+  startEmbedded,
+} from '../../node/validator/runtime/dev-network.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildKeeper } from '../../programs/runtime/outputs/build.ts';
 import { unhex } from '../../protocol/bytes.ts';

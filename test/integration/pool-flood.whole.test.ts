@@ -2,13 +2,13 @@
 // `account send` gets through and pays once, and a table is created and completes a transition.
 // Method: run four real nodes in one process, and a peer without a seat that keeps refilling the pools.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { Network } from '../../node/base/interfaces.ts';
 import { accountSend } from '../../node/cli/account/account.ts';
 import { transact } from '../../node/client/accounts/transaction.ts';
 import { createClient } from '../../node/client/http/http.ts';
-import { type AnwansiNode, startNode } from '../../node/runtime/node.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type AnwansiNode, startNode } from '../../node/validator/runtime/node.ts';
 import {
   type Action,
   signedTransactionCodec,

@@ -6,10 +6,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findAssemblyScript } from '../../node/authoring/languages/assemblyscript.ts';
-import { hasClang } from '../../node/authoring/languages/c.ts';
-import { hasRust } from '../../node/authoring/languages/rust.ts';
-import { engine } from '../../node/executor/engine.ts';
+import { findAssemblyScript } from '../../node/extras/authoring/languages/assemblyscript.ts';
+import { hasClang } from '../../node/extras/authoring/languages/c.ts';
+import { hasRust } from '../../node/extras/authoring/languages/rust.ts';
+import { engine } from '../../node/sandbox/executor/engine.ts';
 import { anwansi, type Ended, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { wordsOf } from '../support/pages/commands.ts';
 

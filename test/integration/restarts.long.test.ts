@@ -3,7 +3,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { blobDirectoryOf, storeDirectoryOf } from '../../node/runtime/resources.ts';
+import { blobDirectoryOf, storeDirectoryOf } from '../../node/validator/runtime/resources.ts';
 import { inspect, startFleet } from '../support/nodes/process-network.ts';
 import { damageRows } from '../support/storage/damage-rows.ts';
 

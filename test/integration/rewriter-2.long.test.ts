@@ -7,8 +7,8 @@ import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { countAgreed } from '../../bench/noise.ts';
-import { openModule } from '../../node/linker/module.ts';
-import { sectionReader } from '../../node/linker/sections.ts';
+import { openModule } from '../../node/program/linker/module.ts';
+import { sectionReader } from '../../node/program/linker/sections.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildProgram, hasClang, programPath } from '../../programs/build.ts';
 import { auditReceipt } from '../../protocol/receipt/job/audit.ts';

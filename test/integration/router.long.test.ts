@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { BlockView, Finding, Peer } from '../../node/api-schema/schemas.ts';
-import { type DevLayout, layDevNetwork } from '../../node/operator/dev-network.ts';
+import { type DevLayout, layDevNetwork } from '../../node/validator/operator/dev-network.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import {
   anwansi,

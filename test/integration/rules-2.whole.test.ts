@@ -4,10 +4,10 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { jobView } from '../../node/api/job-view.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { jobView } from '../../node/validator/api/job-view.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';

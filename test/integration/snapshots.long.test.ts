@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { poll } from '../../node/base/async.ts';
 import { allCommands } from '../../node/cli/commands.ts';
-import { createLibp2pNetwork } from '../../node/network/network.ts';
+import { createLibp2pNetwork } from '../../node/validator/network/network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { ignore } from '../../protocol/errors.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';

@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { loadProgram } from '../../node/authoring/load-program.ts';
 import { run } from '../../node/cli/job/run.ts';
 import { sql } from '../../node/cli/job/sql.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
@@ -13,8 +12,9 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { createClient } from '../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { createExecutor } from '../../node/executor/pool.ts';
+import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { folderFiles } from '../../node/program/files.ts';
+import { createExecutor } from '../../node/sandbox/executor/pool.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';

@@ -4,15 +4,12 @@
 // rules 4 and switch to rules 5. The lies are replaced responses.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
-import { loadProgram } from '../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { ticketFolder } from '../../node/cli/table/tickets.ts';
 import { ApiError } from '../../node/client/http/error.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import { applyBatch } from '../../node/client/tables/apply.ts';
-import { oneBatch } from '../../node/client/tables/batch.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import {
   openSession,
@@ -20,7 +17,10 @@ import {
   type TableAccount,
   type TablesOptions,
 } from '../../node/client/tables/tables.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { loadProgram } from '../../node/extras/authoring/load-program.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
+import { oneBatch } from '../../node/verifier/tables/batch.ts';
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { machinePrice } from '../../protocol/ledger/contract-calls.ts';
 import { orderKeys } from '../../protocol/ledger/tables/order-store.ts';

@@ -3,15 +3,15 @@
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../node/api/server.ts';
-import { loadProgram } from '../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { threadExecutor } from '../../node/executor/thread.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { loadProgram } from '../../node/extras/authoring/load-program.ts';
+import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
+import { type Listening, startApi } from '../../node/validator/api/server.ts';
+import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';

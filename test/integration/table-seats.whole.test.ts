@@ -6,13 +6,17 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { loadProgram } from '../../node/authoring/load-program.ts';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { Executor } from '../../node/base/interfaces.ts';
-import { requestedPageCount } from '../../node/network/page-requests.ts';
+import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
-import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
+import { requestedPageCount } from '../../node/validator/network/page-requests.ts';
+import {
+  type AnwansiNode,
+  type NodeOptions,
+  startNode,
+} from '../../node/validator/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

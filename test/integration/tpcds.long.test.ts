@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { verify } from '../../node/client/verify/library.ts';
-import { parseQuery } from '../../node/sql/planner/parse.ts';
-import { differenceOf } from '../node/sql/duckdb/run.ts';
+import { verify } from '../../node/client/verify.ts';
+import { parseQuery } from '../../node/engines/sql/planner/parse.ts';
+import { differenceOf } from '../node/engines/sql/duckdb/run.ts';
 import { anwansi, documentOf, newPlace } from '../support/cli/anwansi-process.ts';
 import { generateTpcds, type TpcdsQueries, tpcdsNumbers } from '../support/tpch/tpcds.ts';
 import { lacksTpch } from '../support/tpch/tpch.ts';

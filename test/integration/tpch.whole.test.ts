@@ -4,7 +4,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
-import { verify } from '../../node/client/verify/library.ts';
+import { verify } from '../../node/client/verify.ts';
 import { type EmbeddedNetwork, startNetwork } from '../../node/embedded/embedded.ts';
 import { isStaged } from '../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';

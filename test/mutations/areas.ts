@@ -10,10 +10,10 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   epochs: ['protocol/ledger/epochs'],
   receipts: ['protocol/receipt'],
   snapshots: ['protocol/snapshot'],
-  stages: ['node/sql/stages/check.ts', 'node/sql/stages/exchange.ts'],
-  verifier: ['node/client/verify'],
-  queries: ['node/client/engines/sql/verify'],
-  scripts: ['node/client/engines/python/verify'],
+  stages: ['node/engines/sql/stages/check.ts', 'node/engines/sql/stages/exchange.ts'],
+  verifier: ['node/verifier'],
+  queries: ['node/verifier/sql'],
+  scripts: ['node/verifier/python'],
 };
 
 export function sourceFiles(path: string): readonly string[] {
@@ -23,7 +23,7 @@ export function sourceFiles(path: string): readonly string[] {
 /** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */
 export function testFolder(file: string): string {
   // The verifier's tests cover the descriptions of the engines too.
-  if (/\/engines\/\w+\/verify\//.test(file)) return 'test/node/client/verify/';
+  if (/\/engines\/\w+\/verify\//.test(file)) return 'test/node/verifier/';
   let folder = dirname(join('test', file));
   while (globSync(join(folder, '*.test.ts')).length === 0) folder = dirname(folder);
   return `${folder}/`;

@@ -4,8 +4,8 @@
 // call, an invalid call still traps, while a valid one runs out of fuel.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { callProgram } from '../../node/executor/instance.ts';
-import { openProgram } from '../../node/executor/program.ts';
+import { callProgram } from '../../node/sandbox/executor/instance.ts';
+import { openProgram } from '../../node/sandbox/executor/program.ts';
 import { type ProgramName, programPath } from '../../programs/build.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
 

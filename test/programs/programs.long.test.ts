@@ -7,10 +7,14 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ItemSource } from '../../node/base/interfaces.ts';
-import { validateModule } from '../../node/executor/engine.ts';
-import { callProgram } from '../../node/executor/instance.ts';
-import { type ChildPool, createExecutor } from '../../node/executor/pool.ts';
-import { count as countOf, openProgram, sample as sampleOf } from '../../node/executor/program.ts';
+import { validateModule } from '../../node/sandbox/executor/engine.ts';
+import { callProgram } from '../../node/sandbox/executor/instance.ts';
+import { type ChildPool, createExecutor } from '../../node/sandbox/executor/pool.ts';
+import {
+  count as countOf,
+  openProgram,
+  sample as sampleOf,
+} from '../../node/sandbox/executor/program.ts';
 import { buildProgram, hasClang, type ProgramName, programPath } from '../../programs/build.ts';
 import { cutInput } from '../../protocol/input/cut.ts';
 import { fuelCallMax, fuelFoldMax, valueBytesMax } from '../../protocol/params.ts';

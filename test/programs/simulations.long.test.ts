@@ -5,7 +5,12 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { explore, loadMachine, simulate, type TraceStep } from '../../node/simulate/index.ts';
+import {
+  explore,
+  loadMachine,
+  simulate,
+  type TraceStep,
+} from '../../node/extras/simulate/index.ts';
 import * as article from '../../programs/article/simulation.ts';
 import * as feed from '../../programs/feed/simulation.ts';
 import * as nested from '../../programs/nested/simulation.ts';

@@ -5,8 +5,11 @@ import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Executor } from '../../node/base/interfaces.ts';
-import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/gossip-admission.ts';
-import { type LaneParts, runLane } from '../../node/runtime/lanes/execute.ts';
+import {
+  jobBytesPerSecondMax,
+  judgeByChain,
+} from '../../node/validator/runtime/gossip-admission.ts';
+import { type LaneParts, runLane } from '../../node/validator/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
@@ -238,7 +241,7 @@ describe('a relay', () => {
 
   const without = async (text: string, by: string) =>
     (await loadCutFile<{ judgeByChain: typeof judgeByChain }>({ file, text, by })).judgeByChain;
-  const file = 'node/runtime/gossip-admission.ts';
+  const file = 'node/validator/runtime/gossip-admission.ts';
 
   test.each([0, 1, 2])(
     'needs both the balance check and the per-peer rate limit: seed %i',

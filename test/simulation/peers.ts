@@ -1,5 +1,5 @@
 /** Peers of one collection in virtual time, on a network that loses, duplicates and reorders messages. */
-import { transactOn } from '../../node/simulate/replica.ts';
+import { transactOn } from '../../node/extras/simulate/replica.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import * as collection from '../../protocol/collections/collection.ts';
 import * as cut from '../../protocol/collections/cut.ts';

@@ -1,2 +1,2 @@
 /** The seeded random streams of the simulator. */
-export { type Chance, chance } from '../../node/simulate/chance.ts';
+export { type Chance, chance } from '../../node/extras/simulate/chance.ts';

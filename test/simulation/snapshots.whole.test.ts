@@ -4,10 +4,10 @@
 
 import { expect, test } from 'vitest';
 import type { StoreChange } from '../../node/base/interfaces.ts';
-import { assemble } from '../../node/runtime/snapshots/assemble.ts';
-import { checkSuccessor } from '../../node/runtime/snapshots/catch-up.ts';
-import { pruneHistory } from '../../node/storage/history-limit.ts';
-import { readKept } from '../../node/storage/recovery.ts';
+import { assemble } from '../../node/validator/runtime/snapshots/assemble.ts';
+import { checkSuccessor } from '../../node/validator/runtime/snapshots/catch-up.ts';
+import { pruneHistory } from '../../node/validator/storage/history-limit.ts';
+import { readKept } from '../../node/validator/storage/recovery.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';

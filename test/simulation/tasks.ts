@@ -1,6 +1,6 @@
 /** Runs the lanes that the ledger orders for machines and tables, without a sandbox. */
 
-import { taskOutcome } from '../../node/runtime/machines/turns.ts';
+import { taskOutcome } from '../../node/validator/runtime/machines/turns.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';

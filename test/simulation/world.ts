@@ -1,6 +1,6 @@
 /** Runs replicas in virtual time over an unreliable network, deterministically from one seed. */
 import { nativeSha256 } from '../../node/base/crypto.ts';
-import { queue } from '../../node/simulate/queue.ts';
+import { queue } from '../../node/extras/simulate/queue.ts';
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
 import { type Hex, hex } from '../../protocol/bytes.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';

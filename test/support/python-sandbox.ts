@@ -2,12 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
-import { createExecutor } from '../../node/executor/pool.ts';
-import { withTime } from '../../node/python/clock.ts';
-import { sourceVariable } from '../../node/python/release.ts';
-import { scriptProgram } from '../../node/python/script.ts';
-import { scriptVariants } from '../../node/python/script-layout.ts';
-import { commandParameters, type SideFile } from '../../node/wasi/origin.ts';
+import { withTime } from '../../node/engines/python/clock.ts';
+import { sourceVariable } from '../../node/engines/python/release.ts';
+import { scriptProgram } from '../../node/engines/python/script.ts';
+import { scriptVariants } from '../../node/engines/python/script-layout.ts';
+import { commandParameters, type SideFile } from '../../node/engines/wasi/origin.ts';
+import { createExecutor } from '../../node/sandbox/executor/pool.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { numberedItem } from '../../protocol/input/numbered.ts';

@@ -5,10 +5,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { codeVersion } from '../../node/cache/cache.ts';
-import { folderMemo } from '../../node/cache/entries.ts';
-import type { Memo } from '../../node/cache/memo.ts';
-import { rewrittenKind } from '../../node/executor/rewrite.ts';
+import { codeVersion } from '../../node/base/cache/cache.ts';
+import { folderMemo } from '../../node/base/cache/entries.ts';
+import type { Memo } from '../../node/base/cache/memo.ts';
+import { rewrittenKind } from '../../node/sandbox/executor/rewrite.ts';
 
 /** Vitest calls this before it starts the workers, and calls the result when they have ended. */
 export function setup(): () => void {

@@ -1,9 +1,9 @@
 /** Seeds the property tests, and resets the process state that an earlier test file may have changed. */
 
 import fc from 'fast-check';
+import { installMemo } from '../../node/base/cache/memo.ts';
 import { hostLibrary, installCurveLibrary, nativeSha256 } from '../../node/base/crypto.ts';
 import { openSodium } from '../../node/base/sodium.ts';
-import { installMemo } from '../../node/cache/memo.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './ledger/item-faults.ts';
 import { disableLawDeadline } from './programs/law-deadline.ts';

@@ -4,7 +4,7 @@
  * A *declaration* (`declaration.ts`) has the route's method and path, the schemas of its parameters,
  * the limits of its body, and the schemas of its responses. It has no behavior.
  *
- * - The server adds a handler with `route(routes.job, handler)` in `../../api/`.
+ * - The server adds a handler with `route(routes.job, handler)` in `../../validator/api/`.
  * - The client sends a request with `call(transport, routes.job, { params })` in `../../client/http/`.
  *   The types of the parameters and of the response follow from the declaration.
  *

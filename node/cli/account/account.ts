@@ -2,7 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { shellWord } from '../../base/text.ts';
-import { makeKey } from '../../operator/keys.ts';
+import { makeKey } from '../../validator/operator/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';

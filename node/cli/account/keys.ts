@@ -8,7 +8,7 @@ import { devAccount, devAccountSeed } from '../../../protocol/receipt/trust/dev-
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { savedBytes } from '../../base/saved-text.ts';
-import { readAccountKey } from '../../operator/keys.ts';
+import { readAccountKey } from '../../validator/operator/keys.ts';
 import type { accountOptions } from '../connection/account-options.ts';
 import type { NodeValues } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';

@@ -10,9 +10,9 @@ import {
   makeAttestation,
   type ProofVerifier,
 } from '../../client/attest/attestation.ts';
-import { readAttestation } from '../../client/attest/file.ts';
 import { contractSigners } from '../../client/attest/signers.ts';
-import { verifyFile } from '../../client/verify/verify.ts';
+import { readAttestation } from '../../verifier/attest/file.ts';
+import { verifyFile } from '../../verifier/verify.ts';
 import { type AccountValues, keysOf } from '../account/keys.ts';
 import { askNode } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';

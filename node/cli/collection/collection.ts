@@ -6,14 +6,14 @@ import { hex } from '../../../protocol/bytes.ts';
 import { suppliedAlgebras } from '../../../protocol/collections/algebras.ts';
 import { collectionId } from '../../../protocol/collections/entry.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { readTokenFile } from '../../api/token-file.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, peerMemoryBytesMin } from '../../base/defaults.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
-import { putBlob, streamBlob } from '../../collections/blobs.ts';
-import { type Collection, checkHeldKey, isPublicKey } from '../../collections/collection.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { putBlob, streamBlob } from '../../extras/collections/blobs.ts';
+import { type Collection, checkHeldKey, isPublicKey } from '../../extras/collections/collection.ts';
+import { readTokenFile } from '../../validator/api/token-file.ts';
 import { ownKeys } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { nodeOptions, openClient, shortened } from '../connection/connect.ts';
@@ -111,7 +111,7 @@ const collectionNew = defineCommand({
       throw usageError('--order and --machine exclude each other', 'Use one of them.');
     const [{ commandPeer }, { openDefined }] = await Promise.all([
       import('./peer.ts'),
-      import('../../collections/host.ts'),
+      import('../../extras/collections/host.ts'),
     ]);
     const { peer } = await commandPeer(context, values);
     if ((await peer.definitions()).some((one) => one.name === values.name))
@@ -459,7 +459,7 @@ const collectionServe = defineCommand({
     { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins, memoryMax },
   ) => {
     const [{ serveStore, storeOfDataDirectory }, { warnOf }] = await Promise.all([
-      import('../../collections/host.ts'),
+      import('../../extras/collections/host.ts'),
       import('./peer.ts'),
     ]);
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);

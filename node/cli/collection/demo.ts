@@ -1,10 +1,10 @@
 /** The command `collection demo`: sensors average their readings despite a partition, and get paid. */
 
 import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
-import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import { poll } from '../../base/async.ts';
-import { openNodePeer } from '../../collections/node-peer.ts';
-import { reactor, rules } from '../../collections/react.ts';
+import { bundledProgram, loadProgram } from '../../extras/authoring/load-program.ts';
+import { openNodePeer } from '../../extras/collections/node-peer.ts';
+import { reactor, rules } from '../../extras/collections/react.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { nodeFor } from './prove.ts';
 
@@ -27,8 +27,8 @@ export const collectionDemo = defineCommand({
 
 async function demonstrate(context: Context): Promise<void> {
   const [{ duplexPair, latest }, proving] = await Promise.all([
-    import('../../collections/index.ts'),
-    import('../../collections/prove.ts'),
+    import('../../extras/collections/index.ts'),
+    import('../../extras/collections/prove.ts'),
   ]);
   const { output, signal } = context;
   const average = rules({

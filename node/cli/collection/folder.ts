@@ -6,15 +6,15 @@ import { isAbsolute, relative, resolve, sep } from 'node:path';
 import type { CollectionError } from '../../../protocol/collections/error.ts';
 import { wait } from '../../base/async.ts';
 import { nearestWord, withoutControls } from '../../base/text.ts';
-import type { Collection } from '../../collections/collection.ts';
-import { checkPresent, makeOwnFolder } from '../../collections/folder/files.ts';
-import type { FolderEvent } from '../../collections/folder/folder.ts';
+import type { Collection } from '../../extras/collections/collection.ts';
+import { checkPresent, makeOwnFolder } from '../../extras/collections/folder/files.ts';
+import type { FolderEvent } from '../../extras/collections/folder/folder.ts';
 import {
   type FileHistory,
   folderHistory,
   restoreFiles,
   type StoredVersion,
-} from '../../collections/folder/history.ts';
+} from '../../extras/collections/folder/history.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -67,7 +67,7 @@ async function collectionToSync(
 ): Promise<{ readonly collection: Collection; readonly isKnown: boolean }> {
   const [{ differingTerms }, { chooseCollection, isBound }] = await Promise.all([
     import('./peer.ts'),
-    import('../../collections/folder/identity.ts'),
+    import('../../extras/collections/folder/identity.ts'),
   ]);
   const { name, noted, fresh } = await chooseCollection(
     { peer, data: paths.data },
@@ -126,8 +126,8 @@ const folderSync = defineCommand({
     const [{ commandPeer, noteStatus }, { syncFolder }, { bindFolder, chooseCollection }] =
       await Promise.all([
         import('./peer.ts'),
-        import('../../collections/folder/folder.ts'),
-        import('../../collections/folder/identity.ts'),
+        import('../../extras/collections/folder/folder.ts'),
+        import('../../extras/collections/folder/identity.ts'),
       ]);
     if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
       throw usageError(
@@ -206,8 +206,8 @@ async function findHistory(context: Context, values: HistoryValues): Promise<Fou
   const [{ commandPeer }, { chooseCollection, earlierCollections }, { openDefined }] =
     await Promise.all([
       import('./peer.ts'),
-      import('../../collections/folder/identity.ts'),
-      import('../../collections/host.ts'),
+      import('../../extras/collections/folder/identity.ts'),
+      import('../../extras/collections/host.ts'),
     ]);
   const { folder, file = '.' } = values;
   const { peer, paths, open } = await commandPeer(context, values);

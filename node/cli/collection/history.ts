@@ -6,8 +6,8 @@ import {
   keyLog,
   type LoggedEntry,
   patchValue,
-} from '../../collections/history.ts';
-import { machineOrder } from '../../collections/machine-order.ts';
+} from '../../extras/collections/history.ts';
+import { machineOrder } from '../../extras/collections/machine-order.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { readTrust } from '../verify/read-proof.ts';

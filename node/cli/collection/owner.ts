@@ -1,7 +1,7 @@
 /** The commands for a collection's owner, and `collection writers`. */
 
-import type { Collection } from '../../collections/collection.ts';
-import { forget, readCharter, revoke, setQuota } from '../../collections/owner.ts';
+import type { Collection } from '../../extras/collections/collection.ts';
+import { forget, readCharter, revoke, setQuota } from '../../extras/collections/owner.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { local, name, openNamed, printLines } from './collection.ts';

@@ -5,21 +5,21 @@ import { join } from 'node:path';
 import type { Definition } from '../../../protocol/collections/entry.ts';
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { withTimeout } from '../../base/async.ts';
+import { type OperatorPaths, operatorPaths } from '../../base/paths.ts';
 import { isMissing, systemReason } from '../../base/system-error.ts';
 import { nearestWord, plainText, withoutControls } from '../../base/text.ts';
-import type { Collection } from '../../collections/collection.ts';
-import { ownFolder } from '../../collections/folder/files.ts';
+import type { Collection } from '../../extras/collections/collection.ts';
+import { ownFolder } from '../../extras/collections/folder/files.ts';
 import {
   caughtUp,
   lastingDialer,
   openDefined,
   storeOfDataDirectory,
-} from '../../collections/host.ts';
-import { openNodePeer } from '../../collections/node-peer.ts';
-import type { LocalPeer } from '../../collections/peer.ts';
-import { swept } from '../../collections/sweep.ts';
-import { duplexPair, webSocket } from '../../collections/transports.ts';
-import { type OperatorPaths, operatorPaths } from '../../operator/paths.ts';
+} from '../../extras/collections/host.ts';
+import { openNodePeer } from '../../extras/collections/node-peer.ts';
+import type { LocalPeer } from '../../extras/collections/peer.ts';
+import { swept } from '../../extras/collections/sweep.ts';
+import { duplexPair, webSocket } from '../../extras/collections/transports.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';

@@ -1,10 +1,15 @@
 /** Formats the output of programs that run over a collection: guesses, cuts and proved results. */
 import { plainAssurance } from '../../../protocol/receipt/job/assurance.ts';
-import { bundledProgram, exampleNames, loadProgram } from '../../authoring/load-program.ts';
-import { jobConfidence } from '../../client/verify/confidence.ts';
-import type { Collection } from '../../collections/collection.ts';
-import { readCuts } from '../../collections/cuts.ts';
-import { guessResult, machineOrder, type Proved, provedResults } from '../../collections/prove.ts';
+import { bundledProgram, exampleNames, loadProgram } from '../../extras/authoring/load-program.ts';
+import type { Collection } from '../../extras/collections/collection.ts';
+import { readCuts } from '../../extras/collections/cuts.ts';
+import {
+  guessResult,
+  machineOrder,
+  type Proved,
+  provedResults,
+} from '../../extras/collections/prove.ts';
+import { jobConfidence } from '../../verifier/confidence.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
 import { readTrust } from '../verify/read-proof.ts';

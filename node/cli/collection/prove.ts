@@ -1,10 +1,10 @@
 /** The commands `collection cut`, `collection input` and `collection prove`. */
 
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { loadProgram } from '../../authoring/load-program.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
-import { makeCut, type Sequencer } from '../../collections/cuts.ts';
+import { loadProgram } from '../../extras/authoring/load-program.ts';
+import { makeCut, type Sequencer } from '../../extras/collections/cuts.ts';
 import { ownKeys, type PriceValues, priceLimit, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { askNode, nodeOptions, openClient, shortened, toCliError } from '../connection/connect.ts';
@@ -48,7 +48,7 @@ async function accessTo(
 ): Promise<NetworkAccess> {
   const [{ openAccount }, { machineOrder }] = await Promise.all([
     import('../../client/machines/machines.ts'),
-    import('../../collections/prove.ts'),
+    import('../../extras/collections/prove.ts'),
   ]);
   const { signal } = context;
   const keys = await ownKeys(await node.genesis({ signal }), values.keyFile, context);
@@ -97,7 +97,7 @@ export const collectionInput = defineCommand({
   },
   run: async (context, values) => {
     const collection = await openNamed(context, values);
-    const { cutInput, machineOrder } = await import('../../collections/prove.ts');
+    const { cutInput, machineOrder } = await import('../../extras/collections/prove.ts');
     const named = await askNode(values, context, async (node) => {
       const sequencer = collection.definition.order?.startsWith('machine:')
         ? machineOrder(await chosenTrust(node, values.trust, context))
@@ -140,7 +140,7 @@ export const collectionProve = defineCommand({
     const loss = Number(`1e-${parseLoss(values.loss)}`);
     if (values.receipt !== undefined) await checkTarget(values.receipt);
     const [{ prove }, { provedDocument, provedLines }] = await Promise.all([
-      import('../../collections/prove.ts'),
+      import('../../extras/collections/prove.ts'),
       import('./print-proof.ts'),
     ]);
     const { bytes: program } = await loadProgram(values.program, resolvePath);

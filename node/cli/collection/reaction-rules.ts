@@ -40,7 +40,10 @@ export const rulesCheck = defineCommand({
       );
     };
     // If the CLI is installed globally, the user's file cannot resolve this package on its own.
-    const own = new URL(`../../collections/react${extname(import.meta.url)}`, import.meta.url).href;
+    const own = new URL(
+      `../../extras/collections/react${extname(import.meta.url)}`,
+      import.meta.url,
+    ).href;
     const source = await readFile(file).catch((error: unknown) => invalid(systemReason(error)));
     if (source[0] === 0xff || source[0] === 0xfe) invalid('it is UTF-16, expected UTF-8');
     const hooks = registerHooks({

@@ -1,7 +1,6 @@
 /** Connects a command to a node: its URL, its token, and its errors. */
 
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
-import { readTokenFile } from '../../api/token-file.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import { defaultHost, defaultPorts } from '../../base/defaults.ts';
@@ -11,6 +10,7 @@ import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, LatestPage, Page } from '../../client/http/http.ts';
 import type { Retrier } from '../../client/http/retry.ts';
+import { readTokenFile } from '../../validator/api/token-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import { dataDirectory } from './data-directory.ts';
@@ -66,7 +66,7 @@ export async function tokenFor(
   const named = environment.ANWANSI_TOKEN_FILE?.trim() ?? '';
   const path = tokenFile ?? (named === '' ? undefined : resolvePath(named));
   if (path === undefined) {
-    const { settledToken } = await import('../../operator/local-settings.ts');
+    const { settledToken } = await import('../../validator/operator/local-settings.ts');
     return settledToken(url, dataDirectory(context, dataDir), environment);
   }
   return readTokenFile(path);

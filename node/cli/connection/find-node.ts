@@ -3,8 +3,8 @@
 import { wait } from '../../base/async.ts';
 import { ApiError, isTransient } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
-import { acceptsConnections } from '../../operator/port-probe.ts';
 import { ClientError } from '../../program/error.ts';
+import { acceptsConnections } from '../../validator/operator/port-probe.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { defaultApi, type NodeValues, openClient, tokenFor } from './connect.ts';

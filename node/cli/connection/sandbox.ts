@@ -1,7 +1,8 @@
 /** The sandbox in which a command runs programs on this computer. */
-import { createExecutor } from '../../executor/pool.ts';
-import type { FiledExecutor } from '../../executor/thread.ts';
+
 import { folderFiles } from '../../program/files.ts';
+import { createExecutor } from '../../sandbox/executor/pool.ts';
+import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import type { Context } from '../frame/command.ts';
 import { scratchFolder } from './connect.ts';
 

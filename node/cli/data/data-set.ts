@@ -1,7 +1,7 @@
 /** The implementation and output of the data set commands. */
 
 import { counted, oneLine } from '../../base/text.ts';
-import { checkItems, formsOf } from '../../data-sets/check.ts';
+import { checkItems, formsOf } from '../../client/data-sets/check.ts';
 import {
   changesOf,
   type DataChanges,
@@ -9,8 +9,8 @@ import {
   type DataSource,
   listFiles,
   openStores,
-} from '../../data-sets/data-set.ts';
-import { openListed, setsFolder } from '../../data-sets/open.ts';
+} from '../../client/data-sets/data-set.ts';
+import { openListed, setsFolder } from '../../client/data-sets/open.ts';
 import {
   addSet,
   readSet,
@@ -18,10 +18,10 @@ import {
   replaceSet,
   setFolder,
   setNames,
-} from '../../data-sets/registry.ts';
+} from '../../client/data-sets/registry.ts';
 import { isPlaceable, isStoreUrl } from '../../object-store/client.ts';
 import { shownUrl } from '../../object-store/error.ts';
-import { installHashes } from '../../runtime/hashes.ts';
+import { installHashes } from '../../validator/runtime/hashes.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

@@ -1,5 +1,5 @@
 /** Describes the user of a command to the code that opens data sets. */
-import type { DataUser } from '../../data-sets/open.ts';
+import type { DataUser } from '../../client/data-sets/open.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import type { Context } from '../frame/command.ts';
 

@@ -2,9 +2,9 @@
 
 import { availableParallelism } from 'node:os';
 import { FileError } from '../../base/files.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { plainText, shellWord } from '../../base/text.ts';
-import type { FleetStatus } from '../../fleet/messages.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import type { FleetStatus } from '../../validator/fleet/messages.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
@@ -55,7 +55,9 @@ const fleetInit = defineCommand({
     dir,
   },
   run: async ({ output, resolvePath }, values) => {
-    const { createFleet, hostFault, tomlLines } = await import('../../operator/fleet-files.ts');
+    const { createFleet, hostFault, tomlLines } = await import(
+      '../../validator/operator/fleet-files.ts'
+    );
     const host = values.host?.replace(/^\[(.*)\]$/, '$1');
     const fault = host === undefined ? 'it is missing' : hostFault(host);
     if (host === undefined || fault !== null)
@@ -84,7 +86,7 @@ const fleetAdd = defineCommand({
   arguments: { name: { kind: 'text', describe: 'Name of the worker.' } },
   options: { dir },
   run: async ({ output, resolvePath }, { name, dir: given }) => {
-    const { addWorker, workerNameFault } = await import('../../operator/fleet-files.ts');
+    const { addWorker, workerNameFault } = await import('../../validator/operator/fleet-files.ts');
     const fault = workerNameFault(name);
     if (fault !== null) throw usageError(`name of the worker: ${fault}`, 'Choose another name.');
     const directory = given ?? resolvePath(defaultFolder);
@@ -110,8 +112,8 @@ const fleetStatus = defineCommand({
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
     const [{ askFleet }, { settingsOf }] = await Promise.all([
-      import('../../operator/fleet-seat.ts'),
-      import('../../operator/local-settings.ts'),
+      import('../../validator/operator/fleet-seat.ts'),
+      import('../../validator/operator/local-settings.ts'),
     ]);
     const directory = dataDirectory(context, dataDir);
     const config = await settingsOf(directory, context.environment);
@@ -159,8 +161,8 @@ export const workerStart = defineCommand({
     if (config === undefined)
       throw usageError('--config is missing', 'Name the file that `anwansi fleet add` has made.');
     const [{ readWorkerSettings, startWorker }, { openLog }] = await Promise.all([
-      import('../../operator/fleet-worker.ts'),
-      import('../../operator/log.ts'),
+      import('../../validator/operator/fleet-worker.ts'),
+      import('../../validator/operator/log.ts'),
     ]);
     const settings = await readWorkerSettings(config);
     const { user: name, url } = settings.login;

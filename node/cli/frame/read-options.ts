@@ -1,5 +1,5 @@
 /** The options of all commands that read tables from files. */
-import { pickReadOptions, type ReadOptions } from '../../reader/options.ts';
+import { pickReadOptions, type ReadOptions } from '../../engines/reader/options.ts';
 import type { OptionValues } from './command.ts';
 import { usageError } from './error.ts';
 

@@ -84,7 +84,7 @@ async function fromFile({ environment }: Context): Promise<readonly SavedOption[
   const home = environment.HOME ?? environment.USERPROFILE ?? '';
   const file = join(environment.XDG_CONFIG_HOME || join(home, '.config'), 'anwansi', 'client.toml');
   if (!isAbsolute(file) || !existsSync(file)) return [];
-  const { knownValues, readToml } = await import('../../operator/config.ts');
+  const { knownValues, readToml } = await import('../../validator/operator/config.ts');
   const values = knownValues((await readToml(file)) ?? {}, Object.values(settingNames), file);
   return settings.flatMap(([name, setting]) => {
     const value = values.get(setting);

@@ -12,7 +12,7 @@ import { defaultSeatCount } from '../../base/defaults.ts';
 import { jobNameMax } from '../../base/interfaces.ts';
 import { isMissing } from '../../base/system-error.ts';
 import { plainText } from '../../base/text.ts';
-import { type FaultName, faultNames } from '../../runtime/simulated-faults.ts';
+import { type FaultName, faultNames } from '../../validator/runtime/simulated-faults.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, usageError } from '../frame/error.ts';
 import { parseAdversary } from '../frame/options.ts';

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { assert } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
+import { bundledProgram, loadProgram } from '../../extras/authoring/load-program.ts';
 import { openHost } from '../../job-host/host.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { defaultFee } from '../../program/fuel.ts';
@@ -37,8 +37,8 @@ export const demo = defineCommand({
   examples: [['anwansi demo', 'Start seven validators on this computer and run three jobs.']],
   run: async (context) => {
     const { embeddedConnection, startNetwork } = await import('./embedded-network.ts');
-    const { formatResult } = await import('../../sql/format.ts');
-    const { readSqlResult } = await import('../../sql/result.ts');
+    const { formatResult } = await import('../../engines/sql/format.ts');
+    const { readSqlResult } = await import('../../engines/sql/result.ts');
     const { output } = context;
     const folder = scratchFolder(context);
     const text = join(folder, 'spec.md');
@@ -101,9 +101,9 @@ export const demo = defineCommand({
 
 async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'input'>> {
   const { admittedProgram } = await import('../../program/admitted.ts');
-  const { sqlEngine } = await import('../../sql/engine.ts');
-  const { sqlJob } = await import('../../sql/job.ts');
-  const { parseQuery } = await import('../../sql/planner/parse.ts');
+  const { sqlEngine } = await import('../../engines/sql/engine.ts');
+  const { sqlJob } = await import('../../engines/sql/job.ts');
+  const { parseQuery } = await import('../../engines/sql/planner/parse.ts');
   const weather = { name: 'weather', files: await findFiles([fileURLToPath(weatherFile)]) };
   const { program, input } = await sqlJob(await sqlEngine(), parseQuery(rainQuery), [weather], {});
   return { program: admittedProgram(program), parameters: '', input };
@@ -132,7 +132,7 @@ async function runAndVerify(
   if (audited === null) throw badEnd(hex(prepared.id), record.state, record.reason);
   await writeFile(receiptFile, audited.receipt);
   const [{ verifyFile }, { commandHost }] = await Promise.all([
-    import('../../client/verify/verify.ts'),
+    import('../../verifier/verify.ts'),
     import('../verify/host.ts'),
   ]);
   const request = {

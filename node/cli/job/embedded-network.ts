@@ -17,8 +17,8 @@ import { countExecuted, type Executed, localNode } from '../../embedded/local-no
 import type { StoreAccess } from '../../object-store/client.ts';
 import { ClientError } from '../../program/error.ts';
 import { folderFiles } from '../../program/files.ts';
-import { type Embedded, startEmbedded } from '../../runtime/dev-network.ts';
-import type { FaultName } from '../../runtime/simulated-faults.ts';
+import { type Embedded, startEmbedded } from '../../validator/runtime/dev-network.ts';
+import type { FaultName } from '../../validator/runtime/simulated-faults.ts';
 import type { Context } from '../frame/command.ts';
 
 /** The settings of an embedded network, including any injected faults. */

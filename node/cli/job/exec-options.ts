@@ -2,8 +2,8 @@
 
 import { itemBytesTarget } from '../../../protocol/params.ts';
 import { defaultSubtaskCount } from '../../base/defaults.ts';
+import { combiners, memoryMiBRange } from '../../engines/wasi/origin.ts';
 import { growingSubtasks } from '../../program/kept-outputs.ts';
-import { combiners, memoryMiBRange } from '../../wasi/origin.ts';
 import { jobOptions } from './job-options.ts';
 
 export const execOptions = {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { commandWork, type InvocationRequest, scriptWork } from '../../client/engines/engines.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import { memoryMiBRange } from '../../wasi/origin.ts';
+import { memoryMiBRange } from '../../engines/wasi/origin.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';

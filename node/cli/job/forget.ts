@@ -12,7 +12,7 @@ import {
   type ForgetView,
   forgetJobCountMax,
 } from '../../api-schema/forget-view.ts';
-import { withoutEnvelope } from '../../python/receipt/envelope.ts';
+import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { ownKeys } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';

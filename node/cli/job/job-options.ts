@@ -8,8 +8,8 @@ import {
   defaultSubtaskCount,
 } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
-import type { Embedded } from '../../runtime/dev-network.ts';
-import { faultNames } from '../../runtime/simulated-faults.ts';
+import type { Embedded } from '../../validator/runtime/dev-network.ts';
+import { faultNames } from '../../validator/runtime/simulated-faults.ts';
 import { defaultApi, type NodeValues, nodeOptions } from '../connection/connect.ts';
 import { findNode } from '../connection/find-node.ts';
 import type { Context, Values } from '../frame/command.ts';

@@ -1,8 +1,16 @@
 /** Prints why a job is expected to fail, and how to submit it anyway. */
 
-import { programsPage } from '../../authoring/load-program.ts';
 import { shellWord } from '../../base/text.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
+import { raisedLimit } from '../../client/preflight/fuel-limits.ts';
+import {
+  foreseenFailures,
+  foreseenSentence,
+  openEnds,
+  shownLine,
+  trapHint,
+} from '../../client/preflight/predict-failure.ts';
+import { programsPage } from '../../extras/authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
 import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
 import {
@@ -12,15 +20,7 @@ import {
   fuelMaxima,
   leastCallFuel,
 } from '../../program/fuel.ts';
-import { raisedLimit } from '../../program/fuel-limits.ts';
 import type { Measured } from '../../program/measure.ts';
-import {
-  foreseenFailures,
-  foreseenSentence,
-  openEnds,
-  shownLine,
-  trapHint,
-} from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 

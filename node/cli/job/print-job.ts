@@ -1,5 +1,5 @@
 /** Prints the progress of a job, what it waits for, and how it ended. */
-import { awaitedText } from '../../api/job-view.ts';
+
 import { codeEntry } from '../../base/codes.ts';
 import { plainText } from '../../base/text.ts';
 import type { JobView } from '../../client/http/http.ts';
@@ -7,6 +7,7 @@ import type { JobProgress } from '../../client/jobs/follow.ts';
 import type { JobSnapshot } from '../../client/jobs/gateway.ts';
 import { ClientError } from '../../program/error.ts';
 import { formatFuel } from '../../program/fuel.ts';
+import { awaitedText } from '../../validator/api/job-view.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output, Progress, ProgressView } from '../frame/output.ts';

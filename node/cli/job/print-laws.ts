@@ -1,7 +1,8 @@
 /** Describes the check of a program's laws before a job: what it found, and what it could not test. */
+
+import { type LawStatus, shrinkMsMax } from '../../client/preflight/laws/cache.ts';
+import { combinesNothing } from '../../client/preflight/laws/text.ts';
 import { formatFuel } from '../../program/fuel.ts';
-import { type LawStatus, shrinkMsMax } from '../../program/laws/cache.ts';
-import { combinesNothing } from '../../program/laws/text.ts';
 import { jobWords, type NamedJob } from './print-forecast.ts';
 
 export const shrinkingLine = `a law is broken; shrinking the counterexample for about ${shrinkMsMax / 1_000} s`;

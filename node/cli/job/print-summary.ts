@@ -3,7 +3,7 @@ import { assuranceDetails } from '../../../protocol/receipt/job/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { validatorWarnings } from '../../base/validator-warnings.ts';
-import { jobConfidence } from '../../client/verify/confidence.ts';
+import { jobConfidence } from '../../verifier/confidence.ts';
 import type { Output } from '../frame/output.ts';
 
 type SignedAssurance = Pick<Audit, 'assurance' | 'signers' | 'segments'>;

@@ -10,9 +10,9 @@ import { estimateQuery, type QueryEstimate } from '../../client/engines/sql/esti
 import { localTables } from '../../client/engines/sql/local.ts';
 import { openQuery } from '../../client/engines/sql/open-query.ts';
 import { comparedDialects } from '../../client/engines/sql/trial-runs.ts';
+import { privateJob, singleJob, stagedPlan } from '../../engines/sql/choose-run.ts';
+import { tooLargeForOneJob } from '../../engines/sql/job.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
-import { privateJob, singleJob, stagedPlan } from '../../sql/choose-run.ts';
-import { tooLargeForOneJob } from '../../sql/job.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { parseTier } from '../frame/options.ts';

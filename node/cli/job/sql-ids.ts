@@ -1,14 +1,14 @@
 /** The ids that `sql --local --abi` prints for a contract. */
 import { evmHex } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
+import { readSqlResult } from '../../engines/sql/result.ts';
 import {
   abiValues,
   commaList,
   type PinnedQuery,
   queryIds,
   resultCells,
-} from '../../client/attest/ids.ts';
-import { readSqlResult } from '../../sql/result.ts';
+} from '../../verifier/attest/ids.ts';
 import type { Context } from '../frame/command.ts';
 import { adversaryWord } from './check-options.ts';
 

@@ -2,8 +2,8 @@
 import { basename } from 'node:path';
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { formatResult, type ResultFormat } from '../../sql/format.ts';
-import { readSqlResult, type SqlResult } from '../../sql/result.ts';
+import { formatResult, type ResultFormat } from '../../engines/sql/format.ts';
+import { readSqlResult, type SqlResult } from '../../engines/sql/result.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import type { Present } from './print-run.ts';
@@ -73,7 +73,7 @@ export async function presenter(values: OutputValues, context: OutputContext): P
   const { format, compress } = targetOf(values, context);
   const encode =
     format === 'parquet'
-      ? (await import('../../sql/format-parquet.ts')).parquetOf
+      ? (await import('../../engines/sql/format-parquet.ts')).parquetOf
       : textEncoder(format, values.rawStrings);
   return async (bytes) => {
     const result = readSqlResult(bytes);

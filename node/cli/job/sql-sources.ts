@@ -1,8 +1,8 @@
 /** Finds the files of the tables that the command `sql` reads. */
 
+import type { SqlSource } from '../../engines/sql/job.ts';
+import { isSameTable } from '../../engines/sql/table.ts';
 import { findTable, isS3Name } from '../../job-host/find-table.ts';
-import type { SqlSource } from '../../sql/job.ts';
-import { isSameTable } from '../../sql/table.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart, type NamedFile, readableFiles, standardInput } from '../frame/files.ts';

@@ -3,13 +3,13 @@
 import type { Client } from '../../client/http/http.ts';
 import type { ListenOptions } from '../../client/machines/listen.ts';
 import { peerWatch } from '../../client/machines/peer-watch.ts';
+import type { Adapter } from '../../program/machine.ts';
 import {
   fileAdapter,
   httpAdapter,
   logAdapter,
   withFixedFields,
-} from '../../operator/machine-adapters.ts';
-import type { Adapter } from '../../program/machine.ts';
+} from '../../validator/operator/machine-adapters.ts';
 import type { OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 

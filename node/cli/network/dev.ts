@@ -10,7 +10,7 @@ import { defaultRules, featuresOf, latestRules } from '../../../protocol/version
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { shellWord } from '../../base/text.ts';
-import type { DevLayout } from '../../operator/dev-network.ts';
+import type { DevLayout } from '../../validator/operator/dev-network.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -100,7 +100,10 @@ export const dev = defineCommand({
         'Name the folder of the network, or start a new one with --rules N.',
       );
     const [{ layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork }, { openLog }] =
-      await Promise.all([import('../../operator/dev-network.ts'), import('../../operator/log.ts')]);
+      await Promise.all([
+        import('../../validator/operator/dev-network.ts'),
+        import('../../validator/operator/log.ts'),
+      ]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)

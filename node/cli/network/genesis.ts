@@ -12,8 +12,8 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
-import { withClosedMark } from '../../operator/closed-mark.ts';
 import { defaultFee } from '../../program/fuel.ts';
+import { withClosedMark } from '../../validator/operator/closed-mark.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseEpoch } from '../frame/options.ts';
@@ -126,7 +126,7 @@ export const genesisNew = defineCommand({
     if (values.validator.length === 0)
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
     const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
-      await import('../../operator/genesis.ts');
+      await import('../../validator/operator/genesis.ts');
     const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
     const rules = values.rules ?? (isFree ? freeRules : defaultRules);
     const leastFee = readLeastFee(values.leastFee, rules);

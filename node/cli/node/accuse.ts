@@ -15,7 +15,7 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import { rulesOf } from '../../client/http/catch-up.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
-import { withoutEnvelope } from '../../python/receipt/envelope.ts';
+import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { shortened } from '../connection/connect.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';

@@ -1,7 +1,7 @@
 /** The command `node audit-page`: exports the audit page with a trust file built in. */
 import { hex } from '../../../protocol/bytes.ts';
-import { readPage, withTrust } from '../../api/page-text.ts';
 import { writeWhole } from '../../base/files.ts';
+import { readPage, withTrust } from '../../validator/api/page-text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

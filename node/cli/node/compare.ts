@@ -1,6 +1,6 @@
 /** The command `node compare`: queries several nodes and reports any that are wrong or behind. */
 
-import { resultDocument } from '../../client/verify/document.ts';
+import { resultDocument } from '../../verifier/document.ts';
 import { openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -49,7 +49,7 @@ export const nodeCompare = defineCommand({
         '`anwansi job show JOB` prints its 64 digits.',
       );
     const [{ compareNodes }, { createClient }] = await Promise.all([
-      import('../../client/verify/compare-nodes.ts'),
+      import('../../client/compare-nodes.ts'),
       import('../../client/http/http.ts'),
     ]);
     const clients = [

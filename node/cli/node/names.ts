@@ -13,7 +13,7 @@ import { writeWhole } from '../../base/files.ts';
 import { plainText, quotedName } from '../../base/text.ts';
 import { malformed } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
-import { type ReviewedName, reviewNames } from '../../client/verify/name-review.ts';
+import { type ReviewedName, reviewNames } from '../../verifier/name-review.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -82,7 +82,7 @@ async function verifiedNames(
 ): Promise<readonly AcceptedName[]> {
   const { auditStateProof } = await import('../../../protocol/receipt/state/audit.ts');
   const { declaredNames } = await import('../../client/http/names.ts');
-  const { validatorsOf } = await import('../../client/verify/validators.ts');
+  const { validatorsOf } = await import('../../verifier/validators.ts');
   const proof = await client.stateProof(stateKeys.epoch(), { signal });
   const audit = auditStateProof(proof, trust, { suite: nativeSuite, nowMs: Date.now() });
   if (audit.verdict !== 'verified') {

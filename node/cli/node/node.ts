@@ -6,14 +6,14 @@ import { dissentTexts } from '../../api-schema/dissent-view.ts';
 import type { NameView } from '../../api-schema/name-view.ts';
 import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
 import { writeOnce, writeWhole } from '../../base/files.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { plainText, seatsText, shellWord, validatorText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
-import { configTemplate } from '../../operator/config.ts';
-import { formatValidator, seatOf } from '../../operator/genesis.ts';
-import { makeKeys, readKey } from '../../operator/keys.ts';
-import { settledApi } from '../../operator/local-settings.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { configTemplate } from '../../validator/operator/config.ts';
+import { formatValidator, seatOf } from '../../validator/operator/genesis.ts';
+import { makeKeys, readKey } from '../../validator/operator/keys.ts';
+import { settledApi } from '../../validator/operator/local-settings.ts';
 import {
   agoText,
   askNode,
@@ -37,7 +37,7 @@ export const nodeInit = defineCommand({
   ],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const { peerIdOf } = await import('../../network/dial-peers.ts');
+    const { peerIdOf } = await import('../../validator/network/dial-peers.ts');
     const directory = dataDirectory(context, dataDir);
     const paths = await operatorPaths(directory);
     const done = await makeKeys(paths);
@@ -288,7 +288,7 @@ export const nodeDoctor = defineCommand({
   ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
     const { output, environment } = context;
-    const { diagnose } = await import('../../operator/doctor.ts');
+    const { diagnose } = await import('./doctor.ts');
     const directory = dataDirectory(context, values.dataDir);
     const api =
       values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;

@@ -5,11 +5,11 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
-import { genesisOf } from '../../operator/genesis.ts';
-import { readKey } from '../../operator/keys.ts';
-import { settledApi } from '../../operator/local-settings.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { genesisOf } from '../../validator/operator/genesis.ts';
+import { readKey } from '../../validator/operator/keys.ts';
+import { settledApi } from '../../validator/operator/local-settings.ts';
 import { nodeOptions, openClient, toCliError } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { turnText } from '../connection/print-seats.ts';
@@ -87,7 +87,7 @@ type ReadyOwner = { readonly key: string; readonly network: string };
  * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
  */
 async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
-  const { checkUpgrade, writeReady } = await import('../../operator/rules-readiness.ts');
+  const { checkUpgrade, writeReady } = await import('../../validator/operator/rules-readiness.ts');
   const paths = await operatorPaths(directory);
   const { publicKey } = nativeKeys(await readKey(paths, paths.seatKey));
   const { genesis, network } = await genesisOf(paths, null);
@@ -98,7 +98,7 @@ async function keepReady(directory: string | null, version: number | null): Prom
 
 /** Prints the saved readiness of a node that is not responding. */
 async function noteKept(directory: string | null, { output }: Context): Promise<void> {
-  const { readReady } = await import('../../operator/rules-readiness.ts');
+  const { readReady } = await import('../../validator/operator/rules-readiness.ts');
   const version = await operatorPaths(directory)
     .then(readReady)
     .catch(() => null);

@@ -8,15 +8,15 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import { nativeKeys } from '../../base/crypto.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { shellWord } from '../../base/text.ts';
 import { awaitLatestBlocks } from '../../client/http/catch-up.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
-import { readValidator } from '../../operator/genesis.ts';
-import { readKey } from '../../operator/keys.ts';
-import { settledApi } from '../../operator/local-settings.ts';
-import { operatorPaths } from '../../operator/paths.ts';
-import { formatOffer, readOffer, type SeatOffer } from '../../operator/seat-offer.ts';
+import { readValidator } from '../../validator/operator/genesis.ts';
+import { readKey } from '../../validator/operator/keys.ts';
+import { settledApi } from '../../validator/operator/local-settings.ts';
+import { formatOffer, readOffer, type SeatOffer } from '../../validator/operator/seat-offer.ts';
 import {
   accountKey,
   keysIn,

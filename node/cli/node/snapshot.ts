@@ -9,14 +9,14 @@ import { headerHash } from '../../../protocol/ledger/header.ts';
 import type { ProvedManifest } from '../../../protocol/snapshot/manifest.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
 import { nativeSuite } from '../../base/crypto.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { validatorWarnings } from '../../base/validator-warnings.ts';
-import { adoptGenesis, genesisOf } from '../../operator/genesis.ts';
-import { operatorPaths } from '../../operator/paths.ts';
-import { readNodeTrust } from '../../operator/trust-renewal.ts';
-import { installHashes } from '../../runtime/hashes.ts';
-import { invalidSnapshot } from '../../runtime/snapshots/error.ts';
-import { exportSnapshot, importSnapshot } from '../../runtime/snapshots/file.ts';
+import { adoptGenesis, genesisOf } from '../../validator/operator/genesis.ts';
+import { readNodeTrust } from '../../validator/operator/trust-renewal.ts';
+import { installHashes } from '../../validator/runtime/hashes.ts';
+import { invalidSnapshot } from '../../validator/runtime/snapshots/error.ts';
+import { exportSnapshot, importSnapshot } from '../../validator/runtime/snapshots/file.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -66,8 +66,8 @@ export const nodeImport = defineCommand({
     dataDir: dataDirOption,
   },
   run: async (context, values) => {
-    const { openLevelStore } = await import('../../storage/level.ts');
-    const { storeDirectoryOf } = await import('../../runtime/resources.ts');
+    const { openLevelStore } = await import('../../validator/storage/level.ts');
+    const { storeDirectoryOf } = await import('../../validator/runtime/resources.ts');
     const paths = await operatorPaths(dataDirectory(context, values.dataDir));
     const genesis = await genesisOf(paths, values.genesis ?? null);
     const rules = await rulesOf(genesis.genesis);

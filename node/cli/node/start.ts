@@ -3,10 +3,10 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { fired } from '../../base/async.ts';
 import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { shellWord } from '../../base/text.ts';
-import { settleConfig } from '../../operator/config.ts';
-import { operatorPaths } from '../../operator/paths.ts';
-import type { Validator, ValidatorOptions } from '../../operator/start.ts';
+import { settleConfig } from '../../validator/operator/config.ts';
+import type { Validator, ValidatorOptions } from '../../validator/operator/start.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -113,9 +113,9 @@ async function runNode(
 ): Promise<undefined> {
   const { output, signal, environment } = context;
   const [{ openLog }, { runValidator }, { servers }] = await Promise.all([
-    import('../../operator/log.ts'),
-    import('../../operator/run.ts'),
-    import('../../operator/servers.ts'),
+    import('../../validator/operator/log.ts'),
+    import('../../validator/operator/run.ts'),
+    import('../../validator/operator/servers.ts'),
   ]);
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   const settled = await settleConfig({
@@ -143,7 +143,7 @@ async function runNode(
     genesisFile: values.genesis ?? null,
     log,
     servers: settled.config.collections.serve
-      ? [...servers, (await import('../../collections/host.ts')).collectionsServer]
+      ? [...servers, (await import('../../extras/collections/host.ts')).collectionsServer]
       : servers,
   };
   let running: Validator | undefined;

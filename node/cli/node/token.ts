@@ -1,10 +1,15 @@
 /** The command `node token`: creates, lists and revokes the named API tokens of a node. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createToken, isTokenName, listTokens, tokenScopes } from '../../api/named-tokens.ts';
 import { removeWhole } from '../../base/files.ts';
-import { requiredTokenFile } from '../../operator/local-settings.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { operatorPaths } from '../../base/paths.ts';
+import {
+  createToken,
+  isTokenName,
+  listTokens,
+  tokenScopes,
+} from '../../validator/api/named-tokens.ts';
+import { requiredTokenFile } from '../../validator/operator/local-settings.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

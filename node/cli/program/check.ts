@@ -2,23 +2,28 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
-import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
 import { shellWord } from '../../base/text.ts';
-import { lawCache } from '../../job-host/laws.ts';
-import type { PredictedFailure } from '../../program/failure.ts';
-import { isTableProgram } from '../../program/kind.ts';
-import { standsForQuick } from '../../program/laws/cache.ts';
-import type { Check } from '../../program/laws/check.ts';
-import { checkLaws } from '../../program/laws/check.ts';
-import { lawBlob, seedLengthMax } from '../../program/laws/report.ts';
+import { standsForQuick } from '../../client/preflight/laws/cache.ts';
+import type { Check } from '../../client/preflight/laws/check.ts';
+import { checkLaws } from '../../client/preflight/laws/check.ts';
+import { lawBlob, seedLengthMax } from '../../client/preflight/laws/report.ts';
 import {
   combinesNothing,
   refusedText,
   renderValues,
   reportDocument,
   reportLines,
-} from '../../program/laws/text.ts';
-import { foreseenCode, foreseenSentence } from '../../program/predict-failure.ts';
+} from '../../client/preflight/laws/text.ts';
+import { foreseenCode, foreseenSentence } from '../../client/preflight/predict-failure.ts';
+import {
+  estimateItems,
+  openItems,
+  sandboxProgram,
+  sizedItems,
+} from '../../extras/authoring/workspace.ts';
+import { lawCache } from '../../job-host/laws.ts';
+import type { PredictedFailure } from '../../program/failure.ts';
+import { isTableProgram } from '../../program/kind.ts';
 import type { Program } from '../../program/program.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import type { Context } from '../frame/command.ts';

@@ -2,13 +2,13 @@
 import { existsSync } from 'node:fs';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
-import { loadStepProgram } from '../../authoring/load-program.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import type { AuditedTable } from '../../client/tables/audit.ts';
-import type { Fact } from '../../client/verify/evidence.ts';
+import { loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
+import type { Fact } from '../../verifier/evidence.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget } from '../frame/write-files.ts';

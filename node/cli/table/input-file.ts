@@ -1,7 +1,8 @@
 /** The input file of `table create` and `table apply`, and the options for reading it. */
-import type { RowFileOptions } from '../../client/tables/rows-file.ts';
+
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
+import type { RowFileOptions } from '../../verifier/tables/rows-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readOptions, readOptionsOf } from '../frame/read-options.ts';

@@ -2,8 +2,8 @@
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { ownerCountMax } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import { controlText } from '../../client/tables/control-text.ts';
 import type { OwnerSettings } from '../../client/tables/owners.ts';
+import { controlText } from '../../verifier/tables/control-text.ts';
 import { accountKey, keyForms } from '../account/keys.ts';
 import { shortened } from '../connection/connect.ts';
 import type { OptionValues } from '../frame/command.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
-import type { TableRow } from '../../client/tables/batch.ts';
 import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
+import type { TableRow } from '../../verifier/tables/batch.ts';
 import {
   type AdminChanges,
   adminChangeLine,

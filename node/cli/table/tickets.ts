@@ -3,11 +3,11 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { flushFolder, makeFolder } from '../../base/folders.ts';
+import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
 import type { TicketKeeper } from '../../client/tables/apply.ts';
-import { TableError } from '../../client/tables/error.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 
 const ticketSchema = z.object({
   network: z.string().optional(),

@@ -6,18 +6,18 @@ import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { nativeSha256, nativeSuite } from '../../base/crypto.ts';
 import { reexecuteStages } from '../../client/engines/engines.ts';
-import type { SavedVersion } from '../../client/tables/input.ts';
 import type { TableVersion } from '../../client/tables/read.ts';
-import { executorHost } from '../../client/verify/host.ts';
-import { reexecute } from '../../client/verify/reexecute.ts';
-import type { Reexecution, VerifyHost } from '../../client/verify/request.ts';
-import type { FiledExecutor } from '../../executor/thread.ts';
+import { type HashedFile, hashedFile, type OutputCopy } from '../../engines/outputs/compare.ts';
+import { isPlainPath, isPrefix } from '../../engines/outputs/files.ts';
+import { pythonTools } from '../../engines/python/receipt/tools.ts';
 import { findBrokenLaw } from '../../job-host/host.ts';
-import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/compare.ts';
-import { isPlainPath, isPrefix } from '../../outputs/files.ts';
 import { ClientError } from '../../program/error.ts';
 import { findFiles } from '../../program/find-files.ts';
-import { pythonTools } from '../../python/receipt/tools.ts';
+import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
+import { executorHost } from '../../verifier/host.ts';
+import { reexecute } from '../../verifier/reexecute.ts';
+import type { Reexecution, VerifyHost } from '../../verifier/request.ts';
+import type { SavedVersion } from '../../verifier/tables/input.ts';
 import { type NodeValues, openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
@@ -102,7 +102,8 @@ export async function readOutputCopy(
   hidden: ReadonlySet<string>,
   context: Context,
 ): Promise<OutputCopy> {
-  if (isPrefix(path)) return (await import('../../outputs/store.ts')).storedCopy(path, context);
+  if (isPrefix(path))
+    return (await import('../../client/jobs/outputs-store.ts')).storedCopy(path, context);
   const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
   const found = await findFiles([path], { mayBeEmpty: true }).catch((error: unknown) => {
     if (error instanceof ClientError && error.code === 'INPUT_IS_DIRECTORY') return [];

@@ -3,15 +3,15 @@ import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { compareProgram, isSameExample } from '../../../protocol/receipt/job/question.ts';
-import { buildProgram } from '../../authoring/build.ts';
-import { loadProgram } from '../../authoring/load-program.ts';
-import { openProject } from '../../authoring/project.ts';
-import { isFile, projectFile } from '../../authoring/project-folder.ts';
-import type { FileContent } from '../../client/verify/request.ts';
+import { recipesDiffer } from '../../engines/python/recipe.ts';
+import { programOrigin } from '../../engines/wasi/origin.ts';
+import { readCommand } from '../../engines/wasi/read-command.ts';
+import { buildProgram } from '../../extras/authoring/build.ts';
+import { loadProgram } from '../../extras/authoring/load-program.ts';
+import { openProject } from '../../extras/authoring/project.ts';
+import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
 import { AuthoringError } from '../../program/error.ts';
-import { recipesDiffer } from '../../python/recipe.ts';
-import { programOrigin } from '../../wasi/origin.ts';
-import { readCommand } from '../../wasi/read-command.ts';
+import type { FileContent } from '../../verifier/request.ts';
 import type { Context } from '../frame/command.ts';
 
 /**

@@ -10,7 +10,7 @@ import {
 } from '../../../protocol/receipt/trust/trust.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { isMissing } from '../../base/system-error.ts';
-import { fileKindOf } from '../../client/verify/kinds.ts';
+import { fileKindOf } from '../../verifier/kinds.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 
@@ -39,7 +39,7 @@ export async function readProof(file: string): Promise<Uint8Array> {
     throw other(`is too large to be a receipt or a proof (${found.size} bytes)`);
   const bytes = new Uint8Array(await readFile(file));
   if (fileKindOf(bytes) !== null) return bytes;
-  const { isSideFile } = await import('../../client/tables/input.ts');
+  const { isSideFile } = await import('../../verifier/tables/input.ts');
   if (isSideFile(bytes))
     throw other('only accompanies a receipt: verify the receipt, and pass this file with --table');
   throw other('is neither a receipt nor a state proof');

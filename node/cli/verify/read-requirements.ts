@@ -3,8 +3,8 @@
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import { readBounded } from '../../base/files.ts';
 import { savedText } from '../../base/saved-text.ts';
-import type { Requirements, VerifyCondition } from '../../client/verify/request.ts';
 import { ClientError } from '../../program/error.ts';
+import type { Requirements, VerifyCondition } from '../../verifier/request.ts';
 import { usageError } from '../frame/error.ts';
 import { durationMs, paramsOf } from '../frame/options.ts';
 

@@ -7,10 +7,10 @@ import {
 } from '../../../protocol/receipt/trust/renewal.ts';
 import { type Checkpoint, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { writeWhole } from '../../base/files.ts';
-import type { FileContent, InputSource, ProgramSource } from '../../client/verify/request.ts';
-import type { VerifyReport } from '../../client/verify/verify.ts';
+import type { GivenFile } from '../../engines/sql/match-files.ts';
 import { findFiles } from '../../program/find-files.ts';
-import type { GivenFile } from '../../sql/match-files.ts';
+import type { FileContent, InputSource, ProgramSource } from '../../verifier/request.ts';
+import type { VerifyReport } from '../../verifier/verify.ts';
 import { nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -214,7 +214,7 @@ export const verify = defineCommand({
     const request = { name, trust, copies, supplied, host };
     if (confirm) {
       // Confirm first, so that the report does not repeat the warnings that this clears.
-      const { verifyFile } = await import('../../client/verify/verify.ts');
+      const { verifyFile } = await import('../../verifier/verify.ts');
       await remember(await verifyFile(bytes, { ...request, copies: { program } }));
       request.trust = await readTrust(trustName, context);
     }
@@ -243,7 +243,7 @@ export function inputSource(
         paths.length === 0 ? [] : await findFiles(paths, { mayBeEmpty }),
       ];
       for (const name of dataSets) {
-        const { openData } = await import('../../data-sets/open.ts');
+        const { openData } = await import('../../client/data-sets/open.ts');
         const { dataUser } = await import('../data/user.ts');
         const opened = await openData(name, dataUser(context));
         files.push(opened.files.map((file) => ({ ...file, dataSet: name })));

@@ -13,6 +13,7 @@
 
 import { type SignedTransaction, transactionHexId } from '../../../protocol/account/transaction.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { type Bidder, type BidTerms, createBidder, lifeMs } from '../../api-schema/bids.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
@@ -20,7 +21,6 @@ import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts'
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
-import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
 import { type FateSource, provedFailure, provedFate } from './fate.ts';
 import { checkActions } from './identifiers.ts';
 

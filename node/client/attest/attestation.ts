@@ -34,15 +34,19 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { checkpointOf, isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { ProofTree } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
-import type { VerifyReport } from '../verify/any-report.ts';
-import { fileKindOf } from '../verify/kinds.ts';
-import { checkAttestable } from './attestable.ts';
+import type { VerifyReport } from '../../verifier/any-report.ts';
+import { checkAttestable } from '../../verifier/attest/attestable.ts';
+import { checkStatement, readAttestation } from '../../verifier/attest/file.ts';
+import { commaList } from '../../verifier/attest/ids.ts';
+import {
+  attestPolicy,
+  type DerivedStatement,
+  deriveStatement,
+} from '../../verifier/attest/statement.ts';
+import { fileKindOf } from '../../verifier/kinds.ts';
 import { collectSignatures, validSignatures } from './collect.ts';
-import { checkStatement, readAttestation } from './file.ts';
-import { commaList } from './ids.ts';
 import { itemLists } from './item-lists.ts';
 import { fetchLists, listWarnings, type SignersOptions } from './signers.ts';
-import { attestPolicy, type DerivedStatement, deriveStatement } from './statement.ts';
 
 export type AttestTerms = SignersOptions & {
   /** A Solidity type for each column, such as `address,uint128:18`. An attestation has its own. */

@@ -22,9 +22,9 @@ import {
 } from '../../api-schema/routes/attestations.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { oneLine } from '../../base/text.ts';
+import { fileKindOf } from '../../verifier/kinds.ts';
 import { download } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
-import { fileKindOf } from '../verify/kinds.ts';
 import type { SignersOptions } from './signers.ts';
 
 /** The request is repeated while validators are still receiving or verifying the file. */

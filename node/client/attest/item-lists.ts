@@ -6,10 +6,10 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listCid } from '../../../protocol/merkle/cid.ts';
 import { listBlobCodec } from '../../../protocol/merkle/list-blob.ts';
 import { oneLine } from '../../base/text.ts';
-import type { ScannedInput } from '../../sql/stages/check.ts';
-import { fillerItem } from '../../sql/stages/exchange.ts';
+import type { ScannedInput } from '../../engines/sql/stages/check.ts';
+import { fillerItem } from '../../engines/sql/stages/exchange.ts';
+import type { VerifyReport } from '../../verifier/any-report.ts';
 import { ApiError } from '../http/error.ts';
-import type { VerifyReport } from '../verify/any-report.ts';
 import type { SignersOptions } from './signers.ts';
 
 /** Takes them from the copies that were compared, or else from the node. @throws AttestError ATTEST_ITEMS */

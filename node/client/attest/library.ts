@@ -2,7 +2,7 @@
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { CallOptions } from '../jobs/library.ts';
 import { adversaryOf } from '../jobs/session.ts';
-import { bytesOf, type VerifyOptions, verify } from '../verify/library.ts';
+import { bytesOf, type VerifyOptions, verify } from '../verify.ts';
 import type { Attestation, AttestTerms } from './attestation.ts';
 import type { ContractSigners, SignersOptions } from './signers.ts';
 

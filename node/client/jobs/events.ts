@@ -1,5 +1,5 @@
 /** The events by which the pipeline reports its progress. Commands print them. */
-import type { LawStatus } from '../../program/laws/cache.ts';
+import type { LawStatus } from '../preflight/laws/cache.ts';
 import type { JobProgress, Renewal } from './follow.ts';
 import type { PreparedJob } from './prepare.ts';
 

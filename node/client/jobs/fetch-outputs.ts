@@ -3,7 +3,7 @@ import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { subtaskItems } from '../../../protocol/job/split.ts';
 import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
 import { backoffMs, mapLimit, poll } from '../../base/async.ts';
-import { digestOf, type FileSink, type OutputFile } from '../../outputs/files.ts';
+import { digestOf, type FileSink, type OutputFile } from '../../engines/outputs/files.ts';
 import { isWholeValue, keptFiles } from '../../program/kept-outputs.ts';
 import { isNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';

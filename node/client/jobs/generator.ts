@@ -2,9 +2,9 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { JobState } from '../../../protocol/ledger/job-record.ts';
+import { programInput } from '../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../program/input.ts';
-import { programInput } from '../../reader/program-input.ts';
 import type { EngineWork } from './arrangement.ts';
 import type { Emit } from './events.ts';
 import { openHost } from './page-host.ts';

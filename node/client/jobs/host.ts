@@ -1,9 +1,10 @@
 /** What jobs need from the computer. `node/job-host/` implements it in Node; a web page has none of it. */
+
+import type { FileSink } from '../../engines/outputs/files.ts';
+import type { ScriptJob } from '../../engines/python/script.ts';
 import type { StoreAccess } from '../../object-store/access.ts';
-import type { FileSink } from '../../outputs/files.ts';
 import type { InputFile, ReadInput, ReadItem } from '../../program/input.ts';
 import type { Program } from '../../program/program.ts';
-import type { ScriptJob } from '../../python/script.ts';
 import type { Emit } from './events.ts';
 import type { JobOptions, Submitter } from './prepare.ts';
 import type { SuppliedInput } from './upload-input.ts';

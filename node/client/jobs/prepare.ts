@@ -22,12 +22,11 @@ import {
 } from '../../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import { freshNonce } from '../../api-schema/nonce.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
 import { rewriterFields } from '../../program/admitted.ts';
 import { ClientError } from '../../program/error.ts';
-import { sharedAmongWorkers } from '../../program/expected-workers.ts';
 import { type FuelLimits, limitsOf } from '../../program/fuel.ts';
-import { chooseLimits } from '../../program/fuel-limits.ts';
 import { checkParameters, type JobInput } from '../../program/input.ts';
 import { keptSubtasks } from '../../program/kept-outputs.ts';
 import {
@@ -38,10 +37,11 @@ import {
   slowItemMs,
 } from '../../program/measure.ts';
 import { programOutput } from '../../program/output.ts';
-import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
-import { freshNonce } from '../nonce.ts';
+import { sharedAmongWorkers } from '../preflight/expected-workers.ts';
+import { chooseLimits } from '../preflight/fuel-limits.ts';
+import { type MeasuredJob, paidFields, paidTerms } from '../preflight/paid-combines.ts';
 import {
   fetcherCount,
   measureTransfer,

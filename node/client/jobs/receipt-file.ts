@@ -1,8 +1,8 @@
 /** What a submitter keeps of a job, so that others can verify it. */
 import { programBytesMax } from '../../../protocol/params.ts';
 import { bundleBytesMax } from '../../../protocol/receipt/job/bundle.ts';
+import { encodeEnvelope, withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { readLinkedModules } from '../../program/linked-modules.ts';
-import { encodeEnvelope, withoutEnvelope } from '../../python/receipt/envelope.ts';
 import type { EngineContext } from './engine.ts';
 
 export type ReceiptFiles = {
@@ -17,7 +17,7 @@ export async function receiptFiles(
   program: Uint8Array | undefined,
 ): Promise<ReceiptFiles> {
   if (program === undefined || program.length <= programBytesMax) return { receipt: proof };
-  const { envelopeVersion, recipeOf } = await import('../../python/receipt/receipt.ts');
+  const { envelopeVersion, recipeOf } = await import('../../engines/python/receipt/receipt.ts');
   const recipe = await recipeOf(program, readLinkedModules);
   return recipe === null
     ? { receipt: proof, supplied: program }

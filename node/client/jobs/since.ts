@@ -16,9 +16,9 @@ import {
   segmentLossDigits,
 } from '../../../protocol/receipt/job/bundle.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
+import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { foldWork, type SettledReceipt } from '../../program/audit-result.ts';
 import { invalidOptions, JobError } from '../../program/job-error.ts';
-import { withoutEnvelope } from '../../python/receipt/envelope.ts';
 import type { Explanation } from './engine.ts';
 import type { DataSetItems, JobHost } from './host.ts';
 import type { JobPlan, JobSession, SinceFiles } from './plan.ts';

@@ -6,7 +6,7 @@ import type { Executor } from '../../base/interfaces.ts';
 import { type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
-import { refuseForeseen, refuseUnkept } from '../../program/predict-failure.ts';
+import { refuseForeseen, refuseUnkept } from '../preflight/predict-failure.ts';
 import { followJob, type Renewal, submitRenewing } from './follow.ts';
 import type { JobPlan, JobSession } from './plan.ts';
 import { type PreparedJob, prepareJob } from './prepare.ts';

@@ -1,12 +1,12 @@
 /** Opens proved versions of the network's tables as the input of a job. */
 import { invalidOptions } from '../../program/job-error.ts';
-import { TableError } from '../tables/error.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import {
   type InputVersion,
   inputTableCountMax,
   saveVersions,
   versionText,
-} from '../tables/input.ts';
+} from '../../verifier/tables/input.ts';
 import { provedVersion } from '../tables/read.ts';
 import type { EngineContext } from './engine.ts';
 

@@ -13,8 +13,6 @@ import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { MachineError } from '../../program/machine.ts';
-import type { Client } from '../http/http.ts';
-import { latestOf } from '../http/latest.ts';
 import {
   type EpochEntry,
   machineIn,
@@ -22,7 +20,9 @@ import {
   type StepAnswer,
   type StepParts,
   type StepRun,
-} from './answer-step.ts';
+} from '../../verifier/answer-step.ts';
+import type { Client } from '../http/http.ts';
+import { latestOf } from '../http/latest.ts';
 
 /** Maximum runs of a step: one per entry that it may read, plus a few in case the state changes. */
 const runCountMax = 64;

@@ -16,9 +16,9 @@ import {
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import { freshNonce } from '../../api-schema/nonce.ts';
 import { abortable, type Semaphore, semaphore } from '../../base/async.ts';
 import { defaultBudgetFactor } from '../../base/defaults.ts';
-import { threadExecutor } from '../../executor/thread.ts';
 import {
   dataOf,
   draftUpdate,
@@ -29,8 +29,8 @@ import {
   type ReadEntry,
   replyTo,
 } from '../../program/machine.ts';
+import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { checkRecipient, IdentifierError } from '../accounts/identifiers.ts';
-import { freshNonce } from '../nonce.ts';
 import { trustOf } from '../trust-option.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskParts, askMachine } from './ask.ts';

@@ -26,12 +26,12 @@ import {
 } from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { featuresOf, versionAt } from '../../../protocol/versions.ts';
+import { type CopyComparison, notCompared } from '../../verifier/evidence.ts';
+import { type CommonReport, conclude } from '../../verifier/report.ts';
+import { evidenceOfHistory, type TableHistoryFields } from '../../verifier/table-history.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import { ApiError } from '../http/error.ts';
-import { type CopyComparison, notCompared } from '../verify/evidence.ts';
-import { type CommonReport, conclude } from '../verify/report.ts';
-import { evidenceOfHistory, type TableHistoryFields } from '../verify/table-history.ts';
 import { type ChangedRows, editedRows } from './changed-rows.ts';
-import { TableError } from './error.ts';
 import { wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
 

@@ -8,7 +8,7 @@ export type BatchCost = TransitionCostView & {
 };
 
 // The verifier throws the same class, but does not depend on the types of the HTTP API.
-declare module './error.ts' {
+declare module '../../verifier/tables/error.ts' {
   interface TableErrorDetail {
     /** For a failed transition: its record, and the receipt that proves it. */
     readonly transition?: TransitionView;

@@ -24,7 +24,7 @@ import {
   partCountMax,
   roundBytesMax,
 } from '../../../protocol/table/round-formats.ts';
-import { TableError } from './error.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import type { TransitionForecast } from './sample.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 

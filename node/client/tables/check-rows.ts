@@ -1,7 +1,12 @@
 /** Validates the rows of a new table, and rejects duplicate keys. */
 
-import { checkedKey, checkedValue, type Streamed, type TableRow } from './batch.ts';
-import { quoted, TableError } from './error.ts';
+import {
+  checkedKey,
+  checkedValue,
+  type Streamed,
+  type TableRow,
+} from '../../verifier/tables/batch.ts';
+import { quoted, TableError } from '../../verifier/tables/error.ts';
 
 /** A 53-bit hash, so that a key takes 8 bytes of memory. Keys with equal hashes are compared later. */
 function fingerprint(key: string): number {

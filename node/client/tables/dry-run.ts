@@ -4,6 +4,8 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { pageFinder, pagesOfList } from '../../../protocol/table/page.ts';
 import { sizeView } from '../../api-schema/table-views.ts';
 import { TableHostError } from '../../program/local-table.ts';
+import type { TableBatch } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import {
   type AppliedBatch,
   checkedRequest,
@@ -11,9 +13,7 @@ import {
   limitsOf,
   type TransitionOptions,
 } from './apply.ts';
-import type { TableBatch } from './batch.ts';
 import { type ChangedRows, changedRows } from './changed-rows.ts';
-import { TableError } from './error.ts';
 import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';

@@ -17,9 +17,9 @@ import { issueOrderReceipt } from '../../../protocol/receipt/table/proof.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import { awakeTimer, poll, wait } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import { isNotFound } from '../http/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
-import { TableError } from './error.ts';
 import {
   type AuditedOrder,
   type ProvedRecord,

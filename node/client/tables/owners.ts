@@ -12,9 +12,9 @@ import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts'
 import { ownerCountMax } from '../../../protocol/table/change.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { poll } from '../../base/async.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import { checkRecipient } from '../accounts/identifiers.ts';
 import { rulesOf } from '../http/catch-up.ts';
-import { TableError } from './error.ts';
 import { provedAfter } from './follow.ts';
 import { wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';

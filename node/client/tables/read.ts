@@ -22,10 +22,10 @@ import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';
+import { checkedKey } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import { ApiError } from '../http/error.ts';
 import { latestOf } from '../http/latest.ts';
-import { checkedKey } from './batch.ts';
-import { TableError } from './error.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
 
 export function wrongAnswer(what: string): TableError {

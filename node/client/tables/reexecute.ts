@@ -23,11 +23,11 @@ import {
   TableHostError,
   type TableRead,
 } from '../../program/local-table.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { pagesOf } from '../../verifier/tables/pages.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { tableEndpoints } from './endpoints.ts';
-import { TableError } from './error.ts';
-import { pagesOf } from './pages.ts';
 import { nullIfUnavailable, openVersion, type TableVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {

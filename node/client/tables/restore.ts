@@ -5,9 +5,14 @@ import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
 import { boundedWork } from '../../base/async.ts';
-import { checkedKey, checkedValue, type Streamed, type TableRow } from './batch.ts';
-import { TableError } from './error.ts';
-import { versionOfRows } from './input.ts';
+import {
+  checkedKey,
+  checkedValue,
+  type Streamed,
+  type TableRow,
+} from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { versionOfRows } from '../../verifier/tables/input.ts';
 import { openVersion, type TableVersion, wrongAnswer } from './read.ts';
 import { liveTable, type TableSession } from './session.ts';
 import { howMany } from './text.ts';

@@ -14,8 +14,8 @@ import {
   type RoundInput,
 } from '../../../protocol/table/round-formats.ts';
 import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
-import type { TableBatch } from './batch.ts';
-import { TableError } from './error.ts';
+import type { TableBatch } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import { openVersion } from './read.ts';
 import type { TableSession } from './session.ts';
 

@@ -6,7 +6,8 @@ import type { Recent } from '../../../protocol/lru.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import type { FiledExecutor } from '../../executor/thread.ts';
+import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 import {
   outcomeText,
   type TransactionOptions,
@@ -16,7 +17,6 @@ import {
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import type { TableEndpoints } from './endpoints.ts';
-import { TableError } from './error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
 export type OrderBasis = {

@@ -1,6 +1,6 @@
 /* The keeper: takes the place of map, combine and render in a program whose result is a listing.
  *
- * node/outputs/link.ts appends this code to the program, whose memory it shares. So it has neither
+ * node/engines/outputs/link.ts appends this code to the program, whose memory it shares. So it has neither
  * data nor a stack: what it needs, it takes from the program's `anw_alloc`.
  *
  * A value is a byte, 1 if it has the contents of its files, and the files in the order of their paths.

@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { cached } from '../../../node/base/cache/cache.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import { cached } from '../../../node/cache/cache.ts';
-import { buildEngine } from '../../../node/python/build/build.ts';
-import { compileSources } from '../../../node/python/compile.ts';
-import { findPyodide } from '../../../node/python/engine.ts';
-import { openGuest } from '../../../node/wasi/guest.ts';
+import { buildEngine } from '../../../node/engines/python/build/build.ts';
+import { compileSources } from '../../../node/engines/python/compile.ts';
+import { findPyodide } from '../../../node/engines/python/engine.ts';
+import { openGuest } from '../../../node/engines/wasi/guest.ts';
 import { buildShim, buildSideModule } from '../wasi/build.ts';
 
 /** With clang and lld 14 this gives the bytes of system.wasm. */
@@ -50,7 +50,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const engine = await buildEngine(findPyodide());
   const hash = createHash('sha256').update(engine).digest('hex');
   await cached('python', hash, async () => engine);
-  const release = new URL('../../../node/python/release.ts', import.meta.url);
+  const release = new URL('../../../node/engines/python/release.ts', import.meta.url);
   const pinned = readFileSync(release, 'utf8')
     .replace(/command: '\w*'/, `command: '${hash}'`)
     .replace(/pages: \d+/, `pages: ${openGuest(engine).pages}`);

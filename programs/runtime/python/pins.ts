@@ -1,11 +1,10 @@
-/** Writes linked-pins.ts and receipt/pins.ts in node/python/, for the engines of node/python/release.ts. */
+/** Writes linked-pins.ts and receipt/pins.ts in node/engines/python/, for the engines of node/engines/python/release.ts. */
 import { writeFileSync } from 'node:fs';
 import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { readLinkedModules } from '../../../node/program/linked-modules.ts';
-import { commandEngine } from '../../../node/python/engine.ts';
-import { pinOf, summarizePrefix } from '../../../node/python/receipt/prefix.ts';
-import { engineVersions } from '../../../node/python/release.ts';
-import { engineModules } from '../../../node/python/script.ts';
+import { commandEngine } from '../../../node/engines/python/engine.ts';
+import { pinOf, summarizePrefix } from '../../../node/engines/python/receipt/prefix.ts';
+import { engineVersions } from '../../../node/engines/python/release.ts';
+import { engineModules } from '../../../node/engines/python/script.ts';
 import {
   linkScript,
   linkStandIn,
@@ -14,7 +13,8 @@ import {
   settingSizes,
   tailOf,
   withEngine,
-} from '../../../node/python/script-layout.ts';
+} from '../../../node/engines/python/script-layout.ts';
+import { readLinkedModules } from '../../../node/program/linked-modules.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 
 installSha256(nativeSha256);
@@ -54,7 +54,7 @@ write(
 
 function write(file: string, name: string, title: string, lines: readonly string[]): void {
   writeFileSync(
-    new URL(`../../../node/python/${file}`, import.meta.url),
+    new URL(`../../../node/engines/python/${file}`, import.meta.url),
     `/** ${title}. \`node programs/runtime/python/pins.ts\` writes this file. */\n` +
       `export const ${name}: Readonly<Record<string, string>> = {\n${lines.join('')}};\n`,
   );

@@ -2,7 +2,7 @@
  * A staged receipt: the receipts of all jobs of a query that ran in stages.
  *
  * This file has the format, and audits the jobs. Whether they answer the query is decided by
- * `node/client/engines/sql/verify/staged-audit.ts`, which needs the SQL planner.
+ * `node/verifier/sql/staged-audit.ts`, which needs the SQL planner.
  */
 import { mark } from '../../assert.ts';
 import { hex, sameBytes } from '../../bytes.ts';

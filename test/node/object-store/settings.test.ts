@@ -9,8 +9,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { allowedStores } from '../../../node/object-store/allowed.ts';
 import { isStoreUrl, openStore } from '../../../node/object-store/client.ts';
 import { fileKeys } from '../../../node/object-store/credentials.ts';
-import { settleConfig } from '../../../node/operator/config.ts';
-import { layDevNetwork } from '../../../node/operator/dev-network.ts';
+import { settleConfig } from '../../../node/validator/operator/config.ts';
+import { layDevNetwork } from '../../../node/validator/operator/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import {
   atFirst,

@@ -3,8 +3,8 @@
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { checkedValue } from '../../../node/client/tables/batch.ts';
 import { sentJson } from '../../../node/program/machine-json.ts';
+import { checkedValue } from '../../../node/verifier/tables/batch.ts';
 import { exactJson } from '../../../protocol/collections/json.ts';
 
 const writers = [

@@ -5,8 +5,8 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { getBlob, putBlob } from '../../../node/collections/blobs.ts';
-import { openPeer } from '../../../node/collections/peer.ts';
+import { getBlob, putBlob } from '../../../node/extras/collections/blobs.ts';
+import { openPeer } from '../../../node/extras/collections/peer.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import * as algebras from '../../../protocol/collections/algebras.ts';
 import {
@@ -41,9 +41,12 @@ import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replication', {
   P17: 'test/simulation/peers.whole.test.ts',
-  P18: 'test/node/collections/collections.whole.test.ts',
+  P18: 'test/node/extras/collections/collections.whole.test.ts',
   ...Object.fromEntries(
-    [40, 41, 42, 43, 44, 45, 46, 47].map((n) => [`P${n}`, 'test/node/collections/charter.test.ts']),
+    [40, 41, 42, 43, 44, 45, 46, 47].map((n) => [
+      `P${n}`,
+      'test/node/extras/collections/charter.test.ts',
+    ]),
   ),
   P33: 'test/protocol/collections/rules.test.ts',
   P21: 'test/integration/collections-proved.whole.test.ts',

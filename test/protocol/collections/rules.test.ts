@@ -2,8 +2,8 @@
 // for cuts.
 // Method: check laws over seeded orders of entries, and count the frames of real peers.
 import { expect, test } from 'vitest';
-import { duplexPair, type LocalPeer, latest } from '../../../node/collections/index.ts';
-import { makeCut, reactor, reportRules } from '../../../node/collections/react.ts';
+import { duplexPair, type LocalPeer, latest } from '../../../node/extras/collections/index.ts';
+import { makeCut, reactor, reportRules } from '../../../node/extras/collections/react.ts';
 import { type Fact, react, rules, type StatedFact } from '../../../protocol/collections/rules.ts';
 import { average, ship } from '../../simulation/peer-laws.ts';
 import { chance } from '../../simulation/random.ts';

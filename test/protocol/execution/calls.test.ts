@@ -3,8 +3,8 @@
 // Method: call small hostile modules in this process. Check fuel with properties and manual counts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { engine, validateModule } from '../../../node/executor/engine.ts';
-import { callProgram, HostFailure } from '../../../node/executor/instance.ts';
+import { engine, validateModule } from '../../../node/sandbox/executor/engine.ts';
+import { callProgram, HostFailure } from '../../../node/sandbox/executor/instance.ts';
 import {
   check,
   combine,
@@ -13,7 +13,7 @@ import {
   mapItem,
   openProgram,
   sample,
-} from '../../../node/executor/program.ts';
+} from '../../../node/sandbox/executor/program.ts';
 import { combineValues } from '../../../protocol/execution/evaluate.ts';
 import { callFuel, fuelAtStart, wallGuardMs } from '../../../protocol/execution/fuel.ts';
 import { admitProgram } from '../../../protocol/wasm/admit.ts';

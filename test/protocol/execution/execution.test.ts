@@ -5,7 +5,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
   evaluatePlan,

@@ -4,13 +4,13 @@
 // vector once. `UPDATE_VECTORS=1` rewrites the file, which must be a deliberate decision.
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { examineEngine } from '../../../node/executor/engine-vectors.ts';
+import { examineEngine } from '../../../node/sandbox/executor/engine-vectors.ts';
 import {
   engineError,
   engineReport,
   readVectors,
   testEngine,
-} from '../../../node/executor/self-test.ts';
+} from '../../../node/sandbox/executor/self-test.ts';
 import { guardPicosecondsPerFuel } from '../../../protocol/params.ts';
 import { makeVectors } from '../../support/spec/execution-vectors.ts';
 

@@ -3,7 +3,7 @@
 // Method: run scenarios on a bare ledger, and compare the events with what was done and with balances.
 
 import { expect, test } from 'vitest';
-import { createTransitionCosts } from '../../../node/runtime/stats/transition-costs.ts';
+import { createTransitionCosts } from '../../../node/validator/runtime/stats/transition-costs.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { transactionsIn } from '../../../protocol/ledger/block.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

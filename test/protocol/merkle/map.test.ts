@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { installHashes } from '../../../node/runtime/hashes.ts';
+import { installHashes } from '../../../node/validator/runtime/hashes.ts';
 import { compareBytes, hex, unhex } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';

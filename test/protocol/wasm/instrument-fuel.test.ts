@@ -4,7 +4,7 @@
 // bulk instructions, growth and recursion manually.
 
 import { describe, expect, test } from 'vitest';
-import { engine } from '../../../node/executor/engine.ts';
+import { engine } from '../../../node/sandbox/executor/engine.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { op, unsigned } from '../../fixtures/programs/assemble.ts';

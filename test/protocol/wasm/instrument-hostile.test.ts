@@ -3,7 +3,7 @@
 // Method: admit and rewrite the hostile fixtures in this process. Count free instructions, reentrant
 // calls and vectors manually.
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { admitProgram } from '../../../protocol/wasm/admit.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';

@@ -3,7 +3,7 @@
 // unrolling.
 
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { rounds } from '../../support/effort.ts';
 import { i32, meter, moduleOf, type Run, rewritten } from '../../support/execution/modules.ts';
 import {

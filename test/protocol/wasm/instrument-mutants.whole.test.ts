@@ -2,7 +2,7 @@
 // accepts the rewritten mutant.
 // Method: every prefix of both example programs, and seeded mutations of them.
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { exampleNames, exampleProgram, wide } from '../../support/execution/modules.ts';
 import { numbers } from '../../support/execution/random-functions.ts';

@@ -3,7 +3,7 @@
 // Method: compare generated float expressions with a bit-exact evaluation, and run every vector
 // operation on all kinds of NaNs. The original modules show that this host does produce other NaNs.
 import { describe, expect, test } from 'vitest';
-import { engine } from '../../../node/executor/engine.ts';
+import { engine } from '../../../node/sandbox/executor/engine.ts';
 import { unsigned } from '../../fixtures/programs/assemble.ts';
 import { f32, f64, meter, moduleOf, rewritten, v128 } from '../../support/execution/modules.ts';
 import { numbers } from '../../support/execution/random-functions.ts';

@@ -3,7 +3,7 @@
 // Method: try every opcode with operands of all types to see which the engine accepts. Compare the
 // costs with an independent list.
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { costs, form, forms, pops, prefixed, pushes } from '../../../protocol/wasm/opcodes.ts';

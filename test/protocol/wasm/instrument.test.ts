@@ -2,7 +2,7 @@
 // module, its output is valid, keeps the original exports, and is deterministic.
 // Method: use one broken module per rule, with the limit that it exceeds, and run small modules.
 import { describe, expect, test } from 'vitest';
-import { engine, validateModule } from '../../../node/executor/engine.ts';
+import { engine, validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { header, op, section, unsigned } from '../../fixtures/programs/assemble.ts';

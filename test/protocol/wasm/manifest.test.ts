@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { validateModule } from '../../../node/executor/engine.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import { type Shape, struct, text, uint, union } from '../../../protocol/codec/schema.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';

@@ -3,9 +3,9 @@
 // Method: run programs whose start function leaves a trace, at exact limits and one unit less, and
 // compare with the same programs without it. Also use start functions that have a second role.
 import { describe, expect, test } from 'vitest';
-import { engine } from '../../../node/executor/engine.ts';
-import { type CallResult, HostFailure } from '../../../node/executor/instance.ts';
-import { combine, mapItem, openProgram, render } from '../../../node/executor/program.ts';
+import { engine } from '../../../node/sandbox/executor/engine.ts';
+import { type CallResult, HostFailure } from '../../../node/sandbox/executor/instance.ts';
+import { combine, mapItem, openProgram, render } from '../../../node/sandbox/executor/program.ts';
 import { runOutcome } from '../../../protocol/wasm/outcome.ts';
 import { type FunctionSource, i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { meter, moduleOf, rewritten, text } from '../../support/execution/modules.ts';

@@ -1,6 +1,6 @@
 /** Runs one seed: a period of chaos, a period of healing, and then the verdict. */
 
-import { queue } from '../../../node/simulate/queue.ts';
+import { queue } from '../../../node/extras/simulate/queue.ts';
 import { type Hex, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { BlockRef } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';

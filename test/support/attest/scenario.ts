@@ -9,7 +9,7 @@ import type { EvmChain } from '../../../contracts-sim/simulation/evm.ts';
 import { type Contract, compile, deploy } from '../../../contracts-sim/simulation/solidity.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { attestSigners } from '../../../node/client/index.ts';
-import { readAccountKey } from '../../../node/operator/keys.ts';
+import { readAccountKey } from '../../../node/validator/operator/keys.ts';
 import { type EvmHex, evmHex } from '../../../protocol/attest/abi.ts';
 import type { AttestedResult } from '../../../protocol/attest/messages.ts';
 import { evmSigner } from '../../../protocol/attest/signatures.ts';

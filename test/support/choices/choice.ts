@@ -1,5 +1,5 @@
 /** What a submitter can choose, and how the reader of the receipt learns of it. */
-import type { CommonReport } from '../../../node/client/verify/report.ts';
+import type { CommonReport } from '../../../node/verifier/report.ts';
 
 export type Choice = {
   readonly name: string;

@@ -1,8 +1,8 @@
 /** The choices of a submitter of a WASI command. */
 
-import { daySeconds } from '../../../node/wasi/clock.ts';
-import { commandProgram } from '../../../node/wasi/command.ts';
-import { type CommandSetting, commandParameters } from '../../../node/wasi/origin.ts';
+import { daySeconds } from '../../../node/engines/wasi/clock.ts';
+import { commandProgram } from '../../../node/engines/wasi/command.ts';
+import { type CommandSetting, commandParameters } from '../../../node/engines/wasi/origin.ts';
 import {
   catGuest,
   defaultSetting,

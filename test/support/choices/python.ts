@@ -1,18 +1,22 @@
 /** The choices of a submitter of a Python script. Those that need the engine are in `python.whole.test.ts`. */
 import { readFileSync } from 'node:fs';
 import { zipSync } from 'fflate';
-import { readLinkedModules } from '../../../node/program/linked-modules.ts';
-import { withTime } from '../../../node/python/clock.ts';
-import { contentIdOf } from '../../../node/python/receipt/prefix.ts';
-import { scriptRecipeCodec } from '../../../node/python/receipt/receipt.ts';
-import { currentEngine, type EngineVersion, sourceVariable } from '../../../node/python/release.ts';
+import { withTime } from '../../../node/engines/python/clock.ts';
+import { contentIdOf } from '../../../node/engines/python/receipt/prefix.ts';
+import { scriptRecipeCodec } from '../../../node/engines/python/receipt/receipt.ts';
+import {
+  currentEngine,
+  type EngineVersion,
+  sourceVariable,
+} from '../../../node/engines/python/release.ts';
 import {
   linkStandIn,
   scriptVariants,
   tailOf,
   variantOf,
-} from '../../../node/python/script-layout.ts';
-import { commandParameters } from '../../../node/wasi/origin.ts';
+} from '../../../node/engines/python/script-layout.ts';
+import { commandParameters } from '../../../node/engines/wasi/origin.ts';
+import { readLinkedModules } from '../../../node/program/linked-modules.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { largeRewriterVersion, paidJobVersion } from '../../../protocol/params.ts';
 import { startMs } from '../ledger/world.ts';

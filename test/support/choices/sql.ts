@@ -1,6 +1,7 @@
 /** What the submitter of a query can choose. */
-import type { CommonReport } from '../../../node/client/verify/report.ts';
-import { type ReadOptions, readOptionNames } from '../../../node/reader/options.ts';
+
+import { type ReadOptions, readOptionNames } from '../../../node/engines/reader/options.ts';
+import type { CommonReport } from '../../../node/verifier/report.ts';
 import { queryReceipt, reportWith, type Submission, type Texts } from '../receipt/query-scene.ts';
 import { released3 } from '../released/stored-files.ts';
 import type { Choice } from './choice.ts';
@@ -261,7 +262,7 @@ export const choices: Choice[] = [
   {
     name: 'the order of joins, the partitions and the packing of stages',
     fields: [],
-    harmless: 'all give the same rows, which test/node/sql/stages/generated.test.ts checks',
+    harmless: 'all give the same rows, which test/node/engines/sql/stages/generated.test.ts checks',
   },
   {
     name: 'joining all rows into one item',

@@ -1,16 +1,16 @@
 /** Verifies the receipt of a job that nobody ran: its seats sign a given value. */
 
-import { executorHost } from '../../../node/client/verify/host.ts';
-import { moduleSource } from '../../../node/client/verify/program.ts';
-import type { CommonReport } from '../../../node/client/verify/report.ts';
-import { verifyFile } from '../../../node/client/verify/verify.ts';
-import { threadExecutor } from '../../../node/executor/thread.ts';
+import { PythonError } from '../../../node/engines/python/error.ts';
+import { encodeEnvelope } from '../../../node/engines/python/receipt/envelope.ts';
+import { programInput } from '../../../node/engines/reader/program-input.ts';
+import type { SideFile } from '../../../node/engines/wasi/origin.ts';
 import { findBrokenLaw } from '../../../node/job-host/laws.ts';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
-import { PythonError } from '../../../node/python/error.ts';
-import { encodeEnvelope } from '../../../node/python/receipt/envelope.ts';
-import { programInput } from '../../../node/reader/program-input.ts';
-import type { SideFile } from '../../../node/wasi/origin.ts';
+import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
+import { executorHost } from '../../../node/verifier/host.ts';
+import { moduleSource } from '../../../node/verifier/program.ts';
+import type { CommonReport } from '../../../node/verifier/report.ts';
+import { verifyFile } from '../../../node/verifier/verify.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

@@ -1,6 +1,6 @@
 /** Assembles modules for the rewriter from lists of bytes, and runs the rewritten modules. */
 import { readFileSync } from 'node:fs';
-import { type Exports, engine } from '../../../node/executor/engine.ts';
+import { type Exports, engine } from '../../../node/sandbox/executor/engine.ts';
 import { type InstrumentOptions, instrument } from '../../../protocol/wasm/instrument.ts';
 import { type InstrumentLimits, protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { depthLimit, type RunOutcome, runOutcome } from '../../../protocol/wasm/outcome.ts';

@@ -1,6 +1,6 @@
 /** Calls a program's exports one at a time, each in a fresh instance, to test what they compute. */
 import { readFileSync } from 'node:fs';
-import { type Exports, engine, type Memory } from '../../../node/executor/engine.ts';
+import { type Exports, engine, type Memory } from '../../../node/sandbox/executor/engine.ts';
 
 /** A call trapped, or returned a byte range outside its memory. */
 export class CallFailure extends Error {}

@@ -1,17 +1,18 @@
 /** Assembles small WASI commands, and runs linked commands in this process. */
+
+import { commandProgram } from '../../../node/engines/wasi/command.ts';
+import {
+  type CommandSetting,
+  commandParameters,
+  type SideFile,
+} from '../../../node/engines/wasi/origin.ts';
 import {
   combine,
   mapItem,
   type OpenedProgram,
   openProgram,
   render,
-} from '../../../node/executor/program.ts';
-import { commandProgram } from '../../../node/wasi/command.ts';
-import {
-  type CommandSetting,
-  commandParameters,
-  type SideFile,
-} from '../../../node/wasi/origin.ts';
+} from '../../../node/sandbox/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { numberedItem } from '../../../protocol/input/numbered.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';

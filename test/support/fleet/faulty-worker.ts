@@ -5,8 +5,8 @@
 import { wait } from '../../../node/base/async.ts';
 import { nativeSha256 } from '../../../node/base/crypto.ts';
 import type { Executor, SubtaskOutcome } from '../../../node/base/interfaces.ts';
-import { readWorkerSettings, startWorker } from '../../../node/operator/fleet-worker.ts';
-import { openLog } from '../../../node/operator/log.ts';
+import { readWorkerSettings, startWorker } from '../../../node/validator/operator/fleet-worker.ts';
+import { openLog } from '../../../node/validator/operator/log.ts';
 
 const [kind, , file, , cores] = process.argv.slice(2) as [string, '', string, '', string];
 

@@ -5,9 +5,13 @@ import { existsSync } from 'node:fs';
 import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import type { FleetLogin } from '../../../node/fleet/connection.ts';
-import { freePort } from '../../../node/operator/dev-network.ts';
-import { addWorker, createFleet, type FleetSettings } from '../../../node/operator/fleet-files.ts';
+import type { FleetLogin } from '../../../node/validator/fleet/connection.ts';
+import { freePort } from '../../../node/validator/operator/dev-network.ts';
+import {
+  addWorker,
+  createFleet,
+  type FleetSettings,
+} from '../../../node/validator/operator/fleet-files.ts';
 import { script } from '../cli/anwansi-process.ts';
 
 const readyMsMax = 60_000;

@@ -1,12 +1,12 @@
 /** Runs one file format of the reader by itself, and records what it reports. */
-import { jsonRows } from '../../../node/reader/json.ts';
-import { parquetRows } from '../../../node/reader/parquet/parquet.ts';
+import { jsonRows } from '../../../node/engines/reader/json.ts';
+import { parquetRows } from '../../../node/engines/reader/parquet/parquet.ts';
 import type {
   CellWriter,
   FormatContext,
   RowChunks,
   SeekableFile,
-} from '../../../node/reader/source.ts';
+} from '../../../node/engines/reader/source.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
 export type Recorded = {

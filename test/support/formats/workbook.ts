@@ -1,11 +1,11 @@
 /** Writes small workbooks, and reads a file with a version of the reader. */
 import { zipSync } from 'fflate';
+import { TableColumns } from '../../../node/engines/reader/columns.ts';
+import type { ReadOptions } from '../../../node/engines/reader/options.ts';
+import { readFile } from '../../../node/engines/reader/read-file.ts';
+import { splitRows } from '../../../node/engines/reader/rows.ts';
+import { columnName } from '../../../node/engines/reader/workbook/cells.ts';
 import { memoryFile } from '../../../node/program/input.ts';
-import { TableColumns } from '../../../node/reader/columns.ts';
-import type { ReadOptions } from '../../../node/reader/options.ts';
-import { readFile } from '../../../node/reader/read-file.ts';
-import { splitRows } from '../../../node/reader/rows.ts';
-import { columnName } from '../../../node/reader/workbook/cells.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
 /** `day` is the serial number of a date, and `shared` the index of a shared string. */

@@ -2,7 +2,7 @@
  * Offers items and lane results with each field at its limits to a seeded ledger, and checks every block.
  */
 import { expect } from 'vitest';
-import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
+import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { type Action, signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';

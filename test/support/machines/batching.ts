@@ -9,7 +9,7 @@ import {
   type SimulatedProgram,
   type SimulatedWorld,
   simulate,
-} from '../../../node/simulate/index.ts';
+} from '../../../node/extras/simulate/index.ts';
 
 /** A message that instructs its machine to send further orders, and then optionally to throw. */
 export type Order = { id: number; to: string; throws: boolean; sends: Order[] };

@@ -2,8 +2,8 @@
 
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../../node/program/machine.ts';
-import { createMachineIndex } from '../../../node/runtime/machines/catalog.ts';
-import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
+import { createMachineIndex } from '../../../node/validator/runtime/machines/catalog.ts';
+import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';

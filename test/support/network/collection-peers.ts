@@ -8,9 +8,9 @@ import {
   duplexPair,
   type LocalPeer,
   type PeerOptions,
-} from '../../../node/collections/index.ts';
-import { openNodePeer } from '../../../node/collections/node.ts';
-import { swept } from '../../../node/collections/sweep.ts';
+} from '../../../node/extras/collections/index.ts';
+import { openNodePeer } from '../../../node/extras/collections/node.ts';
+import { swept } from '../../../node/extras/collections/sweep.ts';
 import { takeEntries, toSealedEntries } from '../../../protocol/collections/collection.ts';
 import { byName } from '../../../protocol/collections/entry.ts';
 import type { EntryRefusal } from '../../../protocol/collections/error.ts';

@@ -1,8 +1,8 @@
 /** An in-process network with the same guarantees as the real one, and with faults on demand. */
 import { abortable, wait } from '../../../node/base/async.ts';
 import type { Network, NetworkHandlers, Topic } from '../../../node/base/interfaces.ts';
-import { NetworkError } from '../../../node/network/error.ts';
-import { requestBytesMax, responseBytesMax } from '../../../node/network/limits.ts';
+import { NetworkError } from '../../../node/validator/network/error.ts';
+import { requestBytesMax, responseBytesMax } from '../../../node/validator/network/limits.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 

@@ -1,11 +1,11 @@
 /** Calls the API without a socket, and checks its responses against its own OpenAPI document. */
 
 import { z } from 'zod';
-import { type App, createApi } from '../../../node/api/app.ts';
-import type { ApiEvent, ApiParts } from '../../../node/api/dependencies.ts';
-import type { StreamLimits } from '../../../node/api/events.ts';
 import type { Executor } from '../../../node/base/interfaces.ts';
-import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
+import { type App, createApi } from '../../../node/validator/api/app.ts';
+import type { ApiEvent, ApiParts } from '../../../node/validator/api/dependencies.ts';
+import type { StreamLimits } from '../../../node/validator/api/events.ts';
+import type { AnwansiNode } from '../../../node/validator/runtime/node-interface.ts';
 
 type Lent = { node: AnwansiNode; executor: Executor; scratch: string };
 

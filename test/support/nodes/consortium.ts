@@ -5,7 +5,7 @@ import { stringify } from 'smol-toml';
 import { expect } from 'vitest';
 import { commandsFor } from '../../../node/cli/commands.ts';
 import { createClient } from '../../../node/client/http/http.ts';
-import { freePort } from '../../../node/operator/dev-network.ts';
+import { freePort } from '../../../node/validator/operator/dev-network.ts';
 import { newPlace, type Started, startAnwansi } from '../cli/anwansi-process.ts';
 import { runWords } from '../cli/command-line.ts';
 import { until } from '../until.ts';

@@ -2,11 +2,15 @@
 
 import { immediate } from '../../../node/base/async.ts';
 import type { Bucket, Clock, Store, StoreChange } from '../../../node/base/interfaces.ts';
-import { createKeeper, type Driver, drive } from '../../../node/runtime/driver.ts';
-import { answerSync } from '../../../node/runtime/sync.ts';
-import { queue } from '../../../node/simulate/queue.ts';
-import { orderedChanges, readSubmission, submissionChanges } from '../../../node/storage/jobs.ts';
-import { readKept } from '../../../node/storage/recovery.ts';
+import { queue } from '../../../node/extras/simulate/queue.ts';
+import { createKeeper, type Driver, drive } from '../../../node/validator/runtime/driver.ts';
+import { answerSync } from '../../../node/validator/runtime/sync.ts';
+import {
+  orderedChanges,
+  readSubmission,
+  submissionChanges,
+} from '../../../node/validator/storage/jobs.ts';
+import { readKept } from '../../../node/validator/storage/recovery.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { voteCodec } from '../../../protocol/consensus/message.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
@@ -294,7 +298,7 @@ export class CrashWorld {
     witness.finals.set(height, hex(key));
   }
 
-  /** Asks one peer after another, as `node/runtime/sync.ts` does. Peers answer from memory or disk. */
+  /** Asks one peer after another, as `node/validator/runtime/sync.ts` does. Peers answer from memory or disk. */
   #ask(host: Host, { id, prefer, request }: Extract<Effect, { kind: 'request' }>): void {
     const body = syncRequestCodec.encode(request);
     const others = this.hosts.filter((other) => other !== host);

@@ -2,7 +2,10 @@
 
 import type { DutyView } from '../../../node/api-schema/duty-view.ts';
 import type { Store } from '../../../node/base/interfaces.ts';
-import { type dutyChanges, readDuties } from '../../../node/runtime/stats/duty-history.ts';
+import {
+  type dutyChanges,
+  readDuties,
+} from '../../../node/validator/runtime/stats/duty-history.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId } from '../../../protocol/job/job.ts';

@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { wait } from '../../../node/base/async.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { Executor } from '../../../node/base/interfaces.ts';
-import { createExecutor } from '../../../node/executor/pool.ts';
+import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
 import {
   type AnwansiNode,
   blobDirectoryOf,
   type NodeOptions,
   startNode,
-} from '../../../node/runtime/node.ts';
+} from '../../../node/validator/runtime/node.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';

@@ -1,7 +1,7 @@
 /** A genesis with development keys for any number of seats, and with timeouts for shared cores. */
 import { randomBytes } from 'node:crypto';
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import { installHashes } from '../../../node/runtime/hashes.ts';
+import { installHashes } from '../../../node/validator/runtime/hashes.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis, NetworkParameters } from '../../../protocol/ledger/genesis.ts';

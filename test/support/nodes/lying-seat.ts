@@ -4,10 +4,10 @@
  */
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { makeFolder } from '../../../node/base/folders.ts';
-import { createExecutor } from '../../../node/executor/pool.ts';
-import { createLibp2pNetwork } from '../../../node/network/network.ts';
-import { devPeerSeed } from '../../../node/runtime/dev-network.ts';
-import { startNode } from '../../../node/runtime/node.ts';
+import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
+import { createLibp2pNetwork } from '../../../node/validator/network/network.ts';
+import { devPeerSeed } from '../../../node/validator/runtime/dev-network.ts';
+import { startNode } from '../../../node/validator/runtime/node.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';

@@ -5,18 +5,18 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { operatorPaths } from '../../../node/base/paths.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
-import { createExecutor } from '../../../node/executor/pool.ts';
+import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
 import {
   type DevLayout,
   type DevSeat,
   freePort,
   layDevNetwork,
   listenAddress,
-} from '../../../node/operator/dev-network.ts';
-import { operatorPaths } from '../../../node/operator/paths.ts';
-import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
-import { openLevelStore } from '../../../node/storage/level.ts';
+} from '../../../node/validator/operator/dev-network.ts';
+import { storeDirectoryOf } from '../../../node/validator/runtime/resources.ts';
+import { openLevelStore } from '../../../node/validator/storage/level.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import {

@@ -1,13 +1,13 @@
 /** A stub node for testing views: it has a real replica's state, but nothing runs. */
 
-import { createMachineIndex } from '../../../node/runtime/machines/catalog.ts';
+import { createMachineIndex } from '../../../node/validator/runtime/machines/catalog.ts';
 import type {
   AnwansiNode,
   NodeFailure,
   UnknownVote,
-} from '../../../node/runtime/node-interface.ts';
-import type { ChainLag } from '../../../node/runtime/stats/chain-lag.ts';
-import type { Submission } from '../../../node/storage/jobs.ts';
+} from '../../../node/validator/runtime/node-interface.ts';
+import type { ChainLag } from '../../../node/validator/runtime/stats/chain-lag.ts';
+import type { Submission } from '../../../node/validator/storage/jobs.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';

@@ -4,7 +4,7 @@ import type { QueryOptions } from '../../../node/client/engines/sql/library.ts';
 import { sourcesOf } from '../../../node/client/engines/sql/library-sources.ts';
 import { queryWork } from '../../../node/client/engines/sql/work.ts';
 import { runVerified, type VerifiedResult } from '../../../node/client/jobs/library.ts';
-import { readSqlResult, type SqlResult } from '../../../node/sql/result.ts';
+import { readSqlResult, type SqlResult } from '../../../node/engines/sql/result.ts';
 
 /** @param shrink - The factor by which size targets are divided. */
 export async function sqlInStages(

@@ -2,10 +2,10 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Executor } from '../../../node/base/interfaces.ts';
-import { validateModule } from '../../../node/executor/engine.ts';
+import type { Items } from '../../../node/client/preflight/laws/runner.ts';
 import { folderFiles } from '../../../node/program/files.ts';
-import type { Items } from '../../../node/program/laws/runner.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
+import { validateModule } from '../../../node/sandbox/executor/engine.ts';
 import { admitProgram } from '../../../protocol/wasm/admit.ts';
 
 /** Writes eight-byte floats as item files, into a new folder under `directory`. */

@@ -1,5 +1,5 @@
-/** Parses the values of rows in the format of node/sql/table.ts. */
-import type { TypedColumn } from '../../../node/reader/column-type.ts';
+/** Parses the values of rows in the format of node/engines/sql/table.ts. */
+import type { TypedColumn } from '../../../node/engines/reader/column-type.ts';
 
 type Value = null | bigint | number | string;
 

@@ -1,13 +1,13 @@
 /** Honest receipts of a query, as a release with other SQL versions would issue them. */
 
-import { openProgram } from '../../../node/executor/program.ts';
-import { sqlEngine } from '../../../node/sql/engine.ts';
-import { numberedVersions, type SqlVersions } from '../../../node/sql/features.ts';
-import { writeParameters } from '../../../node/sql/planner/parameters.ts';
-import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import { planQuery } from '../../../node/sql/planner/plan.ts';
-import { readClaim, writeClaim } from '../../../node/sql/planner/stages/claim.ts';
-import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
+import { sqlEngine } from '../../../node/engines/sql/engine.ts';
+import { numberedVersions, type SqlVersions } from '../../../node/engines/sql/features.ts';
+import { writeParameters } from '../../../node/engines/sql/planner/parameters.ts';
+import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
+import { planQuery } from '../../../node/engines/sql/planner/plan.ts';
+import { readClaim, writeClaim } from '../../../node/engines/sql/planner/stages/claim.ts';
+import { stageProgram } from '../../../node/engines/sql/stages/engine-program.ts';
+import { openProgram } from '../../../node/sandbox/executor/program.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { devWorld } from '../ledger/world.ts';

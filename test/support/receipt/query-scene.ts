@@ -1,22 +1,26 @@
 /** Issues the receipt of a small query in each form, as a submitter whose client checks nothing. */
 
 import { verify } from '../../../node/client/index.ts';
-import type { VerifyReport } from '../../../node/client/verify/verify.ts';
-import { mapItem, openProgram } from '../../../node/executor/program.ts';
-import { threadExecutor } from '../../../node/executor/thread.ts';
-import { sqlEngine } from '../../../node/sql/engine.ts';
-import { currentVersions, numberedVersions, type SqlVersion } from '../../../node/sql/features.ts';
-import { withTables } from '../../../node/sql/linked-tables.ts';
-import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import { planQuery } from '../../../node/sql/planner/plan.ts';
-import { readClaim } from '../../../node/sql/planner/stages/claim.ts';
-import type { QueryReading } from '../../../node/sql/table-reader.ts';
+import { sqlEngine } from '../../../node/engines/sql/engine.ts';
+import {
+  currentVersions,
+  numberedVersions,
+  type SqlVersion,
+} from '../../../node/engines/sql/features.ts';
+import { withTables } from '../../../node/engines/sql/linked-tables.ts';
+import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
+import { planQuery } from '../../../node/engines/sql/planner/plan.ts';
+import { readClaim } from '../../../node/engines/sql/planner/stages/claim.ts';
+import type { QueryReading } from '../../../node/engines/sql/table-reader.ts';
+import { mapItem, openProgram } from '../../../node/sandbox/executor/program.ts';
+import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
+import type { VerifyReport } from '../../../node/verifier/verify.ts';
 import { joinBytes, utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
 import { encodeBundle } from '../../../protocol/receipt/job/bundle.ts';
-import { returned } from '../../node/sql/run-query.ts';
+import { returned } from '../../node/engines/sql/run-query.ts';
 import { jobReceipts, plannedQuery, runPlanned, stagedReceipt } from './staged-scene.ts';
 
 export type Texts = Readonly<Record<string, string>>;

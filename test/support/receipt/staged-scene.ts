@@ -1,30 +1,30 @@
 /** Runs a staged query on the real engine as a submitter who may cheat, and issues its receipts. */
 
-import { combine, mapItem, openProgram } from '../../../node/executor/program.ts';
-import { memoryFile } from '../../../node/program/input.ts';
-import { sqlEngine } from '../../../node/sql/engine.ts';
-import { currentVersions } from '../../../node/sql/features.ts';
-import { readTable } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import type { Choose } from '../../../node/sql/planner/stages/choices.ts';
-import { type StagePlan, stagePlanner } from '../../../node/sql/planner/stages/plan.ts';
+import { sqlEngine } from '../../../node/engines/sql/engine.ts';
+import { currentVersions } from '../../../node/engines/sql/features.ts';
+import { readTable } from '../../../node/engines/sql/job.ts';
+import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
+import type { Choose } from '../../../node/engines/sql/planner/stages/choices.ts';
+import { type StagePlan, stagePlanner } from '../../../node/engines/sql/planner/stages/plan.ts';
 import {
   type Stage,
   scannedTable,
   sourcesOf,
   stageParameters,
-} from '../../../node/sql/planner/stages/stage.ts';
-import type { ProvedJob } from '../../../node/sql/stages/check.ts';
-import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
+} from '../../../node/engines/sql/planner/stages/stage.ts';
+import type { ProvedJob } from '../../../node/engines/sql/stages/check.ts';
+import { stageProgram } from '../../../node/engines/sql/stages/engine-program.ts';
 import {
   addSums,
   fillerItem,
   piecesOf,
   sumDigest,
   sumsOf,
-} from '../../../node/sql/stages/exchange.ts';
-import { type SqlTable, tablePath } from '../../../node/sql/table.ts';
-import type { QueryReading } from '../../../node/sql/table-reader.ts';
+} from '../../../node/engines/sql/stages/exchange.ts';
+import { type SqlTable, tablePath } from '../../../node/engines/sql/table.ts';
+import type { QueryReading } from '../../../node/engines/sql/table-reader.ts';
+import { memoryFile } from '../../../node/program/input.ts';
+import { combine, mapItem, openProgram } from '../../../node/sandbox/executor/program.ts';
 import type { Hex } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -33,8 +33,8 @@ import { fuelCallMax } from '../../../protocol/params.ts';
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { encodeStaged } from '../../../protocol/receipt/job/staged.ts';
-import { returned } from '../../node/sql/run-query.ts';
-import { closeItem, type OpenItem } from '../../node/sql/stages/local.ts';
+import { returned } from '../../node/engines/sql/run-query.ts';
+import { closeItem, type OpenItem } from '../../node/engines/sql/stages/local.ts';
 import { devWorld, type LedgerWorld, type WorldProgram } from '../ledger/world.ts';
 
 export const stageEngine = stageProgram(await sqlEngine());

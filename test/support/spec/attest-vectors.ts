@@ -1,8 +1,9 @@
 /** The functions of spec/protocol/attestations.md over JSON values, and the inputs of their vectors. */
-import { abiValues, queryIds, resultCells } from '../../../node/client/attest/ids.ts';
-import { deriveStatement } from '../../../node/client/attest/statement.ts';
-import { columnOfCode } from '../../../node/sql/planner/planned-table.ts';
-import { readSqlResult } from '../../../node/sql/result.ts';
+
+import { columnOfCode } from '../../../node/engines/sql/planner/planned-table.ts';
+import { readSqlResult } from '../../../node/engines/sql/result.ts';
+import { abiValues, queryIds, resultCells } from '../../../node/verifier/attest/ids.ts';
+import { deriveStatement } from '../../../node/verifier/attest/statement.ts';
 import { abiType, encodeAbiRow } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import {

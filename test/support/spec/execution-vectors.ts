@@ -7,7 +7,7 @@ import {
   foundByRun,
   type RunQuestion,
   type RunVector,
-} from '../../../node/executor/engine-vectors.ts';
+} from '../../../node/sandbox/executor/engine-vectors.ts';
 import { type FunctionSource, i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { type Extra, f64, moduleOf, type Source } from '../execution/modules.ts';
 

@@ -1,7 +1,7 @@
 /** Generates the vectors for the sums of an exchange. They depend on neither the engine nor the planner. */
 import { createHash } from 'node:crypto';
-import { checkExchange } from '../../../node/sql/stages/check.ts';
-import { addSums, type PieceSum, sumDigest } from '../../../node/sql/stages/exchange.ts';
+import { checkExchange } from '../../../node/engines/sql/stages/check.ts';
+import { addSums, type PieceSum, sumDigest } from '../../../node/engines/sql/stages/exchange.ts';
 import { joinBytes, utf8 } from '../../../protocol/bytes.ts';
 
 const words = (...numbers: number[]): Uint8Array =>

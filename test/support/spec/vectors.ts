@@ -2,7 +2,7 @@
  * Generates the vectors in spec/vectors: the outputs of the specification's functions for sample inputs.
  */
 
-import { partitionsSum, sumDigest } from '../../../node/sql/stages/exchange.ts';
+import { partitionsSum, sumDigest } from '../../../node/engines/sql/stages/exchange.ts';
 import {
   foldPlan,
   itemSalt,

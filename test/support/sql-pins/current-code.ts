@@ -1,10 +1,11 @@
 /** The current planner and reader, set to a released version. */
+
+import { readTable, sqlInput } from '../../../node/engines/sql/job.ts';
+import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
+import { planQuery } from '../../../node/engines/sql/planner/plan.ts';
+import { stagePlanner } from '../../../node/engines/sql/planner/stages/plan.ts';
+import { stageParameters } from '../../../node/engines/sql/planner/stages/stage.ts';
 import { memoryFile } from '../../../node/program/input.ts';
-import { readTable, sqlInput } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import { planQuery } from '../../../node/sql/planner/plan.ts';
-import { stagePlanner } from '../../../node/sql/planner/stages/plan.ts';
-import { stageParameters } from '../../../node/sql/planner/stages/stage.ts';
 import {
   type PinnedVersion,
   type PlanPin,

@@ -1,12 +1,13 @@
 /** Calls a planner and a reader that have versions of their own, as those since release 0.4.0 do. */
+
+import type { SqlVersion } from '../../../node/engines/sql/features.ts';
+import type { readTable, sqlInput } from '../../../node/engines/sql/job.ts';
+import type { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
+import type { planQuery } from '../../../node/engines/sql/planner/plan.ts';
+import type { stagePlanner } from '../../../node/engines/sql/planner/stages/plan.ts';
+import type { stageParameters } from '../../../node/engines/sql/planner/stages/stage.ts';
+import type { SqlTable } from '../../../node/engines/sql/table.ts';
 import type { InputFile, memoryFile } from '../../../node/program/input.ts';
-import type { SqlVersion } from '../../../node/sql/features.ts';
-import type { readTable, sqlInput } from '../../../node/sql/job.ts';
-import type { parseQuery } from '../../../node/sql/planner/parse.ts';
-import type { planQuery } from '../../../node/sql/planner/plan.ts';
-import type { stagePlanner } from '../../../node/sql/planner/stages/plan.ts';
-import type { stageParameters } from '../../../node/sql/planner/stages/stage.ts';
-import type { SqlTable } from '../../../node/sql/table.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { type PinnedVersion, type Sample, type SqlCode, sampleBytes } from './pins.ts';
 

@@ -1,11 +1,11 @@
 /** An in-memory blob store for tests and simulations, with the quota and checks of the disk store. */
 
 import { nameBlob } from '../../../node/base/name-blob.ts';
-import { isList, nameAs, nameText, pinName } from '../../../node/storage/blob-files.ts';
-import type { Blobs } from '../../../node/storage/blobs.ts';
-import { StorageError } from '../../../node/storage/error.ts';
-import { openQuota } from '../../../node/storage/quota.ts';
-import { fileHold } from '../../../node/storage/small-blobs.ts';
+import { isList, nameAs, nameText, pinName } from '../../../node/validator/storage/blob-files.ts';
+import type { Blobs } from '../../../node/validator/storage/blobs.ts';
+import { StorageError } from '../../../node/validator/storage/error.ts';
+import { openQuota } from '../../../node/validator/storage/quota.ts';
+import { fileHold } from '../../../node/validator/storage/small-blobs.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';

@@ -1,7 +1,7 @@
 /** An in-memory store that simulates disk faults on demand. */
 import { type Bucket, buckets, type Store } from '../../../node/base/interfaces.ts';
-import { StorageError } from '../../../node/storage/error.ts';
-import { checkChanges } from '../../../node/storage/level.ts';
+import { StorageError } from '../../../node/validator/storage/error.ts';
+import { checkChanges } from '../../../node/validator/storage/level.ts';
 import { compareBytes, type Hex, hex } from '../../../protocol/bytes.ts';
 
 type Entry = { readonly key: Uint8Array; readonly value: Uint8Array };

@@ -1,16 +1,24 @@
 /** Writes the chain of a ledger world to a store as a node would, and copies it through a snapshot. */
 import type { Store } from '../../../node/base/interfaces.ts';
-import { createKeeper } from '../../../node/runtime/driver.ts';
+import { createKeeper } from '../../../node/validator/runtime/driver.ts';
 import {
   type AskSnapshot,
   assemble,
   downloadManifest,
   type PieceSource,
-} from '../../../node/runtime/snapshots/assemble.ts';
-import { installStaged } from '../../../node/runtime/snapshots/install.ts';
-import { snapshotServer } from '../../../node/runtime/snapshots/serve.ts';
-import { completeKey, stagedSource, stageRecord } from '../../../node/runtime/snapshots/staging.ts';
-import { endedChanges, jobLogChanges, orderedChanges } from '../../../node/storage/jobs.ts';
+} from '../../../node/validator/runtime/snapshots/assemble.ts';
+import { installStaged } from '../../../node/validator/runtime/snapshots/install.ts';
+import { snapshotServer } from '../../../node/validator/runtime/snapshots/serve.ts';
+import {
+  completeKey,
+  stagedSource,
+  stageRecord,
+} from '../../../node/validator/runtime/snapshots/staging.ts';
+import {
+  endedChanges,
+  jobLogChanges,
+  orderedChanges,
+} from '../../../node/validator/storage/jobs.ts';
 import { jobsIn } from '../../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain, type LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { proposalMessage } from '../../../protocol/ledger/header.ts';

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { wait } from '../../../node/base/async.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import type { AnwansiNode } from '../../../node/runtime/node.ts';
+import type { AnwansiNode } from '../../../node/validator/runtime/node.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type TransitionRecord, tableStore } from '../../../protocol/ledger/tables/store.ts';

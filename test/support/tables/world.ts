@@ -1,6 +1,6 @@
 /** A bare ledger with tables, whose seats compute in memory and keep the pages of their buckets. */
 
-import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
+import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { openDuckdb } from '../../node/sql/dialect/duckdb.ts';
+import { openDuckdb } from '../../node/engines/sql/dialect/duckdb.ts';
 import { tpchPython } from './tpch.ts';
 
 export const tpcdsNumbers = Array.from({ length: 99 }, (_, at) => at + 1);

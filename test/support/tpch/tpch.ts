@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
 
 type Rows = readonly (readonly unknown[])[];
 

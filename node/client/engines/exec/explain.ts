@@ -1,7 +1,8 @@
 /** Describes the failure of a command: where in the input, and its exit status. */
-import { shownLine } from '../../../program/predict-failure.ts';
+
 import type { Explanation, JobFault } from '../../jobs/engine.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';
+import { shownLine } from '../../preflight/predict-failure.ts';
 
 function placeText({ line, file }: NonNullable<JobFault['item']>): string {
   return line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;

@@ -1,6 +1,7 @@
 /** The function `exec` of `anwansi/client`. */
+
+import { type CommandSetting, combiners, memoryMiBRange } from '../../../engines/wasi/origin.ts';
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
-import { type CommandSetting, combiners, memoryMiBRange } from '../../../wasi/origin.ts';
 import {
   type CallOptions,
   checkInteger,

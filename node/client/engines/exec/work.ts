@@ -6,7 +6,7 @@
  * a few fixed ways, such as joining or adding them, so there are no laws to test.
  *
  * - The *setting* (how to cut and combine, memory, accepted exit statuses) and the *side files* are
- *   linked into the program by `node/wasi/`.
+ *   linked into the program by `node/engines/wasi/`.
  * - Arguments and environment variables are the job's parameters.
  * - `input.ts` and `cut-check.ts` warn if the result may differ from one run over the whole input.
  *
@@ -18,29 +18,29 @@ import { decompressedPath } from '../../../../protocol/input/numbered.ts';
 import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
 import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
-import type { InputFile } from '../../../program/input.ts';
-import { invalidOptions } from '../../../program/job-error.ts';
-import type { Program } from '../../../program/program.ts';
-import { parseTime } from '../../../wasi/clock.ts';
-import { commandProgram } from '../../../wasi/command.ts';
-import { tooLarge } from '../../../wasi/error.ts';
-import { hidesDevice } from '../../../wasi/link.ts';
+import { parseTime } from '../../../engines/wasi/clock.ts';
+import { commandProgram } from '../../../engines/wasi/command.ts';
+import { tooLarge } from '../../../engines/wasi/error.ts';
+import { hidesDevice } from '../../../engines/wasi/link.ts';
 import {
   type CommandSetting,
   commandParameters,
   type LinkerVersion,
   mayOmitFiles,
   type SideFile,
-} from '../../../wasi/origin.ts';
+} from '../../../engines/wasi/origin.ts';
+import type { InputFile } from '../../../program/input.ts';
+import { invalidOptions } from '../../../program/job-error.ts';
+import type { Program } from '../../../program/program.ts';
+import { checkCut, hasSeveralParts } from '../../../verifier/exec/cut-check.ts';
+import { commandInput } from '../../../verifier/exec/input.ts';
+import { fewNames } from '../../../verifier/text.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
 import { earlierReceipts } from '../../jobs/receipt-file.ts';
-import { fewNames } from '../../verify/text.ts';
-import { checkCut, hasSeveralParts } from './cut-check.ts';
 import { explainCommand } from './explain.ts';
-import { commandInput } from './input.ts';
 import { unwrittenNote } from './unwritten.ts';
 
 /** How a command or a Python script is run. */

@@ -13,6 +13,7 @@
  * `explain`, because the general description of a failure is written for a program's author.
  */
 import { isTableForm, programForm } from '../../../../protocol/input/form.ts';
+import { programInput } from '../../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { ClientError } from '../../../program/error.ts';
 import { filesInput } from '../../../program/input.ts';
@@ -20,13 +21,12 @@ import { invalidOptions } from '../../../program/job-error.ts';
 import { isPythonProgram, refuseTableProgram } from '../../../program/kind.ts';
 import { programOutput, takesFiles } from '../../../program/output.ts';
 import type { Program } from '../../../program/program.ts';
-import { programInput } from '../../../reader/program-input.ts';
+import { pageFiles } from '../../../verifier/tables/input.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
 import { earlierReceipts } from '../../jobs/receipt-file.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
-import { pageFiles } from '../../tables/input.ts';
 
 export type ProgramRequest = InputRequest &
   OutputRequest & {

@@ -1,6 +1,6 @@
 /** Compares the dependencies in a script's header (PEP 723) with its added modules. */
-import { unpackModules } from '../../../python/modules.ts';
-import type { SideFile } from '../../../wasi/origin.ts';
+import { unpackModules } from '../../../engines/python/modules.ts';
+import type { SideFile } from '../../../engines/wasi/origin.ts';
 
 const normalized = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');
 

@@ -1,9 +1,9 @@
 /** Warns about output of a script that is not part of the result: files and standard error. */
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { cutText, oneLine } from '../../../base/text.ts';
+import type { CommandSetting } from '../../../engines/wasi/origin.ts';
 import type { JobItems, Measured } from '../../../program/measure.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
-import type { CommandSetting } from '../../../wasi/origin.ts';
 
 /** No further item is started after this much fuel, which takes about a second. */
 const trialFuelMax = 2n ** 32n;

@@ -1,8 +1,9 @@
 /** Describes the failure of a script: where in the input, its traceback, and what to do. */
+
+import { pythonRelease } from '../../../engines/python/release.ts';
+import { standardModules } from '../../../engines/python/standard-modules.ts';
+import { type CommandSetting, memoryMiBRange } from '../../../engines/wasi/origin.ts';
 import { splitReport } from '../../../program/traceback.ts';
-import { pythonRelease } from '../../../python/release.ts';
-import { standardModules } from '../../../python/standard-modules.ts';
-import { type CommandSetting, memoryMiBRange } from '../../../wasi/origin.ts';
 import type { EngineContext, Explanation, JobFault } from '../../jobs/engine.ts';
 import { explainCommand, whereText } from '../exec/explain.ts';
 

@@ -2,7 +2,7 @@
  * The engine of Python scripts: runs CPython as a WASI command, with the script in the parameters.
  *
  * A script runs once for each item, exactly like a command, so options, inputs and outputs are those of
- * `../exec/`. The host links the program (`node/python/`), because that needs files and a cache.
+ * `../exec/`. The host links the program (`node/engines/python/`), because that needs files and a cache.
  *
  * - This file reads the script and its *added modules*: .py files, package folders and wheels.
  * - `cut-check.ts` warns about a script that seems to expect the whole input.
@@ -13,14 +13,20 @@
  */
 import { joinBytes } from '../../../../protocol/bytes.ts';
 import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
+import { timedCall, timeVariable, withTime } from '../../../engines/python/clock.ts';
+import { passedSource } from '../../../engines/python/loader.ts';
+import {
+  currentEngine,
+  type EngineVersion,
+  sourceVariable,
+} from '../../../engines/python/release.ts';
+import { requireText } from '../../../engines/python/source.ts';
+import { daySeconds, timeText } from '../../../engines/wasi/clock.ts';
+import { type CommandSetting, commandCall, type SideFile } from '../../../engines/wasi/origin.ts';
 import { ClientError } from '../../../program/error.ts';
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
-import { timedCall, timeVariable, withTime } from '../../../python/clock.ts';
-import { passedSource } from '../../../python/loader.ts';
-import { currentEngine, type EngineVersion, sourceVariable } from '../../../python/release.ts';
-import { requireText } from '../../../python/source.ts';
-import { daySeconds, timeText } from '../../../wasi/clock.ts';
-import { type CommandSetting, commandCall, type SideFile } from '../../../wasi/origin.ts';
+import { scriptCutCheck } from '../../../verifier/python/cut-check.ts';
+import { inputWarnings } from '../../../verifier/python/input-check.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
@@ -34,11 +40,9 @@ import {
   sideFiles,
   variablesOf,
 } from '../exec/work.ts';
-import { scriptCutCheck } from './cut-check.ts';
 import { missingDependencies } from './dependencies.ts';
 import { discardedWarnings } from './discarded.ts';
 import { explainScript, unsupportedPackage } from './explain.ts';
-import { inputWarnings } from './input-check.ts';
 
 export type ScriptRequest = InvocationRequest & {
   readonly script: JobFile;

@@ -4,16 +4,16 @@ import { itemBytesMax, lossExponentMax, rewriterVersion } from '../../../../prot
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { limit } from '../../../base/async.ts';
 import { SqlError } from '../../../base/sql-error.ts';
-import { admittedProgram } from '../../../program/admitted.ts';
 import {
   privateJob,
   type SingleRun,
   singleJob,
   stagedPlan,
   type TableRemarks,
-} from '../../../sql/choose-run.ts';
-import type { TableInput } from '../../../sql/load-tables.ts';
-import { stageProgram } from '../../../sql/stages/engine-program.ts';
+} from '../../../engines/sql/choose-run.ts';
+import type { TableInput } from '../../../engines/sql/load-tables.ts';
+import { stageProgram } from '../../../engines/sql/stages/engine-program.ts';
+import { admittedProgram } from '../../../program/admitted.ts';
 import type { Arrangement } from '../../jobs/arrangement.ts';
 import type { Gateway } from '../../jobs/gateway.ts';
 import type { JobPlan, JobSession } from '../../jobs/plan.ts';

@@ -1,8 +1,8 @@
 /** Estimates the cost of a query from a local run over a sample of its items. */
 import { itemBytesMax } from '../../../../protocol/params.ts';
+import type { SingleRun, StagedPlan } from '../../../engines/sql/choose-run.ts';
+import type { ScannedTable } from '../../../engines/sql/stages/run.ts';
 import { evenIndices } from '../../../program/measure.ts';
-import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
-import type { ScannedTable } from '../../../sql/stages/run.ts';
 import { type JobUsage, type LocalSession, runLocally } from './local.ts';
 
 export type StageCost = Omit<JobUsage, 'table'> & {

@@ -1,11 +1,11 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
 
 import { SqlError } from '../../../base/sql-error.ts';
+import { pickReadOptions, type ReadOptions } from '../../../engines/reader/options.ts';
+import type { SqlSource } from '../../../engines/sql/job.ts';
+import type { SqlResult } from '../../../engines/sql/result.ts';
+import type { QueryChoices } from '../../../engines/sql/settings.ts';
 import { type InputData, memoryFile } from '../../../program/input.ts';
-import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
-import type { SqlSource } from '../../../sql/job.ts';
-import type { SqlResult } from '../../../sql/result.ts';
-import type { QueryChoices } from '../../../sql/settings.ts';
 import {
   type JobSettings,
   jobEvents,
@@ -36,7 +36,7 @@ export type SqlEvent =
 
 /** The program that runs queries: SQLite, linked with Anwansi's part. It needs Node. */
 export async function sqlEngine(): Promise<Uint8Array> {
-  return (await import('../../../sql/engine.ts')).sqlEngine();
+  return (await import('../../../engines/sql/engine.ts')).sqlEngine();
 }
 
 /**
@@ -61,7 +61,7 @@ export async function* queryEvents(
   // Loaded on demand: most users of this package never parse a query.
   const [{ queryWork }, { readSqlResult }, { contextOf }] = await Promise.all([
     import('./work.ts'),
-    import('../../../sql/result.ts'),
+    import('../../../engines/sql/result.ts'),
     import('../../jobs/library.ts'),
   ]);
   const { query, tables, engine, dialect, params, sqlVersion } = request;

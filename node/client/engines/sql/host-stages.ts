@@ -1,7 +1,7 @@
 /** Runs the stages of a query on a host, and leaves no work behind if one of them fails. */
 
-import type { StagedPlan } from '../../../sql/choose-run.ts';
-import { runStages, type ScannedTable, type StageHost } from '../../../sql/stages/run.ts';
+import type { StagedPlan } from '../../../engines/sql/choose-run.ts';
+import { runStages, type ScannedTable, type StageHost } from '../../../engines/sql/stages/run.ts';
 import { isOutOfFuel } from './sandbox.ts';
 
 /** @param hostFor - Creates the host. Its signal fires as soon as the query has ended. */

@@ -1,8 +1,8 @@
 /** Finds the files of the tables that the library's `sql` reads. */
 
 import { SqlError } from '../../../base/sql-error.ts';
-import type { SqlSource } from '../../../sql/job.ts';
-import { isSameTable } from '../../../sql/table.ts';
+import type { SqlSource } from '../../../engines/sql/job.ts';
+import { isSameTable } from '../../../engines/sql/table.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import { listOf } from '../../jobs/library.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';

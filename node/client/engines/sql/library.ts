@@ -1,10 +1,14 @@
 /** The function `sql` of `anwansi/client`. */
 
+import {
+  pickReadOptions,
+  type ReadOptions,
+  readOptionNames,
+} from '../../../engines/reader/options.ts';
+import { formatResult, type ResultFormat } from '../../../engines/sql/format.ts';
+import { readSqlResult, type SqlResult, type SqlValue } from '../../../engines/sql/result.ts';
+import type { QueryChoices } from '../../../engines/sql/settings.ts';
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
-import { pickReadOptions, type ReadOptions, readOptionNames } from '../../../reader/options.ts';
-import { formatResult, type ResultFormat } from '../../../sql/format.ts';
-import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
-import type { QueryChoices } from '../../../sql/settings.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../../jobs/library.ts';
 import type { JobFile } from '../../jobs/open-files.ts';
 

@@ -7,14 +7,14 @@ import {
   type SingleRun,
   type StagedPlan,
   stagedPlan,
-} from '../../../sql/choose-run.ts';
-import { pickVersions } from '../../../sql/features.ts';
-import type { LoadedTable } from '../../../sql/load-tables.ts';
-import { lowerQuery } from '../../../sql/planner/lower.ts';
-import { readClaim } from '../../../sql/planner/stages/claim.ts';
-import { scannedTable } from '../../../sql/planner/stages/stage.ts';
-import { sqlQuestionOf } from '../../../sql/question.ts';
-import type { PinnedQuery } from '../../attest/ids.ts';
+} from '../../../engines/sql/choose-run.ts';
+import { pickVersions } from '../../../engines/sql/features.ts';
+import type { LoadedTable } from '../../../engines/sql/load-tables.ts';
+import { lowerQuery } from '../../../engines/sql/planner/lower.ts';
+import { readClaim } from '../../../engines/sql/planner/stages/claim.ts';
+import { scannedTable } from '../../../engines/sql/planner/stages/stage.ts';
+import { sqlQuestionOf } from '../../../engines/sql/question.ts';
+import type { PinnedQuery } from '../../../verifier/attest/ids.ts';
 import type { LocalRun } from './local.ts';
 
 /** `cautions` are those for which validators would refuse the receipt. */

@@ -1,12 +1,12 @@
 /** Runs a query in this computer's sandbox: the jobs that a network would run, without a receipt. */
 import { limit, mapLimit } from '../../../base/async.ts';
 import type { CallOutcome } from '../../../base/interfaces.ts';
-import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
-import { sqlFuel } from '../../../sql/job.ts';
-import { type LoadedTable, tableInputs } from '../../../sql/load-tables.ts';
-import { stageProgram } from '../../../sql/stages/engine-program.ts';
-import type { ReadableItems } from '../../../sql/stages/host.ts';
-import type { ScannedTable, StageHost, StageJob } from '../../../sql/stages/run.ts';
+import type { SingleRun, StagedPlan } from '../../../engines/sql/choose-run.ts';
+import { sqlFuel } from '../../../engines/sql/job.ts';
+import { type LoadedTable, tableInputs } from '../../../engines/sql/load-tables.ts';
+import { stageProgram } from '../../../engines/sql/stages/engine-program.ts';
+import type { ReadableItems } from '../../../engines/sql/stages/host.ts';
+import type { ScannedTable, StageHost, StageJob } from '../../../engines/sql/stages/run.ts';
 import type { Scratch, StoredBytes } from '../../jobs/host.ts';
 import type { JobSession } from '../../jobs/plan.ts';
 import { hostStages } from './host-stages.ts';

@@ -5,11 +5,12 @@ import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { encodeStaged, stageAuditor } from '../../../../protocol/receipt/job/staged.ts';
 import { limit } from '../../../base/async.ts';
 import { SqlError } from '../../../base/sql-error.ts';
+import type { StagedPlan } from '../../../engines/sql/choose-run.ts';
+import { stageProgram } from '../../../engines/sql/stages/engine-program.ts';
+import type { StageHost } from '../../../engines/sql/stages/run.ts';
 import type { PredictedFailure } from '../../../program/failure.ts';
 import { JobError } from '../../../program/job-error.ts';
-import type { StagedPlan } from '../../../sql/choose-run.ts';
-import { stageProgram } from '../../../sql/stages/engine-program.ts';
-import type { StageHost } from '../../../sql/stages/run.ts';
+import { auditStaged } from '../../../verifier/sql/staged-audit.ts';
 import type { Emit } from '../../jobs/events.ts';
 import type { JobPlan, JobSession } from '../../jobs/plan.ts';
 import { StageError } from '../../jobs/stage-error.ts';
@@ -19,7 +20,6 @@ import { mapItem, QueryFailure, valueOrFailure } from './sandbox.ts';
 import { paddedItemCount } from './stage-input.ts';
 import { fetchedAtOnce, runStageJob, type StageContext } from './stage-job.ts';
 import type { UploadedTable } from './upload-tables.ts';
-import { auditStaged } from './verify/staged-audit.ts';
 
 export type NetworkQuery = {
   readonly staged: StagedPlan;

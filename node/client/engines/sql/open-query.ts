@@ -3,11 +3,9 @@
 import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programManifest } from '../../../../protocol/wasm/manifest.ts';
 import { SqlError } from '../../../base/sql-error.ts';
-import { admittedProgram } from '../../../program/admitted.ts';
-import type { Program } from '../../../program/program.ts';
-import type { ReadOptions } from '../../../reader/options.ts';
-import { plannedDialectWarning } from '../../../sql/agreement.ts';
-import { sqlEngine } from '../../../sql/engine.ts';
+import type { ReadOptions } from '../../../engines/reader/options.ts';
+import { plannedDialectWarning } from '../../../engines/sql/agreement.ts';
+import { sqlEngine } from '../../../engines/sql/engine.ts';
 import {
   currentVersions,
   numberedVersions,
@@ -16,12 +14,18 @@ import {
   readerFeatures,
   type SqlVersions,
   sqlVersionNumbers,
-} from '../../../sql/features.ts';
-import { type SqlJob, sqlJob, withInput } from '../../../sql/job.ts';
-import { withoutTables } from '../../../sql/linked-tables.ts';
-import { parseQuery } from '../../../sql/planner/parse.ts';
-import { pickSettings, type QueryChoices, type QuerySettings } from '../../../sql/settings.ts';
-import { knownEngine, type VersionedQuery } from '../../../sql/versions.ts';
+} from '../../../engines/sql/features.ts';
+import { type SqlJob, sqlJob, withInput } from '../../../engines/sql/job.ts';
+import { withoutTables } from '../../../engines/sql/linked-tables.ts';
+import { parseQuery } from '../../../engines/sql/planner/parse.ts';
+import {
+  pickSettings,
+  type QueryChoices,
+  type QuerySettings,
+} from '../../../engines/sql/settings.ts';
+import { knownEngine, type VersionedQuery } from '../../../engines/sql/versions.ts';
+import { admittedProgram } from '../../../program/admitted.ts';
+import type { Program } from '../../../program/program.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type SourceRequest, type TableSources, tableSources } from './table-sources.ts';
 

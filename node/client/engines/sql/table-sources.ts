@@ -1,13 +1,13 @@
 /** Decides where each table of a query comes from: a data set, the network, or files, in that order. */
 
 import { oneLine } from '../../../base/text.ts';
+import type { SqlSource } from '../../../engines/sql/job.ts';
+import { isSameTable, tablePath } from '../../../engines/sql/table.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
-import type { SqlSource } from '../../../sql/job.ts';
-import { isSameTable, tablePath } from '../../../sql/table.ts';
+import { rowsFile } from '../../../verifier/tables/input.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
-import { rowsFile } from '../../tables/input.ts';
 
 export type SourceRequest = {
   /** Names of data sets. */

@@ -1,16 +1,16 @@
 /** Runs a query on this computer, with a fallback to stages, and to compare the two dialects. */
 
 import { fuelCallMax } from '../../../../protocol/params.ts';
-import { dialectWarning } from '../../../sql/agreement.ts';
+import { dialectWarning } from '../../../engines/sql/agreement.ts';
 import {
   privateJob,
   type QueryTables,
   type SingleRun,
   type StagedPlan,
   stagedPlan,
-} from '../../../sql/choose-run.ts';
-import { plannerFeatures } from '../../../sql/features.ts';
-import type { LoadedTable } from '../../../sql/load-tables.ts';
+} from '../../../engines/sql/choose-run.ts';
+import { plannerFeatures } from '../../../engines/sql/features.ts';
+import type { LoadedTable } from '../../../engines/sql/load-tables.ts';
 import type { Scratch } from '../../jobs/host.ts';
 import type { JobSession } from '../../jobs/plan.ts';
 import { type LocalRun, type LocalSession, runLocally } from './local.ts';

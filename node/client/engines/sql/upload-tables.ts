@@ -2,8 +2,8 @@
 import { joinBytes } from '../../../../protocol/bytes.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
 import { itemBytesMax } from '../../../../protocol/params.ts';
+import { type LoadedTable, readTables, type TableInput } from '../../../engines/sql/load-tables.ts';
 import type { ReadItem } from '../../../program/input.ts';
-import { type LoadedTable, readTables, type TableInput } from '../../../sql/load-tables.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
 import { itemUploads } from '../../jobs/item-uploads.ts';
 import type { JobPlan, JobSession } from '../../jobs/plan.ts';

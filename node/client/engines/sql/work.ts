@@ -10,7 +10,7 @@
  * The tables are read once and uploaded (`upload-tables.ts`). Then `arrange.ts` decides:
  *
  * - One table is one job, if the job's receipt would reveal only the result.
- * - Other queries run in stages (`network-stages.ts`). `node/sql/stages/` plans them and packs their items.
+ * - Other queries run in stages (`network-stages.ts`). `node/engines/sql/stages/` plans them and packs their items.
  *   `stage-job.ts` runs each job and fetches its values, which wait in scratch space for the next stage.
  * - Where stages are not possible, the largest table is the input of one job, and the others are linked
  *   into SQLite. A warning says what that receipt reveals.
@@ -23,9 +23,9 @@
 
 import { jobNameMax } from '../../../base/interfaces.ts';
 import { plainText } from '../../../base/text.ts';
-import { plannerFeatures } from '../../../sql/features.ts';
-import { sqlFuel } from '../../../sql/job.ts';
-import { tableInputs } from '../../../sql/load-tables.ts';
+import { plannerFeatures } from '../../../engines/sql/features.ts';
+import { sqlFuel } from '../../../engines/sql/job.ts';
+import { tableInputs } from '../../../engines/sql/load-tables.ts';
 import type { EngineWork } from '../../jobs/arrangement.ts';
 import type { EngineContext, Explanation, JobFault } from '../../jobs/engine.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';

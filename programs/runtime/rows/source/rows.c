@@ -1,4 +1,4 @@
-/* The loops of the reader that visit every byte. node/reader/kernel.ts calls them. Each input ends with
+/* The loops of the reader that visit every byte. node/engines/reader/kernel.ts calls them. Each input ends with
  * a line feed, and all buffers have 64 spare bytes. */
 typedef unsigned char u8;
 typedef unsigned u32;

@@ -13,7 +13,7 @@ import {
   renderProgress,
   table,
 } from '../../../../node/cli/frame/output.ts';
-import { StorageError } from '../../../../node/storage/error.ts';
+import { StorageError } from '../../../../node/validator/storage/error.ts';
 import { runWords, type World } from '../../../support/cli/command-line.ts';
 
 const run = (words: string[], world: World = {}) =>

@@ -5,9 +5,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { failureHints, raiseText } from '../../../../node/cli/job/print-forecast.ts';
+import { raisedLimit } from '../../../../node/client/preflight/fuel-limits.ts';
 import type { PredictedFailure } from '../../../../node/program/failure.ts';
 import { fuelMaxima, fuelNames, leastCallFuel } from '../../../../node/program/fuel.ts';
-import { raisedLimit } from '../../../../node/program/fuel-limits.ts';
 import { instanceFuel } from '../../../../protocol/execution/fuel.ts';
 
 test('a raised limit exceeds the old one and covers the need, up to the maximum', () => {

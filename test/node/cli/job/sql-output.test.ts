@@ -2,7 +2,7 @@
 // Method: one result is presented under many names and options.
 import { expect, test } from 'vitest';
 import { type OutputValues, presenter } from '../../../../node/cli/job/sql-output.ts';
-import { formatResult } from '../../../../node/sql/format.ts';
+import { formatResult } from '../../../../node/engines/sql/format.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 
 function presenterOf(values: Partial<OutputValues>, warnings: string[] = []) {

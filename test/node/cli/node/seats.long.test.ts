@@ -6,8 +6,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../../../node/api/server.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
+import { operatorPaths } from '../../../../node/base/paths.ts';
 import { accountSend, accountShow } from '../../../../node/cli/account/account.ts';
 import { nodeInit, nodeStatus } from '../../../../node/cli/node/node.ts';
 import {
@@ -18,11 +18,11 @@ import {
   nodeRekey,
 } from '../../../../node/cli/node/seat.ts';
 import type { EpochView } from '../../../../node/client/http/http.ts';
-import { createLibp2pNetwork } from '../../../../node/network/network.ts';
-import { readKey } from '../../../../node/operator/keys.ts';
-import { operatorPaths } from '../../../../node/operator/paths.ts';
-import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-network.ts';
-import { type AnwansiNode, startNode } from '../../../../node/runtime/node.ts';
+import { type Listening, startApi } from '../../../../node/validator/api/server.ts';
+import { createLibp2pNetwork } from '../../../../node/validator/network/network.ts';
+import { readKey } from '../../../../node/validator/operator/keys.ts';
+import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
+import { type AnwansiNode, startNode } from '../../../../node/validator/runtime/node.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {
   devAccount,

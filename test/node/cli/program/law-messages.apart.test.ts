@@ -15,10 +15,10 @@ import {
 } from '../../../../node/cli/frame/output.ts';
 import { unlookedLine, untestedLines } from '../../../../node/cli/job/print-laws.ts';
 import { checkProgress, programCheck } from '../../../../node/cli/program/check.ts';
-import { type ChildPool, createExecutor } from '../../../../node/executor/pool.ts';
-import { checkLaws, quickBounds } from '../../../../node/program/laws/check.ts';
-import { readLawReport } from '../../../../node/program/laws/report.ts';
-import { reportLines } from '../../../../node/program/laws/text.ts';
+import { checkLaws, quickBounds } from '../../../../node/client/preflight/laws/check.ts';
+import { readLawReport } from '../../../../node/client/preflight/laws/report.ts';
+import { reportLines } from '../../../../node/client/preflight/laws/text.ts';
+import { type ChildPool, createExecutor } from '../../../../node/sandbox/executor/pool.ts';
 import { op, program } from '../../../fixtures/programs/assemble.ts';
 import { type CombineName, eightByteProgram } from '../../../fixtures/programs/lawless.ts';
 import { runWords } from '../../../support/cli/command-line.ts';

@@ -8,7 +8,7 @@ import type { Client, TransactionView } from '../../../../node/client/http/http.
 import {
   createTransactionBook,
   transactionAnswers,
-} from '../../../../node/runtime/transactions.ts';
+} from '../../../../node/validator/runtime/transactions.ts';
 import { type Transaction, transactionId } from '../../../../protocol/account/transaction.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';

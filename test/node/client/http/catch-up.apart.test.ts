@@ -1,10 +1,13 @@
 // Goal: a node reports chain time that catches up, and clients wait for it without ever hanging.
 // Method: feed the meter with blocks on a virtual clock, and give the client scripted statuses.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { statusOf } from '../../../../node/api/status-view.ts';
 import { awaitChainTime } from '../../../../node/client/http/catch-up.ts';
 import type { Status } from '../../../../node/client/http/http.ts';
-import { type ChainLag, createLagMeter } from '../../../../node/runtime/stats/chain-lag.ts';
+import { statusOf } from '../../../../node/validator/api/status-view.ts';
+import {
+  type ChainLag,
+  createLagMeter,
+} from '../../../../node/validator/runtime/stats/chain-lag.ts';
 import { busy } from '../../../support/ledger/steps.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import { type NodeSetup, viewNode } from '../../../support/nodes/view-node.ts';

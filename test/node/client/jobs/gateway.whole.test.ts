@@ -7,10 +7,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Listening, startApi } from '../../../../node/api/server.ts';
-import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
 import type { Executor } from '../../../../node/base/interfaces.ts';
+import { operatorPaths } from '../../../../node/base/paths.ts';
 import { dataGet, dataPut } from '../../../../node/cli/data/put-get.ts';
 import {
   jobCancel,
@@ -34,13 +33,14 @@ import {
   prepareJob,
 } from '../../../../node/client/jobs/prepare.ts';
 import { storeInput } from '../../../../node/client/jobs/upload-input.ts';
-import { createExecutor } from '../../../../node/executor/pool.ts';
-import { lockKey } from '../../../../node/operator/key-lock.ts';
-import { makeKeys, readKey } from '../../../../node/operator/keys.ts';
-import { operatorPaths } from '../../../../node/operator/paths.ts';
+import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
 import { settleReceipt } from '../../../../node/program/audit-result.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
-import type { AnwansiNode } from '../../../../node/runtime/node-interface.ts';
+import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
+import { type Listening, startApi } from '../../../../node/validator/api/server.ts';
+import { lockKey } from '../../../../node/validator/operator/key-lock.ts';
+import { makeKeys, readKey } from '../../../../node/validator/operator/keys.ts';
+import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
 import { concatBytes, hex } from '../../../../protocol/bytes.ts';
 import { cutInput } from '../../../../protocol/input/cut.ts';
 import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';

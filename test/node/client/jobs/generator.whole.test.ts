@@ -3,7 +3,6 @@
 // Method: in-process requests to one node's API, and a browser bundle of the client.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { bundledProgram } from '../../../../node/authoring/load-program.ts';
 import {
   type Client,
   createClient,
@@ -13,8 +12,9 @@ import {
   runJob,
 } from '../../../../node/client/index.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { threadExecutor } from '../../../../node/executor/thread.ts';
-import type { AnwansiNode } from '../../../../node/runtime/node-interface.ts';
+import { bundledProgram } from '../../../../node/extras/authoring/load-program.ts';
+import { threadExecutor } from '../../../../node/sandbox/executor/thread.ts';
+import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { bundle } from '../../../fixtures/browser/document.ts';
 import { op, program } from '../../../fixtures/programs/assemble.ts';

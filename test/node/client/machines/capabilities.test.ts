@@ -12,7 +12,7 @@ import {
   parseInvitation,
 } from '../../../../node/client/machines/invitation.ts';
 import { contextSealer } from '../../../../node/client/machines/sealed-context.ts';
-import { withFixedFields } from '../../../../node/operator/machine-adapters.ts';
+import { withFixedFields } from '../../../../node/validator/operator/machine-adapters.ts';
 import { addressMessage, signedAddressCodec } from '../../../../protocol/account/address-record.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';

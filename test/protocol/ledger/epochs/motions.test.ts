@@ -1,7 +1,7 @@
 // Goal: only a quorum expels a seat or requires admission, the target cannot escape, and a quorum remains.
 // Method: transactions on a bare ledger. The gate of a closed network follows it, or starts from its state.
 import { expect, test } from 'vitest';
-import { createMembership } from '../../../../node/runtime/members.ts';
+import { createMembership } from '../../../../node/validator/runtime/members.ts';
 import type { Action } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {

@@ -2,7 +2,7 @@
 // Method: run seeded lifetimes on the real ledger. K seats tell the same lie in every turn and keep the
 // machine busy. A control that gives each turn the whole loss must exceed it.
 import { expect, test } from 'vitest';
-import { installHashes } from '../../../../node/runtime/hashes.ts';
+import { installHashes } from '../../../../node/validator/runtime/hashes.ts';
 import { faultyMax } from '../../../../protocol/params.ts';
 import { loadTwin } from '../../../simulation/mutant.ts';
 import { idle, MachineWorld } from '../../../support/machines/world.ts';

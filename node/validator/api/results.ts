@@ -1,0 +1,224 @@
+/** Issues receipts and computes results, with limited concurrency, deduplication and a cache. */
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hex } from '../../../protocol/bytes.ts';
+import { statementsIn } from '../../../protocol/ledger/block.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { recent } from '../../../protocol/lru.ts';
+import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
+import { largeProgramBytesMax } from '../../../protocol/params.ts';
+import { checkpointOf, type Policy } from '../../../protocol/receipt/trust/trust.ts';
+import type { JobView } from '../../api-schema/schemas.ts';
+import { poll } from '../../base/async.ts';
+import { codeEntry } from '../../base/codes.ts';
+import { nativeSuite } from '../../base/crypto.ts';
+import { settleReceipt } from '../../program/audit-result.ts';
+import { folderFiles } from '../../program/files.ts';
+import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
+import { inTime } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
+import { ApiServerError, RulingError } from './error.ts';
+import { hasEnded } from './events.ts';
+import { jobView, unknownJob } from './job-view.ts';
+
+/** Maximum number of receipts and results in progress, and the timeout of each in milliseconds. */
+const makingCountMax = 2;
+export const makingMsMax = 110_000;
+/** Limits of the cache: number of entries, and total bytes. */
+const rememberedCountMax = 8;
+const rememberedBytesMax = 64 * 1024 * 1024;
+
+/** The weakest policy: clients check the receipt against their own. */
+const anyPolicy: Policy = { tiers: ['exact', 'none'], loss: '1', adversary: '1/20' };
+
+export type Results = {
+  /** @throws ApiServerError, RulingError, ReceiptError, and a network's error for missing values */
+  readonly receipt: (id: Uint8Array) => Promise<Uint8Array>;
+  /** The rendered bytes of a settled job, audited. @throws as `receipt` does */
+  readonly result: (id: Uint8Array) => Promise<Uint8Array>;
+};
+
+export function openResults(parts: ApiParts): Results {
+  const { node, log } = parts;
+  const make = rememberingMaker();
+  const receipt = (id: Uint8Array): Promise<Uint8Array> =>
+    make(`receipt ${hex(id)}`, 'receipts or results', async () => {
+      const bytes = await node.receipt(id);
+      log({ kind: 'receipt', job: hex(id), bytes: bytes.length });
+      return bytes;
+    });
+  return {
+    receipt: async (id) => {
+      const view = await endedJob(parts, id);
+      if (view.state !== 'settled' && view.state !== 'failed') throw withoutResult(view);
+      return receipt(id);
+    },
+    result: async (id) => {
+      const view = await endedJob(parts, id);
+      if (view.state !== 'settled') throw withoutResult(view);
+      return make(`result ${hex(id)}`, 'receipts or results', async () =>
+        settle(parts, await node.receipt(id), AbortSignal.timeout(makingMsMax)),
+      );
+    },
+  };
+}
+
+/** The view of a job that has ended. @throws ApiServerError API_JOB_UNKNOWN, API_JOB_NOT_ENDED */
+async function endedJob({ node }: ApiParts, id: Uint8Array): Promise<JobView> {
+  const view = await jobView(node, id);
+  if (view === null) throw unknownJob(node, hex(id));
+  const { state, awaits } = view;
+  if (!hasEnded(view)) throw new ApiServerError({ code: 'API_JOB_NOT_ENDED', state, awaits });
+  if (await node.isForgotten(id))
+    throw new RulingError(
+      { code: 'JOB_FORGOTTEN', status: 409 },
+      'the submitter has deleted the data of this job',
+    );
+  return view;
+}
+
+/** The error for a job that ended without what was requested, with the protocol's code. */
+function withoutResult({ state, reason }: JobView): RulingError {
+  const code = reason?.code ?? 'RECEIPT_JOB_UNFINISHED';
+  const why = reason === null ? '' : ` ${reason.meaning}`;
+  return new RulingError({ code, status: 409 }, `the job is ${state}.${why}`);
+}
+
+/** Milliseconds for which the fetch of a program may stall, if the receipt does not include it. */
+const stalledMsMax = 30_000;
+
+/** Audits the receipt, folds and renders the result, in a temporary folder. */
+async function settle(
+  { node, executor, scratch }: ApiParts,
+  receipt: Uint8Array,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  const folder = await mkdtemp(join(scratch, 'result-'));
+  try {
+    const trust = checkpointOf(node.rules.genesis, anyPolicy);
+    const settled = await settleReceipt(receipt, trust, {
+      executor,
+      files: folderFiles(folder),
+      suite: nativeSuite,
+      signal,
+      programOf: async (cid) => {
+        await node.fetch(cid, largeProgramBytesMax, signal, stalledMsMax).catch(() => undefined);
+        return node.blobs.read(cid);
+      },
+    });
+    const { result, code, verdict } = settled.conclusion;
+    if (result !== null) return result;
+    const reason = code ?? 'RESULT_UNRENDERABLE';
+    // Only a local failure can be temporary.
+    const status = reason === 'AUDIT_FOLD_NOT_RUN' ? 503 : verdict === 'refuted' ? 500 : 409;
+    throw new RulingError({ code: reason, status }, codeEntry(reason)?.meaning ?? reason);
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+type Making = () => Promise<Uint8Array>;
+type Maker = (name: string, what: string, making: Making) => Promise<Uint8Array>;
+
+/** Concurrent requests for the same result share one computation; beyond the limit, others fail. */
+function rememberingMaker(): Maker {
+  const remembered = new Map<string, Uint8Array>();
+  const making = new Map<string, Promise<Uint8Array>>();
+  let heldBytes = 0;
+  const remember = (name: string, bytes: Uint8Array): void => {
+    if (bytes.length > rememberedBytesMax) return;
+    remembered.set(name, bytes);
+    heldBytes += bytes.length;
+    for (const [stalest, { length }] of remembered) {
+      if (remembered.size <= rememberedCountMax && heldBytes <= rememberedBytesMax) break;
+      remembered.delete(stalest);
+      heldBytes -= length;
+    }
+  };
+  return (name, what, work) => {
+    const bytes = remembered.get(name);
+    if (bytes !== undefined) return Promise.resolve(bytes);
+    let made = making.get(name);
+    if (made === undefined) {
+      if (making.size >= makingCountMax)
+        throw new ApiServerError({
+          code: 'API_BUSY',
+          what: `${makingCountMax} ${what}`,
+          retrySeconds: 2,
+        });
+      made = work()
+        .then((result) => {
+          remember(name, result);
+          return result;
+        })
+        .finally(() => making.delete(name));
+      making.set(name, made);
+    }
+    // After a timeout the work continues, so a later request finds the result.
+    return inTime(made, makingMsMax, what);
+  };
+}
+
+// Small values are part of the reveals in blocks; this finds them by content id.
+
+/** Maximum number of cached values. Each has at most 1 KiB. */
+const valueCountMax = 8_192;
+/** Final blocks that are searched per request. Older values must be fetched from the seats. */
+const blockCountMax = 4_096;
+
+/** How long to wait for a final block to reach the disk, and the polling interval, in milliseconds. */
+const storedMsMax = 1_000;
+const pollMs = 20;
+
+/** The value from a final reveal of a running job; null if there is none. */
+export type RevealedValue = (cid: Cid) => Promise<Uint8Array | null>;
+
+/**
+ * Searches the final blocks of running jobs, each block once, and only on request. A node whose
+ * seat did not execute a lane knows its value only from the reveals.
+ */
+export function revealedValues(node: Pick<AnwansiNode, 'state' | 'block'>): RevealedValue {
+  const values = recent<Uint8Array>(valueCountMax);
+  let height = 0;
+  let reading: Promise<void> | null = null;
+  const read = async (): Promise<void> => {
+    const { header, map } = node.state().final;
+    const cursor = new StateCursor(map);
+    const included = cursor.open().map((id) => cursor.job(id)!.includedHeight);
+    // Blocks before the oldest running job are skipped.
+    const first = included.length === 0 ? header.height : Math.min(...included);
+    const from = Math.max(height, first, header.height - blockCountMax);
+    for (let at = from + 1; at <= header.height; at++) {
+      const found = await stored(node, at);
+      if (found === null) return;
+      for (const { signed } of statementsIn(found.block.items)) {
+        const { statement } = signed;
+        if (statement.kind !== 'reveal' || statement.value === null) continue;
+        values.set(hex(blobCid(statement.value)), statement.value);
+      }
+      height = at;
+    }
+    height = header.height;
+  };
+  return async (cid) => {
+    const known = values.get(hex(cid));
+    if (known !== undefined) return known;
+    if (height < node.state().final.header.height) {
+      reading ??= read().finally(() => {
+        reading = null;
+      });
+      await reading;
+    }
+    return values.get(hex(cid)) ?? null;
+  };
+}
+
+/** Reads a final block, which may not be on disk yet. Null if it is not there within a second. */
+async function stored(
+  node: Pick<AnwansiNode, 'block'>,
+  height: number,
+): Promise<FinalBlock | null> {
+  const read = async () => (await node.block(height)) ?? undefined;
+  return (await poll(read, { intervalMs: pollMs, timeoutMs: storedMsMax })) ?? null;
+}

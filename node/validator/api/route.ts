@@ -1,0 +1,289 @@
+/** Joins the declaration of a route with its handler, and turns errors into HTTP responses. */
+
+import type { Writable } from 'node:stream';
+import { type RouteConfig, z } from '@hono/zod-openapi';
+import type { Context } from 'hono';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { binary, type RouteDeclaration } from '../../api-schema/routes/declaration.ts';
+import { type Problem, problemSchema } from '../../api-schema/schemas.ts';
+import { codeEntry } from '../../base/codes.ts';
+import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
+import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
+import type { TokenScope } from './named-tokens.ts';
+
+/** What the server provides in addition to the request; nothing in tests without a socket. */
+export type ApiEnv = {
+  Bindings: { readonly outgoing?: Pick<Writable, 'destroy' | 'destroyed' | 'once'> };
+  Variables: { scope: TokenScope; route: string; code: string };
+};
+
+/** A request with validated path and query parameters. */
+export type RouteCall<P, Q> = {
+  readonly params: P;
+  readonly query: Q;
+  readonly request: Request;
+  readonly context: Context<ApiEnv>;
+  /** Reads the whole body, within the route's size limit. */
+  readonly body: () => Promise<Uint8Array>;
+};
+
+type Parsed<R, K extends string> = R extends Readonly<Record<K, infer S>> ? z.output<S> : object;
+
+/** The validated path parameters of a route. */
+export type ParamsOf<R> = Parsed<R, 'params'>;
+
+type RouteHandler<R> = (
+  call: RouteCall<ParamsOf<R>, Parsed<R, 'query'>>,
+) => Response | Promise<Response>;
+
+type RouteOptions = {
+  /** Milliseconds until the response must start. A request's body has deadlines of its own instead. */
+  readonly deadlineMs?: number;
+};
+
+/** A route, ready to be registered. */
+export type Route = {
+  readonly method: 'get' | 'post' | 'delete';
+  readonly path: string;
+  readonly isPublic: boolean;
+  readonly isForBrowsers: boolean;
+  readonly document: RouteConfig;
+  readonly answer: (context: Context<ApiEnv>) => Promise<Response>;
+};
+
+/** Refusals that every route may answer with. */
+export const commonProblems = [400, 401, 403, 405, 500, 504];
+/** Additional error statuses of every route that takes a body. */
+export const bodyProblems = [408, 413, 415];
+/** Default for the milliseconds until a response must start. */
+const answerMsMax = 30_000;
+
+const nothing = z.strictObject({});
+
+/** Makes a route from its declaration in `../../api-schema/routes/` and its handler. */
+export function route<R extends RouteDeclaration>(
+  declaration: R,
+  handle: RouteHandler<R>,
+  { deadlineMs = answerMsMax }: RouteOptions = {},
+): Route {
+  const { method, path, params, query, body } = declaration;
+  const needsSubmit = method !== 'get' || declaration.servesFiles;
+  return {
+    method,
+    path,
+    isPublic: declaration.isPublic ?? false,
+    isForBrowsers: declaration.isForBrowsers ?? false,
+    document: documentOf(declaration),
+    answer: async (context) => {
+      context.set('route', path);
+      if (needsSubmit && context.get('scope') !== 'submit')
+        throw new ApiServerError({ code: 'API_SCOPE_REFUSED' });
+      const request = context.req.raw;
+      checkContent(request, body);
+      const handled = Promise.resolve(
+        handle({
+          params: checked(params ?? nothing, context.req.param() ?? {}, 'path') as ParamsOf<R>,
+          query: checked(query ?? nothing, queryOf(context), 'query') as Parsed<R, 'query'>,
+          request,
+          context,
+          body: () => readBody(request, { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 }),
+        }),
+      );
+      const response =
+        body !== undefined ? await handled : await inTime(handled, deadlineMs, 'the answer');
+      if (context.req.method !== 'HEAD') return response;
+      // A HEAD response has no body, so cancel the stream.
+      await response.body?.cancel();
+      return new Response(null, response);
+    },
+  };
+}
+
+function queryOf(context: Context<ApiEnv>): Record<string, string> {
+  const given: Record<string, string> = {};
+  for (const [name, values] of Object.entries(context.req.queries())) {
+    if (values.length > 1)
+      throw new ApiServerError({
+        code: 'API_MALFORMED',
+        at: `?${name.slice(0, 40)}`,
+        expected: 'one',
+      });
+    given[name] = values[0] ?? '';
+  }
+  return given;
+}
+
+function checked(schema: z.ZodType, given: unknown, place: string): unknown {
+  const read = schema.safeParse(given);
+  if (read.success) return read.data;
+  const [issue] = read.error.issues;
+  const at = [place, ...(issue?.path ?? [])].join(' ');
+  throw new ApiServerError({
+    code: 'API_MALFORMED',
+    at,
+    expected: issue?.message ?? 'another form',
+  });
+}
+
+/** Uses only the headers to reject bodies that a cross-origin page could send, or that are too long. */
+function checkContent({ headers }: Request, body: RouteDeclaration['body']): void {
+  if (body === undefined) {
+    const empty = headers.get('content-length') ?? '0';
+    if (empty !== '0' || headers.has('transfer-encoding'))
+      throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected: 'none' });
+    return;
+  }
+  const type = (headers.get('content-type') ?? '').split(';')[0]!.trim().toLowerCase();
+  const encoding = headers.get('content-encoding') ?? 'identity';
+  if (!body.types.includes(type) || encoding !== 'identity')
+    throw new ApiServerError({ code: 'API_BODY_TYPE', expected: body.types });
+  checkBody(headers, body.bytesMax);
+}
+
+/** The OpenAPI description of a route. */
+export function documentOf(declaration: RouteDeclaration): RouteConfig {
+  const { method, path, summary, params, query, headers, body, answers, problems } = declaration;
+  const responses: RouteConfig['responses'] = {};
+  for (const [status, { description, content }] of Object.entries(answers))
+    responses[status] = {
+      description,
+      ...(content === undefined ? {} : { content: contentOf(content) }),
+    };
+  const own = body === undefined ? [] : bodyProblems;
+  for (const status of new Set([...commonProblems, ...own, ...problems]))
+    responses[status] ??= {
+      description: 'An error, with a suggested fix.',
+      content: { [problemType]: { schema: problemSchema } },
+    };
+  const content = Object.fromEntries((body?.types ?? []).map((type) => [type, { schema: binary }]));
+  return {
+    method,
+    path,
+    summary,
+    request: {
+      ...(params === undefined ? {} : { params: params as z.ZodObject }),
+      ...(query === undefined ? {} : { query: query as z.ZodObject }),
+      ...(headers === undefined ? {} : { headers }),
+      ...(body === undefined ? {} : { body: { required: true, content } }),
+    },
+    responses,
+  };
+}
+
+function contentOf(content: Readonly<Record<string, z.ZodType>>) {
+  return Object.fromEntries(Object.entries(content).map(([type, schema]) => [type, { schema }]));
+}
+
+/** A JSON answer. */
+export function json(value: unknown, status = 200, headers: Record<string, string> = {}): Response {
+  return new Response(`${JSON.stringify(value)}\n`, {
+    status,
+    headers: { 'content-type': 'application/json', ...headers },
+  });
+}
+
+/** Chunk size of a response, so that a slow reader ties up only one chunk. */
+const pieceBytes = 256 * 1024;
+
+/** A response of bytes, sent in chunks on demand. */
+export function bytesResponse(
+  bytes: Uint8Array,
+  type: string,
+  headers: Record<string, string> = {},
+): Response {
+  let at = 0;
+  const stream = new ReadableStream<Uint8Array>(
+    {
+      pull: (controller) => {
+        if (at < bytes.length) controller.enqueue(bytes.slice(at, at + pieceBytes));
+        at += pieceBytes;
+        if (at >= bytes.length) controller.close();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+  return new Response(stream, {
+    headers: { 'content-type': type, 'content-length': String(bytes.length), ...headers },
+  });
+}
+
+// Converts errors to responses: status, stable code, meaning, remedy.
+
+export const problemType = 'application/problem+json';
+
+/** HTTP statuses for errors from other modules. Any other error is an internal fault: 500. */
+const statuses: Readonly<Record<string, number>> = {
+  BLOB_TOO_LONG: 413,
+  BLOB_QUOTA: 507,
+  BLOB_NO_SPACE: 507,
+  STORE_NO_SPACE: 507,
+  RECEIPT_JOB_UNFINISHED: 409,
+  RECEIPT_TOO_LARGE: 409,
+  RECEIPT_OF_MACHINE: 409,
+  RECEIPT_PIECE_MISSING: 503,
+  // Not 410: released clients submit a job again after a 404, and this may be a job that never arrived.
+  HISTORY_NOT_KEPT: 404,
+  SNAPSHOT_BUSY: 429,
+  STATE_PROOF_NOTHING_FINAL: 503,
+  STATE_PROOF_PIECE_MISSING: 503,
+  STATE_PROOF_KEY_TOO_LONG: 400,
+  STORE_CLOSED: 503,
+};
+
+/** Statuses after which the same request may succeed. */
+const retryable: readonly number[] = [408, 429, 503, 504];
+
+function statusOf(error: unknown): number {
+  if (error instanceof ApiServerError)
+    return apiStatuses[error.code as ApiServerErrorDetail['code']];
+  if (error instanceof RulingError) return error.detail.status;
+  if (!(error instanceof ProtocolError)) return 500;
+  const { code } = error;
+  const status = statuses[code];
+  if (status !== undefined) return status;
+  if (code.startsWith('CODEC_')) return 400;
+  return code.startsWith('NETWORK_') ? 503 : 500;
+}
+
+/**
+ * The description of an error. Internal errors only show their meaning; the message goes to the
+ * log.
+ */
+export function problemOf(error: unknown): Problem {
+  const status = statusOf(error);
+  const code = error instanceof ProtocolError ? error.code : 'UNEXPECTED';
+  const entry = codeEntry(code);
+  const meaning = entry?.meaning ?? 'An unexpected error occurred.';
+  const showsMessage =
+    error instanceof ProtocolError &&
+    (status < 500 || error instanceof RulingError || code === 'API_TABLE_UNAVAILABLE');
+  return {
+    type: `urn:anwansi:code:${code}`,
+    title: meaning,
+    status,
+    code,
+    detail: showsMessage ? error.message : meaning,
+    remedy: entry?.remedy ?? '',
+    retryable:
+      retryable.includes(status) || ['API_JOB_NOT_ENDED', 'API_EXPIRY_NOT_REACHED'].includes(code),
+  };
+}
+
+/** The response for an error. */
+export function problemResponse(error: unknown): Response {
+  const problem = problemOf(error);
+  const headers = new Headers({ 'content-type': problemType });
+  const detail = error instanceof ApiServerError ? error.detail : null;
+  if (detail?.code === 'API_METHOD_REFUSED') headers.set('allow', detail.allowed.join(', '));
+  if (detail?.code === 'API_UNAUTHORIZED') headers.set('www-authenticate', 'Bearer');
+  if (detail?.code === 'API_RANGE') headers.set('content-range', `bytes */${detail.bytes}`);
+  if (detail !== null && 'retrySeconds' in detail)
+    headers.set('retry-after', String(detail.retrySeconds));
+  else if (problem.status === 503) headers.set('retry-after', '2');
+  return new Response(`${JSON.stringify(problem)}\n`, { status: problem.status, headers });
+}
+
+/** Whether an error was unexpected, so that it must be logged in full. */
+export function isUnexpected(error: unknown): boolean {
+  return statusOf(error) === 500;
+}

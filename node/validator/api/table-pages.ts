@@ -1,0 +1,114 @@
+/** Reads the versions of tables for the API: their roots, their lists of pages, and the pages. */
+
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import {
+  type TableHead,
+  type TableStore,
+  type TransitionRecord,
+  transitionCountMax,
+} from '../../../protocol/ledger/tables/store.ts';
+import { recent } from '../../../protocol/lru.ts';
+import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import {
+  emptyTableList,
+  pageFinder,
+  pagesOfList,
+  type TablePage,
+} from '../../../protocol/table/page.ts';
+import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
+import { cidView, type TableView } from '../../api-schema/table-views.ts';
+import { retiredMs } from '../storage/page-store.ts';
+import type { ApiParts } from './dependencies.ts';
+import { ApiServerError } from './error.ts';
+import { resumableWork } from './resumable.ts';
+
+/** Number of cached page lists. The list for a million rows has about a thousand entries. */
+const listCountMax = 8;
+/** Milliseconds that one request waits for the holders. It is below the response deadline. */
+const readMsMax = 25_000;
+
+export type PageList = {
+  readonly bytes: Uint8Array;
+  readonly pages: readonly TablePage[];
+  /** The index of the page that contains a path. */
+  readonly find: (path: Uint8Array) => number;
+};
+
+/** The number of the oldest record that the state keeps. */
+export function oldestRecord({ transitions }: TableHead): number {
+  return Math.max(0, transitions - transitionCountMax);
+}
+
+/** The tighter limit on earlier versions, if it leaves less than a day. */
+export function retentionOf(
+  store: TableStore,
+  table: Uint8Array,
+  timeMs: number,
+  evictedMs: number,
+): TableView['retention'] {
+  const oldest = oldestRecord(store.head(table).get()!);
+  const recordMs = oldest === 0 ? 0 : store.transition(table, oldest).get()!.timeMs;
+  const sinceMs = Math.max(recordMs, evictedMs);
+  if (sinceMs <= Math.max(0, timeMs - retiredMs)) return undefined;
+  return { sinceMs, limit: evictedMs > recordMs ? 'space' : 'records' };
+}
+
+/** Returns null for a version that the table never had, or whose records are no longer kept. */
+export function rootOfVersion(
+  store: TableStore,
+  table: Uint8Array,
+  head: TableHead,
+  version: number,
+): Uint8Array | null {
+  if (version === head.version) return head.root;
+  const recordAt = (number: number): TransitionRecord => store.transition(table, number).get()!;
+  let low = oldestRecord(head);
+  let high = head.transitions;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (recordAt(middle).version < version) low = middle + 1;
+    else high = middle;
+  }
+  const first = low < head.transitions ? recordAt(low) : null;
+  return first?.version === version ? first.root : null;
+}
+
+/** Its functions reject with API_TABLE_UNAVAILABLE. */
+export function tableReader({ tables }: ApiParts['node']) {
+  const lists = recent<PageList>(listCountMax);
+  const resume = resumableWork<Uint8Array | null>('fetching the page', readMsMax);
+  const read = async (
+    table: Uint8Array,
+    wanted: Parameters<typeof tables.read>[1],
+    signal: AbortSignal,
+  ): Promise<Uint8Array> => {
+    const bytes = await resume(cidView(wanted.cid), signal, (stop) =>
+      tables.read(table, wanted, stop).catch((error: unknown) => {
+        if (stop.aborted) return null;
+        throw error;
+      }),
+    );
+    if (bytes !== null) return bytes;
+    throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(wanted.cid) });
+  };
+  return {
+    list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal): Promise<PageList> => {
+      const known = lists.get(hex(root));
+      if (known !== undefined) return known;
+      const bytes = sameBytes(root, emptyTableList.cid)
+        ? emptyTableList.bytes
+        : await read(table, { cid: root, prefix: null, bytesMax: listBlobBytesMax }, signal);
+      const pages = pagesOfList(root, bytes);
+      const list = { bytes, pages, find: pageFinder(pages) };
+      lists.set(hex(root), list);
+      return list;
+    },
+    page: async (table: Uint8Array, { cid, prefix, bytes }: TablePage, signal: AbortSignal) =>
+      bytes === 0 ? new Uint8Array(0) : read(table, { cid, prefix, bytesMax: bytes }, signal),
+    /** Refusals, a batch or a log. */
+    blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
+      cid === null
+        ? new Uint8Array(0)
+        : read(table, { cid, prefix: null, bytesMax: roundBytesMax }, signal),
+  };
+}

@@ -1,0 +1,353 @@
+/** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
+
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import {
+  orderEntryCodec,
+  orderKeys,
+  orderStore,
+} from '../../../protocol/ledger/tables/order-store.ts';
+import { approvalsOf } from '../../../protocol/ledger/tables/owners.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableHeadCodec,
+  tableKeys,
+  tableStore,
+  transitionCodec,
+} from '../../../protocol/ledger/tables/store.ts';
+import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import {
+  issueOrderReceipt,
+  issueRowProof,
+  issueTransitionReceipt,
+} from '../../../protocol/receipt/table/proof.ts';
+import { rowInPage } from '../../../protocol/table/page.ts';
+import { pathOf } from '../../../protocol/table/row.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import { bytesType, cborType } from '../../api-schema/schemas.ts';
+import {
+  cidView,
+  retentionText,
+  sizeView,
+  type TablePageView,
+  type TableView,
+  type TransitionView,
+  transitionView,
+} from '../../api-schema/table-views.ts';
+import { places } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
+import { ApiServerError } from './error.ts';
+import { orderWaiter } from './order-waiters.ts';
+import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
+import { finalFreshness } from './status-view.ts';
+import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
+import { workView } from './table-work-view.ts';
+
+type Reader = ReturnType<typeof tableReader>;
+
+export function tableRoutes(parts: ApiParts): readonly Route[] {
+  const reader = tableReader(parts.node);
+  return [
+    ...headRoutes(parts),
+    ...transitionRoutes(parts, reader),
+    ...orderRoutes(parts, reader),
+    rowRoute(parts, reader),
+    ...versionRoutes(parts, reader),
+    ...restoreRoutes(parts, reader),
+  ];
+}
+
+function unknown(what: string): never {
+  throw new ApiServerError({ code: 'API_TABLE_UNKNOWN', what });
+}
+
+/** A table in the last final state. @throws ApiServerError API_TABLE_UNKNOWN */
+function tableAt(node: ApiParts['node'], address: string) {
+  const { header, map } = node.state().final;
+  const cursor = new StateCursor(map);
+  const store = tableStore(cursor);
+  const table = unhex(address)!;
+  const head = store.head(table).get() ?? unknown(`no table at ${address}`);
+  const retention = () => retentionOf(store, table, header.timeMs, node.tables.evictedMs(table));
+  return { header, cursor, store, table, head, retention };
+}
+
+function headRoutes({ node }: ApiParts): readonly Route[] {
+  return [
+    route(routes.tables, ({ query: { cursor, limit, owner } }) => {
+      const data: TableView[] = [];
+      for (const address of node.tables.addresses(cursor, owner)) {
+        if (data.length === limit) return json({ data, next: address, ...finalFreshness(node) });
+        data.push(tableView(tableAt(node, address)));
+      }
+      return json({ data, next: null, ...finalFreshness(node) });
+    }),
+    route(routes.table, ({ params }) =>
+      json({ ...tableView(tableAt(node, params.address)), ...finalFreshness(node) }),
+    ),
+    route(routes.tableChanges, async ({ params, query }) =>
+      json({
+        ...finalFreshness(node),
+        ...(await node.adminChanges(tableAt(node, params.address).table, query)),
+      }),
+    ),
+    route(routes.tableHoldings, async ({ params, request }) => {
+      const { table, head } = tableAt(node, params.address);
+      const data = await node.tables.holdings(table, request.signal);
+      if (data !== null) return json({ data, next: null });
+      throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(head.root) });
+    }),
+  ];
+}
+
+function tableView({
+  header,
+  cursor,
+  table,
+  head,
+  retention,
+}: ReturnType<typeof tableAt>): TableView {
+  return {
+    address: hex(table),
+    owner: hex(head.owner),
+    name: head.name,
+    program: head.program && cidView(head.program),
+    writers: head.writers?.map(hex) ?? null,
+    ...(head.control && {
+      control: { ...head.control, owners: head.control.owners.map(hex) },
+      approvals: approvalsOf({ cursor, timeMs: header.timeMs }, table).pending.map((one) => ({
+        ...one,
+        owner: hex(one.owner),
+        id: hex(one.id),
+      })),
+    }),
+    loss: `1e-${head.lossExponent}`,
+    adversary: head.adversary,
+    version: head.version,
+    ...sizeView(head),
+    deposit: `${head.deposit}`,
+    transitions: head.transitions,
+    deleted: head.isDeleted,
+    ...workView(cursor, table),
+    retention: retention(),
+    height: header.height,
+    timeMs: header.timeMs,
+  };
+}
+
+function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+  const recordAt = ({
+    address,
+    number,
+  }: ParamsOf<typeof routes.transitionReceipt>): TransitionRecord => {
+    const { store, table } = tableAt(node, address);
+    const record = store.transition(table, number).get();
+    return record?.number === number ? record : unknown(`no record of a transition ${number}`);
+  };
+  return [
+    route(
+      routes.transitions,
+      ({ params, query: { cursor = Infinity, limit, since = 0, ...wanted } }) => {
+        const { store, table, head } = tableAt(node, params.address);
+        const minNumber = Math.max(since, oldestRecord(head));
+        const data: TransitionView[] = [];
+        for (let at = Math.min(cursor, head.transitions - 1); at >= minNumber; at--) {
+          if (data.length === limit) return json({ data, next: `${at}`, ...finalFreshness(node) });
+          const record = store.transition(table, at).get()!;
+          const own = { writer: hex(record.writer), tag: `${record.tag}`, version: record.version };
+          if (Object.entries(wanted).every(([name, one]) => own[name as keyof typeof own] === one))
+            data.push(transitionView(record));
+        }
+        return json({ data, next: null, ...finalFreshness(node) });
+      },
+    ),
+    route(routes.transitionReceipt, async ({ params }) => {
+      const { number } = recordAt(params);
+      const state = await stateProof(tableKeys.transition(unhex(params.address)!, number));
+      const { value } = stateProofCodec.decode(state);
+      // Proofs come from the state on disk, which can be a block behind.
+      if (value === null || transitionCodec.decode(value).number !== number)
+        throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the record' });
+      return bytesResponse(issueTransitionReceipt(state), cborType);
+    }),
+    route(routes.transitionCost, ({ params: { address, number } }) =>
+      json(
+        node.transitionCost(unhex(address)!, number) ??
+          unknown(`no cost on record for transition ${number}`),
+      ),
+    ),
+    route(routes.transitionBatch, async ({ params, request }) => {
+      const { cid } = recordAt(params).batch ?? unknown(`no batch in transition ${params.number}`);
+      const bytes = await reader.blob(unhex(params.address)!, cid, request.signal);
+      return bytesResponse(bytes, bytesType);
+    }),
+    route(routes.transitionRefusals, async ({ params, request }) => {
+      const { refusals } = recordAt(params);
+      const bytes = await reader.blob(unhex(params.address)!, refusals, request.signal);
+      return bytesResponse(bytes, bytesType);
+    }),
+  ];
+}
+
+/** Milliseconds to wait for an order that is in no block. Its writer may then have to bid again. */
+const arrivalMsMax = 3_000;
+
+function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+  const awaitEnd = orderWaiter(node);
+  const orderAt = ({ address, writer, tag }: ParamsOf<typeof routes.orderReceipt>) => {
+    const order = { table: unhex(address)!, writer: unhex(writer)!, tag: BigInt(tag) };
+    const read = () =>
+      orderStore(new StateCursor(node.state().final.map), order.table).order(order).get();
+    return { order, read };
+  };
+  return [
+    route(routes.orderReceipt, async ({ params, query: { waitMs }, request: { signal } }) => {
+      const { order, read } = orderAt(params);
+      let entry = read();
+      const arrivalMs = entry === null ? Math.min(waitMs, arrivalMsMax) : 0;
+      if (entry === null) entry = await awaitEnd(order, arrivalMs, signal).then(read);
+      if (entry?.kind === 'waiting')
+        entry = await awaitEnd(order, waitMs - arrivalMs, signal).then(read);
+      if (entry === null) unknown(`no order with the tag ${order.tag}`);
+      if (entry.kind === 'waiting') return new Response(null, { status: 204 });
+      const state = await stateProof(orderKeys.order(order.table, order));
+      const { value } = stateProofCodec.decode(state);
+      if (value === null || orderEntryCodec.decode(value).kind !== 'ended')
+        throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the outcome' });
+      return bytesResponse(issueOrderReceipt(state), cborType);
+    }),
+    route(routes.orderRefusals, async ({ params, request: { signal } }) => {
+      const { order, read } = orderAt(params);
+      const entry = read();
+      if (entry?.kind !== 'ended') unknown(`no outcome of an order with the tag ${order.tag}`);
+      return bytesResponse(
+        await reader.blob(order.table, entry.record.refusals, signal),
+        bytesType,
+      );
+    }),
+  ];
+}
+
+function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
+  return route(
+    routes.tableRow,
+    async ({ params: { address }, query: { key, proof }, request: { signal } }) => {
+      const { table, head: latest } = tableAt(node, address);
+      const freshness = finalFreshness(node);
+      const state = proof === 'true' ? await stateProof(tableKeys.head(table)) : null;
+      // The page must belong to the proved head, even if a later head is final by now.
+      const head = state === null ? latest : headIn(state);
+      if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+      const { pages, find } = await reader.list(table, head.root, signal);
+      const index = find(pathOf(key));
+      const lines = await reader.page(table, pages[index]!, signal);
+      if (state !== null)
+        return bytesResponse(issueRowProof({ state, key, pages, index, lines }), cborType);
+      const value = parseJson(rowInPage(lines, key) ?? 'null');
+      return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
+    },
+  );
+}
+
+function headIn(state: Uint8Array): TableHead {
+  const { value } = stateProofCodec.decode(state);
+  if (value === null) throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the table' });
+  return tableHeadCodec.decode(value);
+}
+
+/** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
+const comparisonMsMax = 2_000;
+
+function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+  /** Adds the likely reason to the error for a missing part of an earlier version. */
+  const explain =
+    ({ address, version }: ParamsOf<typeof routes.tablePages>) =>
+    (error: unknown): never => {
+      if (!(error instanceof ApiServerError) || error.detail.code !== 'API_TABLE_UNAVAILABLE')
+        throw error;
+      const { head, header, retention } = tableAt(node, address);
+      if (version === head.version) throw error;
+      const known = retention();
+      const note = known
+        ? retentionText(known, header.timeMs)
+        : 'holders keep earlier versions for a day, or less if they run out of space';
+      throw new ApiServerError({ ...error.detail, note });
+    };
+  const listOf = async (
+    { address, version }: ParamsOf<typeof routes.tablePages>,
+    signal: AbortSignal,
+  ) => {
+    const { store, table, head } = tableAt(node, address);
+    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
+    return reader.list(table, root, signal).catch(explain({ address, version }));
+  };
+  return [
+    route(routes.tablePageList, async ({ params, request }) =>
+      bytesResponse((await listOf(params, request.signal)).bytes, cborType),
+    ),
+    route(
+      routes.tablePages,
+      async ({ params, query: { cursor = 0, limit }, request: { signal } }) => {
+        const { pages } = await listOf(params, signal);
+        const soon = AbortSignal.any([signal, AbortSignal.timeout(comparisonMsMax)]);
+        const before = await listOf({ ...params, version: params.version - 1 }, soon).then(
+          (list) => new Map(list.pages.map(({ prefix, cid }) => [prefix, hex(cid)])),
+          (error: unknown) => {
+            if (error instanceof ApiServerError) return null;
+            throw error;
+          },
+        );
+        const data = pages.slice(cursor, cursor + limit).map(
+          (page, at): TablePageView => ({
+            index: cursor + at,
+            ...page,
+            cid: cidView(page.cid),
+            changed: before && before.get(page.prefix) !== hex(page.cid),
+          }),
+        );
+        return json({ data, next: cursor + limit < pages.length ? `${cursor + limit}` : null });
+      },
+    ),
+    route(routes.tablePage, async ({ params, request: { signal } }) => {
+      const { pages } = await listOf(params, signal);
+      const page = pages[params.index] ?? unknown(`no page ${params.index}`);
+      const bytes = await reader.page(unhex(params.address)!, page, signal).catch(explain(params));
+      return bytesResponse(bytes, bytesType);
+    }),
+  ];
+}
+
+/** Maximum concurrent restore requests. Each buffers its whole body. */
+const restoreCountMax = { lists: 2, pages: 16 };
+
+function restoreRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+  const listSlots = places(restoreCountMax.lists, 'uploads of lists');
+  const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
+  const versionAt = ({ address, version }: ParamsOf<typeof routes.restoreTableList>) => {
+    const { store, table, head } = tableAt(node, address);
+    if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
+    return { table, root };
+  };
+  return [
+    route(routes.restoreTableList, ({ params, body, request: { signal } }) =>
+      listSlots(async () => {
+        const { table, root } = versionAt(params);
+        const offered = { cid: root, prefix: null, bytes: await body() };
+        return json({ state: await node.tables.offer(table, offered, signal) });
+      }),
+    ),
+    route(routes.restoreTablePage, ({ params, body, request: { signal } }) =>
+      pageSlots(async () => {
+        const bytes = await body();
+        const { table, root } = versionAt(params);
+        const { pages } = await reader.list(table, root, signal);
+        const { cid, prefix, rows } = pages[params.index] ?? unknown(`no page ${params.index}`);
+        if (rows === 0) return json({ state: 'available' });
+        return json({ state: await node.tables.offer(table, { cid, prefix, bytes }, signal) });
+      }),
+    ),
+  ];
+}

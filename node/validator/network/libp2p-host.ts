@@ -1,0 +1,132 @@
+/** Builds the libp2p host, with limits on every queue and count. */
+
+import { gossipsub } from '@chainsafe/libp2p-gossipsub';
+import { identify } from '@libp2p/identify';
+import type { PeerId, PrivateKey } from '@libp2p/interface';
+import type { KadDHTComponents } from '@libp2p/kad-dht';
+import { noise } from '@libp2p/noise';
+import { ping } from '@libp2p/ping';
+import { tcp } from '@libp2p/tcp';
+import { yamux } from '@libp2p/yamux';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import { createLibp2p } from 'libp2p';
+import { protocolName } from '../../../protocol/params.ts';
+import { type GateParts, withGate } from './closed.ts';
+import { type Discovery, discovery } from './discovery.ts';
+import type { BanList } from './expiring-peer-list.ts';
+import { gossipOptions } from './gossip.ts';
+import {
+  connectionCountMax,
+  dialMsMax,
+  gossipQueueBytesMax,
+  handshakeCountMax,
+  handshakesPerSecondMax,
+  inboundStreamCountMax,
+  loopbackHandshakesPerSecondMax,
+  type NetworkNames,
+  streamProtocols,
+} from './limits.ts';
+import { withSodiumCipher } from './noise-cipher.ts';
+import { batching, thrifty } from './packets.ts';
+
+/**
+ * Maximum number of streams on one connection: our protocols in both directions, gossip, identify,
+ * and a reserve.
+ */
+const muxedStreamCountMax = inboundStreamCountMax * streamProtocols.length + 32;
+
+/** A host that has not been started. */
+export type Host = Awaited<ReturnType<typeof createHost>>['host'];
+
+/** The parts that a host needs. */
+export type HostParts = {
+  readonly names: NetworkNames;
+  readonly bans: BanList;
+  /** Whether it finds peers through connected ones. */
+  readonly discover: boolean;
+  /** Multiaddrs to advertise instead of the listen addresses. If empty, those are advertised. */
+  readonly announce?: readonly string[];
+  /** Set in a closed network. */
+  readonly closed?: GateParts | undefined;
+};
+
+/**
+ * @param listen - Multiaddrs to listen on; empty for a host that only dials.
+ * @returns The host, and its peer discovery; null if it is disabled.
+ */
+export async function createHost(
+  privateKey: PrivateKey,
+  listen: readonly string[],
+  { names, bans, discover, announce = [], closed }: HostParts,
+) {
+  const isLocal = listen.every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
+  const isBanned = (peer: PeerId): boolean => bans.has(peer.toString());
+  let found: Discovery | null = null;
+  const services = { identify: identify(), pubsub: gossipsub(gossipOptions(names)) };
+  // The search pings the peers that it asks.
+  const finding = {
+    ping: ping({ protocolPrefix: names.ping }),
+    discovery: (components: KadDHTComponents) => {
+      found = discovery(names)(components);
+      return found;
+    },
+  };
+  const encrypter = batching(withSodiumCipher(noise()));
+  const host = await createLibp2p({
+    start: false,
+    privateKey,
+    nodeInfo: { name: protocolName, version: '1', userAgent: protocolName },
+    addresses: { listen: [...listen], announce: [...announce] },
+    transports: [tcp({ maxConnections: connectionCountMax + handshakeCountMax })],
+    connectionEncrypters: [closed === undefined ? encrypter : withGate(encrypter, closed)],
+    streamMuxers: [
+      thrifty(
+        yamux({
+          maxInboundStreams: muxedStreamCountMax,
+          maxOutboundStreams: muxedStreamCountMax,
+          // A dialling peer may send requests before we are ready; by default the eleventh stream
+          // would close the connection.
+          maxEarlyStreams: muxedStreamCountMax,
+          streamOptions: { maxWriteBufferLength: gossipQueueBytesMax + 65_536 },
+        }),
+      ),
+    ],
+    connectionManager: {
+      maxConnections: connectionCountMax,
+      maxIncomingPendingConnections: handshakeCountMax,
+      // Hosts on one machine share an address and start at the same time.
+      inboundConnectionThreshold: isLocal ? loopbackHandshakesPerSecondMax : handshakesPerSecondMax,
+      dialTimeout: dialMsMax,
+      addressDialTimeout: dialMsMax,
+      inboundUpgradeTimeout: dialMsMax,
+    },
+    // It closes a connection whose ping is late, even while data arrives. `line.ts` replaces it.
+    connectionMonitor: { enabled: false },
+    connectionGater: {
+      denyDialMultiaddr: () => false,
+      denyDialPeer: isBanned,
+      // If an address without a peer id was dialled, the id becomes known here.
+      denyOutboundEncryptedConnection: isBanned,
+      denyInboundEncryptedConnection: isBanned,
+    },
+    services: (discover ? { ...services, ...finding } : services) as typeof services,
+  });
+  return { host, discovery: found as Discovery | null };
+}
+
+/** The addresses that a host actually listens on, with its peer id, regardless of what it announces. */
+export function listeningOf(host: Host): readonly string[] {
+  const { components } = host as unknown as {
+    components: { transportManager: { getAddrs: () => readonly Multiaddr[] } };
+  };
+  return components.transportManager.getAddrs().map((address) => `${address}/p2p/${host.peerId}`);
+}
+
+/** Stops a host, including a timer that the library would leave running. */
+export async function stopHost(host: Host): Promise<void> {
+  await host.stop();
+  const { components } = host as unknown as {
+    components?: { addressManager?: { _updatePeerStoreAddresses?: { stop?: () => void } } };
+  };
+  components?.addressManager?._updatePeerStoreAddresses?.stop?.();
+}

@@ -1,0 +1,249 @@
+/** The limits of the network layer, with their units, and the names of topics and protocols. */
+import { assert, mark } from '../../../protocol/assert.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import {
+  blobBlockBytes,
+  digestBytes,
+  gossipBytesMax,
+  protocolName,
+} from '../../../protocol/params.ts';
+import type { StreamProtocol, Topic } from '../../base/interfaces.ts';
+import type { NetworkError } from './error.ts';
+
+/** Bytes of the tick at the start of every gossip message. */
+export const tickBytes = 8;
+/** Length of a tick in milliseconds: the same payload can be published again in another tick. */
+export const repeatMs = 1_000;
+/** Milliseconds within which the same payload is relayed only once, whatever its tick. */
+export const repeatHoldMs = 500;
+/** Maximum number of relayed payloads that are remembered; the oldest are dropped first. */
+export const repeatCountMax = 65_536;
+/** Milliseconds for which a message id is remembered. */
+export const seenMs = 30_000;
+
+/** Number of heartbeats (one second each) for which a message is announced to other peers. */
+export const lazyHeartbeatCount = 2;
+/** Minimum size of a message for which peers are told not to send it again. */
+export const unwantedBytesMin = 4_096;
+/** Maximum size of a gossip frame, which can contain several requested messages. */
+export const gossipFrameBytesMax = 2 * 1024 * 1024;
+/** Maximum size of the requested messages in one frame; the rest of the frame needs space too. */
+export const gossipAnswerBytesMax = 1024 * 1024;
+/** Maximum number of bytes that wait for a peer's gossip stream before it is closed. */
+export const gossipQueueBytesMax = 8 * 1024 * 1024;
+
+/**
+ * Maximum number of bytes that are collected in one turn of the event loop before they are sent.
+ */
+export const batchBytesMax = 64 * 1024;
+/**
+ * Maximum flow control credit that is held back, and number of streams for which this is tracked.
+ */
+export const heldCreditBytesMax = 64 * 1024;
+export const heldCreditCountMax = 4_096;
+
+/** Bytes of one request, and of one response. */
+export const requestBytesMax = 64 * 1024;
+export const responseBytesMax = 8 * 1024 * 1024;
+/** Maximum length of the reason for a refused request. */
+export const reasonBytesMax = 256;
+/** Maximum number of streams of one protocol with a peer, inbound and outbound. */
+export const inboundStreamCountMax = 32;
+export const outboundStreamCountMax = 16;
+/** Maximum number of requests that wait for a stream to one peer. */
+export const waitingCountMax = 256;
+/** Maximum number of answers in progress, for one peer and for all. */
+export const answerCountPerPeerMax = 8;
+export const answerCountMax = 64;
+/** Deadlines in milliseconds: for receiving a request, and for computing its answer. */
+export const requestReadMsMax = 10_000;
+export const answerMsMax = 30_000;
+/** Requests on the stream `attest` have more slots, because they are small, and wait for their turn in them. */
+export const attestAnswerCountMax = 512;
+/** Milliseconds after which a response that makes no progress is abandoned. */
+export const responderSilenceMs = 10_000;
+/** A slower transfer counts as silent. */
+export const transferBytesPerMsMin = 1;
+/** The deadline for a response while other requests wait for its slot: a base, plus a time per byte. */
+export const responseBaseMs = 5_000;
+export const responseBytesPerMsMin = 256;
+/** A response of at most this size is sent at once, ahead of bulk data. */
+export const unpacedBytesMax = 2_048;
+/** Milliseconds that an unused stream is kept open, by the client and by the server. */
+export const idleAskerMs = 30_000;
+export const idleAnswererMs = 60_000;
+
+/**
+ * Maximum number of connections, of handshakes in progress, and of new ones per second from one
+ * remote host.
+ */
+export const connectionCountMax = 256;
+export const handshakeCountMax = 100;
+export const handshakesPerSecondMax = 20;
+export const loopbackHandshakesPerSecondMax = 1_000;
+/** Maximum number of addresses that are redialled forever. */
+export const knownPeerCountMax = 1_024;
+/** Milliseconds: timeout of one dial, first delay after a failure, maximum delay. */
+export const dialMsMax = 5_000;
+export const redialMsMin = 250;
+export const redialMsMax = 15_000;
+/**
+ * Milliseconds before a peer of another network is disconnected, so that it can learn the reason.
+ */
+export const strangerMs = 500;
+/** Milliseconds that the peer with the smaller id waits for the other one to dial. */
+export const politeMs = 400;
+
+/** Discovered peers: maximum number, and maximum number of addresses of each. */
+export const foundPeerCountMax = 128;
+export const foundAddressCountMax = 8;
+/** Number of connections at which no more discovered peers are dialed. */
+export const wantedPeerCountMax = 32;
+/**
+ * Milliseconds after which an unreachable discovered peer is dropped, and the maximum delay between
+ * dials.
+ */
+export const foundMsMax = 600_000;
+export const foundRedialMsMax = 60_000;
+/** The same delay as `politeMs` for discovered peers: the other one may not know us yet. */
+export const foundPoliteMs = 1_500;
+/**
+ * Milliseconds: delay from a new connection to a search, steady-state interval between searches, and
+ * timeout of one search.
+ */
+export const searchSoonMs = 400;
+export const searchMs = 30_000;
+export const searchMsMax = 10_000;
+/** Factor by which the pause between two searches grows. */
+export const searchPauseFactor = 4;
+/** Maximum number of peers in one answer of a search, and of bytes in all answers on a stream. */
+export const namedPeerCountMax = 20;
+export const searchBytesMax = 64 * 1024;
+/** Maximum number of peers of other networks that are remembered. */
+export const strangerCountMax = 64;
+
+/**
+ * Milliseconds between two checks of the watchdog, and number of consecutive failures before it
+ * acts.
+ */
+export const watchMs = 1_000;
+export const watchMissCountMax = 2;
+/** Milliseconds that a new connection has to open its gossip streams. */
+export const watchGraceMs = 5_000;
+/** Duration of a ban in milliseconds, and maximum number of banned peers. */
+export const banMs = 60_000;
+export const banCountMax = 4_096;
+
+assert(repeatHoldMs < repeatMs, 'what is published each tick is passed on each tick');
+assert(gossipFrameBytesMax > 16 * (gossipBytesMax + tickBytes), 'a frame holds several messages');
+assert(gossipQueueBytesMax > gossipFrameBytesMax, 'a whole frame may wait');
+assert(gossipAnswerBytesMax <= gossipFrameBytesMax / 2, 'ids of messages have room beside them');
+assert(responseBytesMax > blobBlockBytes + 1_024, 'a response holds a block');
+assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request meets a closed door');
+
+// The names of topics and stream protocols, which include the network's id, so that networks never
+// mix.
+
+export const topics: readonly Topic[] = [
+  'jobs',
+  'proposals',
+  'votes',
+  'statements',
+  'rules',
+  'presence',
+];
+export const streamProtocols: readonly StreamProtocol[] = [
+  'sync',
+  'blob',
+  'places',
+  'address',
+  'names',
+  'snapshot',
+  'forget',
+  'attest',
+];
+
+/** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */
+const prefixBytes = 8;
+
+/** The names of the topics and stream protocols of one network. */
+export type NetworkNames = {
+  readonly topic: (topic: Topic) => string;
+  readonly protocol: (protocol: StreamProtocol) => string;
+  /** The topic for a name, or null for an unknown name. */
+  readonly topicOf: (name: string) => Topic | null;
+  /** The protocol for peer discovery. */
+  readonly discovery: string;
+  /** The prefix of its ping protocol, without slashes at the ends. */
+  readonly ping: string;
+  /** Why a peer with these protocols does not belong to our network; null if it does. */
+  readonly strangerReason: (protocols: readonly string[]) => string | null;
+};
+
+/** The sync protocol of a node of any network and version: version, network prefix. */
+const syncName = /^\/anwansi\/(\d{1,9})\/([0-9a-f]{16})\/sync$/;
+const ourVersion = protocolName.slice(protocolName.indexOf('/') + 1);
+
+/** The names for a 32-byte network id. @see spec/protocol/network.md W1, W2 */
+export function networkNames(network: Uint8Array): NetworkNames {
+  assert(network.length === digestBytes, 'a network is named by a digest');
+  const prefix = hex(network.subarray(0, prefixBytes));
+  const root = `/${protocolName}/${prefix}`;
+  const topic = (word: Topic): string => `${root}/${word}`;
+  const byName = new Map(topics.map((word) => [topic(word), word]));
+  const protocol = (word: StreamProtocol): string => {
+    mark('W2');
+    return `${root}/${word}`;
+  };
+  mark('W1');
+  return {
+    topic,
+    protocol,
+    topicOf: (name) => byName.get(name) ?? null,
+    discovery: `${root}/kad`,
+    ping: root.slice(1),
+    strangerReason: (protocols) =>
+      protocols.includes(`${root}/sync`) ? null : strangerReason(prefix, protocols),
+  };
+}
+
+/** @see spec/protocol/network.md W19 */
+function strangerReason(prefix: string, protocols: readonly string[]): string {
+  for (const protocol of protocols) {
+    const [, version, other] = syncName.exec(protocol) ?? [];
+    if (version === undefined || other === undefined) continue;
+    if (version !== ourVersion)
+      return `it speaks version ${version} of the protocol, but this node speaks version ${ourVersion}`;
+    return `it belongs to another network: its genesis begins with ${other}, ours with ${prefix}`;
+  }
+  return 'it is not an Anwansi node: it speaks none of our protocols';
+}
+
+/** Begins the reason of a refusal at the gate, because libp2p passes on only an error's message. */
+export const closedPrefix = 'closed network: ';
+export const notClosedReason = 'it is not closed; its operator must start it with --closed';
+export const closedReason = 'it runs a closed network; members and guests must start with --closed';
+
+// The events of a network.
+
+/** Events for logs and metrics. Peers are peer ids as text. */
+export type NetworkEvent =
+  | { readonly kind: 'listening'; readonly addresses: readonly string[] }
+  | { readonly kind: 'connected' | 'disconnected'; readonly peer: string }
+  | { readonly kind: 'unreachable'; readonly address: string; readonly reason: string }
+  | { readonly kind: 'stranger'; readonly peer: string; readonly reason: string }
+  | { readonly kind: 'banned'; readonly peer: string; readonly score: number }
+  | { readonly kind: 'zombie'; readonly peer: string }
+  | {
+      readonly kind: 'judged';
+      readonly topic: Topic | 'direct';
+      readonly peer: string;
+      readonly verdict: 'ignore' | 'reject';
+      readonly code: string;
+    }
+  | { readonly kind: 'error'; readonly error: NetworkError };
+
+export type NetworkLog = (event: NetworkEvent) => void;
+
+/** A wanted peer that is not connected: its address, and the current reason. */
+export type Unreachable = { readonly address: string; readonly reason: string };

@@ -1,0 +1,164 @@
+/** Measures one connection: its round trip, its rate, and whether data is arriving. */
+import type { Connection } from '@libp2p/interface';
+import { mark } from '../../../protocol/assert.ts';
+import { wait } from '../../base/async.ts';
+import type { PeerLine } from '../../base/interfaces.ts';
+import { createPacer, type Pacer } from './pacer.ts';
+
+/** Numbers of checks without incoming data before a ping is sent, and before the connection is closed. */
+const quietCheckCount = 3;
+export const silentCheckCountMax = 15;
+/** A peer with a shorter round trip is on the same local network. */
+const nearMsMax = 10;
+/** A large job delays many echoes, so a peer is distant only if this many in a row are late. */
+export const recentPingCount = 30;
+/** The checks from one ping to the next, while the recent echoes leave no doubt about the distance. */
+export const restCheckCount = 5;
+const probeMsMax = 3_000;
+const probeSampleMs = 10;
+
+/** Yamux counts its own pings and streams from 0, so it never reaches these ids. */
+const ownIdMin = 2 ** 31;
+const yamuxHeaderBytes = 12;
+
+type Decoding = { readonly decoder: { readonly buffer: { readonly byteLength: number } } };
+
+/** The private parts of Yamux that we use. It offers only one ping at a time, and hides partial frames. */
+type YamuxInternals = Decoding & {
+  readonly maConn: Decoding & EventTarget;
+  readonly send: (frame: Uint8Array) => void;
+  readonly sendPing: (id: number) => void;
+  handlePingResponse: (id: number) => void;
+};
+
+export type ConnectionLine = PeerLine & {
+  readonly pacer: Pacer;
+  readonly countResponse: (bytes: number) => void;
+  /** Closes the connection if it is silent. Time is counted in calls, so a pause of ours does no harm. */
+  readonly check: () => void;
+};
+
+const lines = new WeakMap<Connection, ConnectionLine>();
+
+export function lineOf(connection: Connection): ConnectionLine {
+  if (!lines.has(connection)) lines.set(connection, createLine(connection));
+  return lines.get(connection)!;
+}
+
+function createLine(connection: Connection): ConnectionLine {
+  const { muxer } = connection as unknown as { readonly muxer: YamuxInternals };
+  const ping = createPing(muxer);
+  const pacer = createPacer(ping);
+  // An older node sends frames so large that one can take many seconds.
+  const partialBytes = (): number =>
+    muxer.decoder.buffer.byteLength + muxer.maConn.decoder.buffer.byteLength;
+  let responseBytes = 0;
+  let checkedPartialBytes = 0;
+  let silentChecks = 0;
+  const distance = watchDistance(ping);
+  muxer.maConn.addEventListener('message', () => {
+    silentChecks = 0;
+  });
+
+  const check = (): void => {
+    silentChecks = partialBytes() === checkedPartialBytes ? silentChecks + 1 : 0;
+    checkedPartialBytes = partialBytes();
+    if (silentChecks > silentCheckCountMax) {
+      mark('W103');
+      connection.abort(new Error('the peer is silent'));
+    } else distance.check(silentChecks === quietCheckCount);
+  };
+  return {
+    pacer,
+    check,
+    countResponse: (bytes) => {
+      responseBytes += bytes;
+    },
+    receivedBytes: () => responseBytes + partialBytes(),
+    isDistant: distance.isDistant,
+    bytesPerMs: pacer.bytesPerMs,
+    probe: (bytesMax) => probe(pacer, (bytes) => muxer.send(padding(bytes)), bytesMax),
+  };
+}
+
+/** Resolves to the round trip in milliseconds. It stays pending if the connection closes. */
+type Ping = () => Promise<number>;
+
+type Distance = Pick<PeerLine, 'isDistant'> & { readonly check: (mustPing: boolean) => void };
+
+/** Follows the round trip, which can change while a connection is open. */
+export function watchDistance(ping: Ping): Distance {
+  let echoes = 0;
+  let lateInRow = 0;
+  let checks = 0;
+  let pings = 0;
+  return {
+    isDistant: () => lateInRow > 0 && lateInRow >= Math.min(echoes, recentPingCount),
+    check: (mustPing) => {
+      const isOpen = echoes === 0 || (lateInRow > 0 && lateInRow < recentPingCount);
+      if (++checks < restCheckCount && !isOpen && !mustPing) return;
+      // Each ping is remembered until its echo, which a hostile peer never sends.
+      if (pings - echoes >= recentPingCount) return;
+      checks = 0;
+      pings += 1;
+      void ping().then((tookMs) => {
+        echoes += 1;
+        lateInRow = tookMs > nearMsMax ? lateInRow + 1 : 0;
+      });
+    },
+  };
+}
+
+function createPing(muxer: YamuxInternals): Ping {
+  const waiting = new Map<number, () => void>();
+  const handleOther = muxer.handlePingResponse.bind(muxer);
+  muxer.handlePingResponse = (id) => (waiting.get(id >>> 0) ?? handleOther)(id);
+  let count = 0;
+  return () =>
+    new Promise((resolve) => {
+      const id = ownIdMin + (count++ % ownIdMin);
+      const sentMs = performance.now();
+      waiting.set(id, () => {
+        waiting.delete(id);
+        resolve(performance.now() - sentMs);
+      });
+      try {
+        muxer.sendPing(id);
+      } catch {
+        // The connection has closed, which its streams report.
+      }
+    });
+}
+
+/** A data frame for a stream that does not exist, which the peer discards. */
+function padding(bytes: number): Uint8Array {
+  const frame = Buffer.alloc(yamuxHeaderBytes + bytes);
+  frame.writeUInt32BE(ownIdMin, 4);
+  frame.writeUInt32BE(bytes, 8);
+  return frame;
+}
+
+/** Fills the line, and returns its rate in the second half of that time, when the window has grown. */
+async function probe(
+  pacer: Pacer,
+  write: (bytes: number) => void,
+  bytesMax: number,
+): Promise<number> {
+  const sample = () => ({ ms: performance.now(), bytes: pacer.confirmedBytes() });
+  const first = sample();
+  const samples = [first];
+  const over = new AbortController();
+  const fill = async (): Promise<void> => {
+    for (let left = bytesMax; left > 0; ) left -= await pacer.send(left, write, over.signal);
+  };
+  fill().catch(() => undefined);
+  let last = first;
+  while (last.ms - first.ms < probeMsMax && last.bytes - first.bytes < bytesMax) {
+    await wait(probeSampleMs);
+    last = sample();
+    samples.push(last);
+  }
+  over.abort();
+  const middle = samples[Math.floor((samples.length - 1) / 2)]!;
+  return (last.bytes - middle.bytes) / (last.ms - middle.ms);
+}

@@ -1,0 +1,173 @@
+/** Sets up the gate of a closed network, and shows the operator whom the other members serve. */
+import { readFile } from 'node:fs/promises';
+import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
+import type { Finding, Peer } from '../../api-schema/schemas.ts';
+import { writeWhole } from '../../base/files.ts';
+import type { Network } from '../../base/interfaces.ts';
+import type { OperatorPaths } from '../../base/paths.ts';
+import { isMissing } from '../../base/system-error.ts';
+import type { NetworkGate } from '../network/closed.ts';
+import { notClosedReason } from '../network/limits.ts';
+import type { KnownPeer } from '../network/network.ts';
+import { isRoute, relayOf, targetOf } from '../network/route.ts';
+import { peerKeys } from '../network/seat-peers.ts';
+import {
+  createMembership,
+  type KeySuccession,
+  type Membership,
+  type RefusedKey,
+} from '../runtime/members.ts';
+import type { Config } from './config.ts';
+import { OperatorError } from './error.ts';
+import type { GenesisFile } from './genesis.ts';
+import type { Log } from './log.ts';
+import { readNodeTrust } from './trust-renewal.ts';
+
+/** Null for an open network. @throws OperatorError CONFIG_VALUE for a setting that would protect nothing */
+export async function membershipOf(
+  {
+    config,
+    paths,
+    log,
+  }: { readonly config: Config; readonly paths: OperatorPaths; readonly log: Log },
+  { genesis, network, closed }: GenesisFile,
+  keys: SeatKeys | null,
+): Promise<Membership | null> {
+  const { guests, refuse } = config.network;
+  const unusable = (key: string, reason: string): OperatorError =>
+    new OperatorError({ code: 'CONFIG_VALUE', key, origin: 'settings', reason });
+  if (closed === null) {
+    if (guests.length + refuse.length === 0) return null;
+    const key = guests.length > 0 ? 'network.guests' : 'network.refuse';
+    throw unusable(key, 'anyone can connect to this network; close it with --closed');
+  }
+  if (config.api.open_to_read)
+    throw unusable('api.open_to_read', 'a closed network always needs a token');
+  const trust = await readNodeTrust(paths.trust, genesis);
+  const isOurs = trust.kind === 'checkpoint' && sameBytes(trust.network, network);
+  const trusted = isOurs ? trust.renewed?.changes.at(-1) : undefined;
+  const saved = await readFile(paths.refused, 'utf8').catch((error: unknown) =>
+    isMissing(error) ? '' : Promise.reject(error),
+  );
+  const successions = [...saved.matchAll(/(\w{64}) (\w{64})/g)].map(
+    ([, before, after]) => [before!, after!] as const,
+  );
+  let saving = Promise.resolve();
+  const saveSuccessions = (all: readonly KeySuccession[]): void => {
+    saving = saving
+      .then(() => writeWhole(paths.refused, all.map((pair) => `${pair.join(' ')}\n`).join('')))
+      .catch((reason: unknown) =>
+        log.error({ reason }, 'the new key of a refused seat was not saved'),
+      );
+  };
+  return createMembership({ keys, genesis, guests, refuse, trusted, successions, saveSuccessions });
+}
+
+const askMs = 2_000;
+
+export type ServedPeers = {
+  /** Adds the peers that only other nodes are connected to, as those nodes report them. */
+  readonly addTo: (known: readonly KnownPeer[]) => readonly KnownPeer[];
+  readonly stop: () => void;
+};
+
+export function watchServedPeers(
+  relayed: Network,
+  rules: LedgerRules,
+  gate: NetworkGate,
+): ServedPeers {
+  const keysOf = peerKeys({ ...relayed, peers: () => relayed.peers().filter(isRoute) }, rules);
+  let keys: ReadonlyMap<string, Hex | null> = new Map();
+  const timer = setInterval(async () => {
+    keys = await keysOf(askMs);
+  }, askMs).unref();
+  const addTo: ServedPeers['addTo'] = (known) => {
+    const peers = new Map(known.map((peer) => [peer.id ?? peer.addresses.join(), peer]));
+    for (const [id, routes] of Map.groupBy(keys.keys(), targetOf)) {
+      const seen = peers.get(id) ?? {
+        id,
+        addresses: [],
+        connected: false,
+        reason: 'not dialed',
+        score: 0,
+      };
+      if (seen.connected) continue;
+      const key = routes.map((route) => keys.get(route)).find(Boolean) ?? null;
+      const role = seen.role === 'refused' ? seen.role : gate.roleOf(id, key);
+      peers.set(id, {
+        ...seen,
+        key,
+        role: role === 'stranger' ? 'guest' : role,
+        servedBy: routes.map(relayOf),
+      });
+    }
+    return [...peers.values()];
+  };
+  return { addTo, stop: () => clearInterval(timer) };
+}
+
+/** The health findings of a closed network: one for all peers, and one for each that needs a look. */
+export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
+  const count = (...roles: readonly Peer['role'][]): number =>
+    peers.filter(({ role }) => roles.includes(role)).length;
+  const nameOf = (id: string): string => {
+    const key = peers.find((peer) => peer.id === id)?.key;
+    return key ? `the member ${key.slice(0, 12)}` : id;
+  };
+  const fine = {
+    state: 'ok',
+    consequence: 'Members and guests can read all data.',
+    remedy: 'Nothing to do.',
+  } as const;
+  const findingsOf = ({ id, role, reason, addresses, servedBy = [] }: Peer): readonly Finding[] => {
+    const hosts = servedBy.map(nameOf).join(' and ');
+    if (role === 'guest')
+      return [{ ...fine, name: 'guest', cause: `${id} is a guest of ${hosts || 'this node'}.` }];
+    if (role === 'refused' && hosts !== '')
+      return [
+        {
+          name: 'refusal',
+          state: 'warning',
+          cause: `This node refuses ${id}, but it is still connected to ${hosts}.`,
+          consequence: 'It can still read all data, also from this node.',
+          remedy: 'Ask those operators to add its key to network.refuse, and to restart.',
+        },
+      ];
+    if (!reason?.includes(notClosedReason)) return [];
+    return [
+      {
+        name: 'open node',
+        state: 'warning',
+        cause: `The node at ${addresses[0]} is not closed.`,
+        consequence: 'It counts as offline, and anyone can read the data that it already has.',
+        remedy: 'Ask its operator to start it once with --closed.',
+      },
+    ];
+  };
+  const cause = `The network is closed. Other members: ${count('member')}; guests: ${count('guest')}; refused: ${count('stranger', 'refused')}.`;
+  return [{ ...fine, name: 'members', cause }, ...peers.flatMap(findingsOf)];
+}
+
+export function refusalFinding({ key, isListed, isMember }: RefusedKey): Finding {
+  const name = 'refused key';
+  if (!isListed)
+    return {
+      name,
+      state: 'warning',
+      cause: `A refused seat has the new key ${key}.`,
+      consequence: 'This node refuses it too, but a node that starts from a snapshot may not.',
+      remedy: 'Add it to network.refuse on all nodes.',
+    };
+  const cause = isMember
+    ? `${key} belongs to a member or its owner.`
+    : `${key} matches no member: it has left, or the key is mistyped.`;
+  return {
+    name,
+    state: 'ok',
+    cause,
+    consequence: 'It cannot connect to this node.',
+    remedy: 'Nothing to do.',
+  };
+}

@@ -1,0 +1,120 @@
+/** Starts the servers that run alongside a node: first its HTTP API, then its metrics. */
+
+import { readFileSync } from 'node:fs';
+import type { Peer } from '../../api-schema/schemas.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { createApi } from '../api/app.ts';
+import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
+import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
+import { startApi } from '../api/server.ts';
+import { readTokenFile } from '../api/token-file.ts';
+import { memberFindings, refusalFinding } from './closed-network.ts';
+import { tokenFileOf } from './config.ts';
+import { freeBytes } from './disk-space.ts';
+import { findingsOf } from './health-checks.ts';
+import { makeKey } from './keys.ts';
+import type { Log } from './log.ts';
+import type { ServerParts, ServerStart } from './start.ts';
+
+const { version } = JSON.parse(
+  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
+) as { version: string };
+const software = `anwansi/${version}`;
+
+// The metrics include counters of the API and share its token, so they start after it.
+const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: string | null }>();
+
+const apiServer: ServerStart = async (parts) => {
+  const { node, network, executor, scratch, config, paths, log, fleet } = parts;
+  const { host, port, allow_remote: allowRemote, allowed_hosts: allowedNames } = config.api;
+  const isClosed = parts.genesis.closed !== null;
+  const file = tokenFileOf(config.api, paths, isClosed);
+  // A data directory that was restored from its keys has no token yet.
+  if (isClosed && file === paths.apiToken) await makeKey(file);
+  const token = file === null ? null : await readTokenFile(file);
+  const peers = (): readonly Peer[] => peersOf(network);
+  // Rate-limited, so that refused requests cannot fill the log.
+  const logEvent = boundedLog((event) => logAnswer(log, event));
+  const disk = {
+    name: 'anwansi_disk_free_bytes',
+    help: 'Free space on the disk of the data directory.',
+    read: () => freeBytes(paths.data),
+  };
+  const measures = [disk, ...(fleet?.measures ?? [])];
+  const metrics = createMetrics({ node, software, peers, measures, process: true });
+  measuring.set(parts, { metrics, token });
+  const app = createApi({
+    node,
+    executor,
+    scratch,
+    software,
+    peers,
+    addresses: network.addresses,
+    directory: network.directory,
+    names: network.validatorNames.list,
+    findings: async () => [
+      ...(await findingsOf({ node, peers, directory: paths.data })),
+      ...(isClosed ? memberFindings(peers()) : []),
+      ...(parts.gate?.refusedKeys().map(refusalFinding) ?? []),
+      ...(fleet?.findings() ?? []),
+    ],
+    duties: node.duties,
+    stateProof: node.stateProof,
+    token,
+    tokenFolder: paths.tokens,
+    openToRead: config.api.open_to_read,
+    allowedHosts: isLoopback(host) ? allowedNames : [host, ...allowedNames],
+    log: (event) => {
+      metrics.heard(event);
+      logEvent(event);
+    },
+  });
+  const { address, stop } = await startApi({
+    app,
+    host,
+    port,
+    allowRemote,
+    log: logEvent,
+  });
+  return { name: 'api', address, stop };
+};
+
+const metricsServer: ServerStart = async (parts) => {
+  const { metrics, token } = measuring.get(parts)!;
+  const log = boundedLog((event) => logAnswer(parts.log, event));
+  const app = createMetricsApp(
+    metrics,
+    { token, tokenFolder: parts.paths.tokens, openToLocal: true, allowedHosts: [] },
+    log,
+  );
+  const { port } = parts.config.metrics;
+  const listening = await startApi({ app, host: '127.0.0.1', port, allowRemote: false, log });
+  return {
+    name: 'metrics',
+    address: listening.address,
+    stop: async () => {
+      metrics.stop();
+      await listening.stop();
+    },
+  };
+};
+
+export const servers: readonly ServerStart[] = [apiServer, metricsServer];
+
+function peersOf(network: ServerParts['network']): readonly Peer[] {
+  return network
+    .known()
+    .map((peer) => ({ ...peer, id: peer.id ?? '', addresses: [...peer.addresses] }));
+}
+
+/** Logs refusals and unexpected errors; successes and 404s, which polling causes, only at debug level. */
+function logAnswer(log: Log, event: ApiEvent): void {
+  const facts = { module: 'api', ...event };
+  if (event.kind === 'unexpected') log.error(facts, 'a request failed');
+  else if (
+    event.kind === 'connection-refused' ||
+    (event.kind === 'answered' && event.status >= 400 && event.status !== 404)
+  )
+    log.info(facts, 'refused');
+  else log.debug(facts, event.kind);
+}

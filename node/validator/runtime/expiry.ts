@@ -1,0 +1,49 @@
+/** Keeps recent final states in memory, and issues expiry proofs from them. */
+import { secondOf } from '../../../protocol/ledger/accounts/nonces.ts';
+import type { ChainState } from '../../../protocol/ledger/chain.ts';
+import { isClosed } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import { stateKeys } from '../../../protocol/ledger/state.ts';
+import { historyProofs } from '../../../protocol/receipt/inclusion.ts';
+import {
+  decides,
+  issueExpiryProof,
+  type SecondEnd,
+  type SignedNonce,
+} from '../../../protocol/receipt/state/expiry-proof.ts';
+import { readHistory } from '../storage/history.ts';
+import { type StateProofParts, stateProofOf } from './receipts.ts';
+
+/**
+ * One state per second of chain time is kept, for twice the longest pause of a client at an overloaded
+ * node. The states share all entries that did not change between them.
+ */
+export const secondEndCountMax = 90;
+
+/** A proof, or why the node has none. */
+export type ExpiryAnswer = Uint8Array | 'not-reached' | 'not-kept';
+
+/** @param chains - The previous final chain, followed by the chain after each newly final block. */
+export function keepSecondEnds(ends: SecondEnd[], chains: readonly ChainState[]): void {
+  for (const [at, { header: next }] of chains.slice(1).entries()) {
+    const { header: last, map } = chains[at]!;
+    if (secondOf(last.timeMs) < secondOf(next.timeMs)) ends.push({ last, map, next });
+    if (ends.length > secondEndCountMax) ends.shift();
+  }
+}
+
+export async function expiryProofOf(
+  signed: SignedNonce,
+  ends: readonly SecondEnd[],
+  parts: StateProofParts,
+): Promise<ExpiryAnswer> {
+  const { height, timeMs } = parts.chain.header;
+  if (secondOf(timeMs) <= secondOf(signed.latestMs) || isClosed(parts.chain)) return 'not-reached';
+  const end = ends.find((one) => decides(one, signed.latestMs));
+  if (end === undefined) return 'not-kept';
+  const below = end.next.height < height ? [end.next.height] : [];
+  const proofs = historyProofs(await readHistory(parts.store, height, below), height, below);
+  return issueExpiryProof(signed, end, {
+    anchor: await stateProofOf(stateKeys.epoch(), parts),
+    nextProof: proofs?.get(end.next.height) ?? [],
+  });
+}

@@ -1,0 +1,50 @@
+/** Fetches a job's program for the seat, and checks that the job may run it. */
+import { stat } from 'node:fs/promises';
+import { mark } from '../../../../protocol/assert.ts';
+import { hex } from '../../../../protocol/bytes.ts';
+import type { Job } from '../../../../protocol/job/job.ts';
+import { recent } from '../../../../protocol/lru.ts';
+import { largeProgramBytesMax, programBytesMax } from '../../../../protocol/params.ts';
+import type { Executor } from '../../../base/interfaces.ts';
+import { Abstention } from './supply.ts';
+
+/** Content ids of programs admitted by rewriter 1, cached so that later lanes can skip that task. */
+const admitted = recent<true>(1_024);
+
+type ProgramParts = {
+  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
+  readonly executor: Pick<Executor, 'admit'>;
+};
+
+/**
+ * Returns the program's path. A sandbox runs anything that some rewriter admits, so the job's own terms
+ * are checked here.
+ * @throws Abstention
+ * @see spec/protocol/execution.md F51
+ */
+export async function bringProgram(
+  { program, programBytes, rewriter }: Pick<Job, 'program' | 'programBytes' | 'rewriter'>,
+  { bring, executor }: ProgramParts,
+  signal: AbortSignal,
+  turn: string,
+): Promise<string> {
+  mark('F51');
+  if (programBytes !== undefined) {
+    // Fetch up to the global size limit. Otherwise only the seats that already have the program would
+    // know why they abstain.
+    const path = await bring(program, largeProgramBytesMax);
+    const found = await stat(path).catch(() => null);
+    if (found === null) throw new Abstention('unavailable');
+    if (found.size > programBytes) throw new Abstention('inadmissible');
+    return path;
+  }
+  const path = await bring(program, programBytesMax);
+  if (admitted.get(hex(program)) === true) return path;
+  // A large program may be here for another job. Do not open it for a job that has not paid for it.
+  if (((await stat(path).catch(() => null))?.size ?? 0) > programBytesMax)
+    throw new Abstention('inadmissible');
+  const outcome = await executor.admit?.(path, rewriter, signal, turn);
+  if (outcome?.kind === 'local') throw new Abstention(outcome.class);
+  if (outcome?.kind === 'ok') admitted.set(hex(program), true);
+  return path;
+}

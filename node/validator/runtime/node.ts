@@ -1,0 +1,566 @@
+/**
+ * A running node: a replica of the chain with its disk, its network, and the lanes of its seat.
+ *
+ * `startNode` opens the parts (`resources.ts`), restores the stored state, and starts the parts in
+ * order; `stop` stops them in reverse.
+ *
+ * - The *driver* (`driver.ts`) is the only caller of the protocol core. It applies queued inputs to the
+ *   replica, writes what must survive a crash, then performs the other effects.
+ * - `lanes/` executes the shares of jobs that our seat was drawn for.
+ * - `tables/` computes, stores and serves the pages of tables, and `machines/` runs the turns of
+ *   machines.
+ * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
+ * - `seat-router.ts` carries votes and statements to particular seats in a large network.
+ * - `history.ts` prunes old blocks, and serves and downloads `snapshots/`.
+ * - `job-data.ts` and `forget.ts` delete the data of jobs. `members.ts` admits peers to a closed network.
+ * - `damage.ts` notices damaged data, and fetches damaged blocks again.
+ * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
+ *
+ * `node-interface.ts` defines the interface `AnwansiNode`. `dev-network.ts` runs a development network of
+ * such nodes in one process. A node whose store has failed stops permanently, because it could otherwise
+ * forget its votes.
+ */
+
+import { mark, unreachable } from '../../../protocol/assert.ts';
+import { type Hex, hex, sameBytes } from '../../../protocol/bytes.ts';
+import { LogError } from '../../../protocol/consensus/error.ts';
+import type { Vote } from '../../../protocol/consensus/message.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { jobId } from '../../../protocol/job/job.ts';
+import { type ChainState, genesisChain } from '../../../protocol/ledger/chain.ts';
+import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import type { Seat } from '../../../protocol/ledger/genesis.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { jobLifeMsMax } from '../../../protocol/params.ts';
+import { jobFault, openJobs } from '../../../protocol/replica/block-content.ts';
+import { boot, type Kept } from '../../../protocol/replica/boot.ts';
+import type { Effect } from '../../../protocol/replica/effect.ts';
+import { knownSeats, seatIndex } from '../../../protocol/replica/epoch.ts';
+import { pooledJobCountMax } from '../../../protocol/replica/mempool.ts';
+import { isCollectorSize, presenceLifeMs } from '../../../protocol/replica/presence.ts';
+import type { Stepped } from '../../../protocol/replica/replica.ts';
+import { routeReviewMs } from '../../../protocol/replica/routes.ts';
+import type { ReplicaState } from '../../../protocol/replica/state.ts';
+import { judgeRules, readGossip } from '../../../protocol/replica/validate-gossip.ts';
+import { featuresOf, latestRules, versionAt } from '../../../protocol/versions.ts';
+import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
+import { answerBlob } from '../network/blob-fetch.ts';
+import { judging } from '../network/gossip-judge.ts';
+import { isTableRequest } from '../network/page-requests.ts';
+import { StorageError } from '../storage/error.ts';
+import type { Submission } from '../storage/jobs.ts';
+import {
+  endedChanges,
+  jobLogChanges,
+  orderedChanges,
+  readSubmissionsSince,
+} from '../storage/jobs.ts';
+import { hasVote } from '../storage/records.ts';
+import { readKept, refuseOtherKey } from '../storage/recovery.ts';
+import { prune, pruneStep } from '../storage/retention.ts';
+import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
+import { keepSecondEnds } from './expiry.ts';
+import { answerForget } from './forget.ts';
+import {
+  type GossipInputs,
+  type GossipValidator,
+  judgeByChain,
+  withoutGuestJobs,
+} from './gossip-admission.ts';
+import { installHashes } from './hashes.ts';
+import { endedUseChanges } from './job-data.ts';
+import { type Duties, startDuties } from './lanes/duties.ts';
+import type { AnwansiNode } from './node-interface.ts';
+import { servedBlobs } from './outputs.ts';
+import { nodeApi } from './queries.ts';
+import {
+  laneParts,
+  type NodeOptions,
+  openParts,
+  type Parts,
+  storeDirectoryOf,
+  sweepHost,
+  tell,
+} from './resources.ts';
+import { seatRouter } from './seat-router.ts';
+import { installStaged } from './snapshots/install.ts';
+import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
+import { dutyChanges } from './stats/duty-history.ts';
+import { noteActivity } from './stats/seat-activity.ts';
+import { answerSync, askPeers, type RequestEffect } from './sync.ts';
+
+export type { AnwansiNode, NodeEvent } from './node-interface.ts';
+export { blobDirectoryOf, type NodeOptions } from './resources.ts';
+
+/** Intervals in milliseconds for repeating announcements, requests and votes. */
+const intervals = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
+/** Maximum number of pending jobs that are resubmitted to the pool after each final block. */
+const resubmitCountMax = 64;
+/** Clock skew to tolerate between machines, so that a pending job is not forgotten too early. */
+const clockSkewMs = 24 * 3_600_000;
+
+/**
+ * A final block uses rules that this software does not support, so it cannot follow the chain further.
+ */
+class UnknownRulesError extends ProtocolError<{ code: 'NETWORK_RULES_UNKNOWN'; version: number }> {
+  constructor(version: number) {
+    const message = `this network now has rules ${version}; this software knows 1 to ${latestRules()}`;
+    super({ code: 'NETWORK_RULES_UNKNOWN', version }, message);
+  }
+}
+
+/** Starts a node from its stored state. `stop` closes everything that was opened. */
+export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
+  await installHashes();
+  const parts = await openParts(options);
+  try {
+    return await startParts(parts);
+  } catch (error) {
+    await parts.network.stop();
+    await parts.tables.stop();
+    await parts.tables.close();
+    await parts.store.close();
+    await parts.blobs.close();
+    throw error;
+  }
+}
+
+async function startParts(parts: Parts): Promise<AnwansiNode> {
+  const { options, rules, store, blobs, network, pins } = parts;
+  const genesis = genesisChain(rules);
+  const kept = await readStoredState(parts, genesis);
+  const fleet = options.fleet?.(parts);
+  parts.fleet = fleet;
+  const duties = startDuties({
+    lane: (duty) => fleet?.lane(duty) ?? laneParts(parts, duty),
+    finished: (key, outcome) => {
+      fleet?.finished(key, outcome);
+      driver.take({ kind: 'executed', key, outcome });
+    },
+    failed: (reason) => tell(parts, { kind: 'failed', reason, fatal: false }),
+  });
+  const asking = new Set<Promise<void>>();
+  const track = (work: Promise<void>): void => {
+    const tracked = work
+      .catch((reason: unknown) => tell(parts, { kind: 'failed', reason, fatal: false }))
+      .finally(() => asking.delete(tracked));
+    asking.add(tracked);
+  };
+  const ask: Ask = (question) =>
+    track(request(parts, final, question).then((answer) => void driver.take(answer)));
+  let final = kept.final ?? genesis;
+  const submissions = await restoreParts(parts, final);
+  const certified = kept.finalCertificate?.block ?? null;
+  if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
+    parts.stored = { chain: kept.final, certificate: kept.finalCertificate! };
+  const booted = bootKept(parts, kept);
+  let epoch = booted.state.rules.ledger;
+  parts.clocks = seatClocks(booted.state);
+  const judge = judging(() => judgeRules(driver.state()));
+  const driver: Driver = drive(booted, {
+    store,
+    keeper: createKeeper(kept.final, genesis, (before, effect) => derive(parts, before, effect)),
+    clock: systemClock(),
+    perform: (effect) => {
+      if (effect.kind === 'send') router.send(effect);
+      else perform(parts, duties, ask, effect);
+      // Once our own certificate is sent, that of another seat need not be relayed.
+      if (effect.kind === 'publish' && effect.topic === 'votes') judge.sent(effect.bytes);
+      if (effect.kind === 'notice' && effect.notice.kind === 'rules-unknown')
+        halt(new UnknownRulesError(effect.notice.version));
+      if (effect.kind !== 'finalize') return;
+      const { ledger } = driver.state().rules;
+      if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, driver.state());
+      epoch = ledger;
+      const before = final;
+      final = effect.chain;
+      if (effect.overrun.length === 0)
+        parts.stored = { chain: effect.chain, certificate: effect.certificate };
+      followFinal(parts, driver, before, effect, track);
+    },
+  });
+  const listener = gossipListener(parts, driver, judge, track);
+  const router = seatRouter(network, () => driver.state().rules, listener);
+  parts.tables.start(driver);
+  const served = servedBlobs(parts);
+  const halt = (reason: unknown): void => {
+    if (parts.failure !== null) return;
+    parts.failure = { reason };
+    void driver.stop();
+    void network.stop();
+    tell(parts, { kind: 'failed', reason, fatal: true });
+  };
+  // A node whose store has failed must stop, because it can no longer persist what it sends.
+  driver.failed.catch(halt);
+  try {
+    await network.start({
+      ...listener,
+      received: router.received,
+      answer: (protocol, body, from) => {
+        if (protocol === 'sync')
+          return driver.whenWritten((state) =>
+            answerSync(state, store, body, network.line?.(from)?.bytesPerMs()),
+          );
+        if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
+        if (protocol === 'forget') return answerForget(parts, body);
+        if (protocol === 'attest')
+          return provedSeat(parts, driver, from).then(
+            (seat) => parts.attester?.answer(body, seat) ?? new Uint8Array(),
+          );
+        if (protocol === 'places') return parts.places.answer(body);
+        return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
+      },
+      seatOf: (peer) => provedSeat(parts, driver, peer),
+    });
+    // Fail the start if the first writes cannot be persisted, and report that error first.
+    resumeSubmissions(parts, driver, submissions);
+    await Promise.race([driver.failed, driver.whenWritten(() => undefined)]);
+  } catch (error) {
+    await driver.stop();
+    await duties.stop();
+    throw error;
+  }
+  if (parts.history.catchUp !== null) track(parts.history.catchUp.start(() => final.header));
+  parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
+  parts.jobData.start();
+  const reviews = setInterval(router.review, routeReviewMs).unref();
+  const node = nodeApi(parts, driver, async () => {
+    clearInterval(reviews);
+    await parts.attester?.stop();
+    await parts.history.stop();
+    await parts.damage.stop();
+    await driver.stop();
+    await duties.stop();
+    await fleet?.stop();
+    await parts.programs.stop();
+    await parts.batches.stop();
+    await parts.tables.stop();
+    await network.stop();
+    await parts.tables.close();
+    await Promise.all(asking);
+    await parts.jobData.stop();
+    await pins.settled();
+    await store.close();
+    await blobs.close();
+  });
+  parts.attester = options.attest?.start(parts, node);
+  return node;
+}
+
+/** Asks peers. A request for final blocks means that we are behind, so a snapshot may be faster. */
+async function request(
+  { network, history }: Parts,
+  final: ChainState,
+  question: RequestEffect,
+): Promise<DriverInput> {
+  if (question.request.kind === 'final') await history.catchUp?.beforeReplay(final.header);
+  if (history.catchUp?.isFinishing()) return { kind: 'answered', id: question.id, response: null };
+  return askPeers(network, question);
+}
+
+/** Reads what the store holds, and refuses a store that belongs to another seat. */
+async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept> {
+  const { options, rules, store } = parts;
+  const { seat, keys } = options;
+  const directory = storeDirectoryOf(options.directory);
+  // With epochs, a seat's number can change, so the store is checked against its key instead.
+  const expected = hasEpochs(rules) ? undefined : seat;
+  const noteKey = (key: Uint8Array): void => {
+    parts.machines.noteKey(key);
+    parts.tables.noteKey(key);
+  };
+  const installed = await installStaged(store, rules, options.snapshots?.takeDownloaded() ?? null);
+  const kept = await readKept(store, directory, expected, noteKey, installed);
+  if (hasEpochs(rules))
+    await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
+  return kept;
+}
+
+/** Brings the parts up to the stored final chain. Returns the submissions that may still be pending. */
+async function restoreParts(parts: Parts, final: ChainState): Promise<readonly Submission[]> {
+  const { store, blobs, pins } = parts;
+  const submissions = await readSubmissionsSince(
+    store,
+    final.header.timeMs - jobLifeMsMax - clockSkewMs,
+  );
+  parts.options.onFinal?.(final);
+  await pins.restore(store, submissions, final);
+  parts.openJobs = openJobs(final);
+  await parts.journals.remove((job) => !parts.openJobs.has(job));
+  await parts.outputs.prune();
+  if (hasMachines(parts, final)) await parts.machines.restore(store, final);
+  parts.tables.restore(final);
+  await parts.dissent.restore(store, final);
+  await parts.adminLog.restore(final.header.height);
+  await parts.history.restore(final);
+  await blobs.trim();
+  await parts.jobData.restore(sweepHost(parts));
+  return submissions;
+}
+
+/**
+ * Lets every part follow a new final chain.
+ * @param track - Takes background work that `stop` must wait for.
+ */
+function followFinal(
+  parts: Parts,
+  driver: Driver,
+  before: ChainState,
+  effect: Finalize,
+  track: (work: Promise<void>) => void,
+): void {
+  const { store, pins } = parts;
+  const final = effect.chain;
+  const { ledger } = driver.state().rules;
+  parts.transactions.follow(effect.blocks, final, effect.charges);
+  keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])]);
+  announcePending(parts, driver, final);
+  parts.options.onFinal?.(final);
+  parts.openJobs = openJobs(final);
+  pins.follow(final);
+  if (effect.ended.length > 0) {
+    const ended = new Set(effect.ended.map(({ id }) => hex(id)));
+    track(parts.journals.remove((job) => ended.has(job)));
+    const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
+    track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
+  }
+  parts.tables.follow({ chain: final, rules: ledger });
+  if (hasMachines(parts, final)) {
+    parts.machines.follow(final);
+    parts.programs.fetchMissing();
+  }
+  if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
+    track(prune(store, final).then(() => undefined));
+  track(parts.history.follow(final));
+  tell(parts, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
+}
+
+/** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
+async function provedSeat(parts: Parts, driver: Driver, peer: string): Promise<string | null> {
+  return (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null;
+}
+
+/** Validates and takes in the messages of peers, whether gossiped or directed. */
+function gossipListener(
+  parts: Parts,
+  driver: Driver,
+  judge: GossipValidator,
+  track: (work: Promise<void>) => void,
+): Pick<NetworkHandlers, 'judge' | 'heard'> {
+  const byChain = judgeByChain(
+    judge,
+    driver.state,
+    () => performance.now(),
+    gossipInputs(parts, driver),
+  );
+  return {
+    judge: withoutGuestJobs(byChain, (peer) => parts.network.isGuest?.(peer) ?? false),
+    heard: (topic, bytes, from, sentMs) => {
+      const vote = hear(parts, driver, { topic, bytes, from, sentMs });
+      if (vote !== null && vote.seat === driver.state().rules.seat)
+        track(noteUnknownVote(parts, driver.state().final, vote));
+    },
+  };
+}
+
+function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
+  const { batches, network } = parts;
+  return {
+    lacks: batches.lacks,
+    bring: async (signed, peer) => {
+      const seat = await provedSeat(parts, driver, peer).catch(() => null);
+      return batches.bring(signed, { peer, isSeat: seat !== null });
+    },
+    arrived: (bytes, from) => {
+      driver.take({ kind: 'heard', topic: 'jobs', bytes, from });
+      network.publish('jobs', bytes);
+    },
+  };
+}
+
+/** Checked per block, because a rules change can enable machines on an existing network. */
+function hasMachines({ rules }: Parts, { header }: ChainState): boolean {
+  return featuresOf(versionAt(header, rules.genesis)).machines;
+}
+
+/**
+ * Boots the replica.
+ * @throws StorageError STORE_CORRUPT if the stored data makes it unsafe to sign anything
+ */
+function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
+  const { seat, keys } = options;
+  try {
+    return boot({ ledger, seat, keys, ...intervals }, kept, Date.now());
+  } catch (cause) {
+    if (!(cause instanceof LogError)) throw cause;
+    const directory = storeDirectoryOf(options.directory);
+    throw new StorageError({ code: 'STORE_CORRUPT', directory }, { cause });
+  }
+}
+
+type Finalize = Extract<Effect, { kind: 'finalize' }>;
+type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
+
+/** The derived data to store with a new final chain: job and machine indexes, dissent, our duties. */
+function derive(
+  parts: Parts,
+  before: ChainState,
+  { blocks, chain, chains = [], ended, events = [] }: Finalize,
+): readonly StoreChange[] {
+  const { rules, options } = parts;
+  const { seat, keys } = options;
+  const lists = [
+    ...orderedChanges(blocks),
+    ...jobLogChanges(blocks),
+    ...endedChanges(ended),
+    ...endedUseChanges(ended, Date.now()),
+    ...events.flatMap((some, index) => parts.adminLog.changes(blocks[index]!.header, some)),
+    ...(hasMachines(parts, chain) ? parts.machines.changes(before, chain) : []),
+  ];
+  const stretch = { before, ended, chain };
+  try {
+    lists.push(...(options.attest?.changes([before, ...chains]) ?? []));
+    parts.transitionCosts.follow(events.flat(), ended);
+    lists.push(...parts.dissent.count(stretch, blocks));
+    if (!hasEpochs(rules))
+      return seat === null ? lists : [...lists, ...dutyChanges(stretch, rules, seat)];
+    const cursor = new StateCursor(chain.map);
+    const rows = cursor.sets().flatMap(({ seats }) => {
+      const own = seatIndex(cursor.seats(seats)!, keys);
+      const isOf = ({ plan }: JobRecord) => plan !== null && sameBytes(plan.seatSetHash, seats);
+      return own === null ? [] : dutyChanges(stretch, rules, own, isOf);
+    });
+    return [...lists, ...rows];
+  } catch (reason) {
+    // This history is only informational, so a bug in it must not keep a block from becoming final.
+    tell(parts, { kind: 'failed', reason, fatal: false });
+    return lists;
+  }
+}
+
+/** Announces jobs that were submitted here before the restart and can still be ordered. */
+function resumeSubmissions(
+  { pending }: Parts,
+  driver: Driver,
+  submissions: readonly Submission[],
+): void {
+  for (const { signed, state } of submissions) {
+    if (pending.size >= pooledJobCountMax) return;
+    const fault = jobFault(driver.state(), signed, true);
+    if (state === 'cancelled' || (fault !== null && fault !== 'JOB_ANCHOR_UNKNOWN')) continue;
+    mark('B10');
+    pending.set(hex(jobId(signed.job)), signed);
+    // The rest follow block by block, so that a restart does not announce the whole backlog at once.
+    if (pending.size <= resubmitCountMax) driver.take({ kind: 'submitted', signed });
+  }
+}
+
+/** Resubmits jobs that a full pool refused, and drops jobs that are ordered or expired. */
+function announcePending({ pending }: Parts, driver: Driver, { header, map }: ChainState): void {
+  if (pending.size === 0) return;
+  const cursor = new StateCursor(map);
+  const pooled = driver.state().pool.jobs;
+  let again = 0;
+  for (const [id, signed] of pending) {
+    const { submitter, nonce, includeByMs } = signed.job;
+    if (includeByMs <= header.timeMs || cursor.usedNonce(submitter, nonce)) pending.delete(id);
+    else if (!pooled.has(id as Hex) && again++ < resubmitCountMax)
+      driver.take({ kind: 'submitted', signed });
+  }
+}
+
+type Heard = {
+  readonly topic: Topic;
+  readonly bytes: Uint8Array;
+  readonly from: string;
+  readonly sentMs: number | undefined;
+};
+
+/** Remaps per-seat data to the seat numbers of a new epoch. */
+function renumber(parts: Parts, before: readonly Seat[], state: ReplicaState): void {
+  const { seats } = state.rules.ledger;
+  const heard = new Map<string, number>();
+  for (const [seat, at] of parts.lastHeard)
+    if (before[seat] !== undefined) heard.set(hex(before[seat].publicKey), at);
+  parts.lastHeard = new Map(
+    seats.flatMap(({ publicKey }, seat) => {
+      const at = heard.get(hex(publicKey));
+      return at === undefined ? [] : [[seat, at] as const];
+    }),
+  );
+  // Clock offsets are measured again from the next votes.
+  parts.clocks = seatClocks(state);
+}
+
+function seatClocks(state: ReplicaState): SeatClocks {
+  const { self, seats } = state.rules.engine;
+  return createSeatClocks(self, Date.now, isCollectorSize(seats) ? presenceLifeMs(state) : 0);
+}
+
+/** Passes a message to the replica. Returns its vote of the current epoch: of a certificate, our own. */
+function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
+  const message = readGossip(topic, bytes);
+  const isVote = message?.topic === 'votes' && message.ballot.kind === 'vote';
+  // Seat numbers differ between epochs.
+  const isCurrentEpoch = isVote && message.ballot.vote.epoch === driver.state().rules.ledger.epoch;
+  const vote = isCurrentEpoch ? message.ballot.vote : null;
+  if (vote !== null) {
+    parts.lastHeard.set(vote.seat, Date.now());
+    if (sentMs !== undefined) parts.clocks.note(vote, sentMs);
+  }
+  if (message?.topic === 'jobs' && message.item.kind === 'job')
+    parts.learnOrigin(jobId(message.item.signed.job), from);
+  const certified = message && noteActivity(parts, driver.state(), message, Date.now());
+  driver.take({ kind: 'heard', topic, bytes, from });
+  return vote ?? certified;
+}
+
+/**
+ * Records a vote by our seat that this node did not cast, since no lock can detect a copy of the key on
+ * another machine. The node keeps running: after a disk loss, any peer could replay such votes
+ * indefinitely.
+ */
+async function noteUnknownVote(parts: Parts, final: ChainState, vote: Vote): Promise<void> {
+  // Votes up to the final view may have been lost with a disk, and nobody votes in those views now.
+  if (vote.view <= final.header.view || (await hasVote(parts.store, vote))) return;
+  mark('B17');
+  parts.unknownVote = { view: vote.view, atMs: Date.now() };
+}
+
+/** Dispatches one effect that the driver does not handle itself. */
+function perform(
+  { network, options }: Parts,
+  duties: Duties,
+  ask: Ask,
+  effect: Exclude<Effect, { kind: 'send' }>,
+): void {
+  switch (effect.kind) {
+    case 'publish':
+      network.publish(effect.topic, effect.bytes);
+      return;
+    case 'request':
+      ask(effect);
+      return;
+    case 'execute':
+      duties.execute(effect.duty);
+      return;
+    case 'forget':
+      duties.forget(effect.key);
+      return;
+    case 'notice':
+      options.log?.(effect.notice);
+      return;
+    case 'finalize': // Watchers are notified by the caller, which knows the previous chain.
+    case 'log-vote':
+    case 'log-certificate':
+    case 'log-statement':
+    case 'log-proposal':
+    case 'store-block':
+    case 'store-job':
+    case 'wake':
+      return; // Done by the driver.
+    default:
+      unreachable(effect);
+  }
+}

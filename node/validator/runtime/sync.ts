@@ -1,0 +1,219 @@
+/** Requests blocks and certificates from one peer after another, until one answers. */
+
+import { mark, unreachable } from '../../../protocol/assert.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import type { Certificate } from '../../../protocol/consensus/message.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { type Recent, recent } from '../../../protocol/lru.ts';
+import { blockBytesMax } from '../../../protocol/params.ts';
+import type { Effect } from '../../../protocol/replica/effect.ts';
+import type { ReplicaState } from '../../../protocol/replica/state.ts';
+import { serveFromMemory } from '../../../protocol/replica/sync.ts';
+import {
+  type SealedBlock,
+  type SyncRequest,
+  type SyncResponse,
+  sealedBlockCodec,
+  syncRequestCodec,
+  syncResponseCodec,
+} from '../../../protocol/replica/wire.ts';
+import { withTimeout } from '../../base/async.ts';
+import type { Network, Store } from '../../base/interfaces.ts';
+import { connectionCountMax } from '../network/limits.ts';
+import { shuffled } from '../network/relay.ts';
+import { isRoute } from '../network/route.ts';
+import { transfer } from '../network/silence.ts';
+import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
+import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
+import type { DriverInput } from './driver.ts';
+
+/** Milliseconds of silence that end a request, and maximum number of peers that are asked in turn. */
+const silenceMs = 2_000;
+const askedPeerCountMax = 3;
+/** Milliseconds after which the next peer is asked too, although an answer is still arriving. */
+const aloneMs = { final: 20_000, block: 10_000, certificates: 2_000 };
+/** A peer whose last answer took longer is asked last. */
+const slowMs = 5_000;
+
+type RunningRequest = { readonly startMs: number; readonly answer: Promise<SyncResponse | null> };
+
+/** A replica repeats a request every few seconds. The repetition joins the transfer that is running. */
+type SyncTransfers = {
+  readonly running: Map<string, RunningRequest>;
+  readonly isSlow: Recent<boolean>;
+};
+
+const transfersOf = new WeakMap<Network, SyncTransfers>();
+
+/** A request of a replica. */
+export type RequestEffect = Extract<Effect, { kind: 'request' }>;
+
+/** The answer as an input of the replica; null if no peer had one. */
+export async function askPeers(
+  network: Network,
+  { id, prefer, request }: RequestEffect,
+): Promise<Extract<DriverInput, { kind: 'answered' }>> {
+  const transfers: SyncTransfers = transfersOf.get(network) ?? {
+    running: new Map(),
+    isSlow: recent(connectionCountMax),
+  };
+  transfersOf.set(network, transfers);
+  const { running, isSlow } = transfers;
+  const name = hex(syncRequestCodec.encode(request));
+  const start = (peer: string): RunningRequest => {
+    const startMs = performance.now();
+    const timer = setTimeout(() => isSlow.set(peer, true), slowMs);
+    const answer = askPeer(network, peer, request).finally(() => {
+      clearTimeout(timer);
+      running.delete(name + peer);
+      isSlow.set(peer, performance.now() - startMs > slowMs);
+    });
+    running.set(name + peer, { startMs, answer });
+    return { startMs, answer };
+  };
+  const others = shuffled(network.peers().filter((peer) => peer !== prefer && !isRoute(peer)));
+  const all = prefer === null || prefer === '' ? others : [prefer, ...others];
+  const joined = all.flatMap((peer) => running.get(name + peer) ?? []);
+  const peers = all
+    .filter((peer) => !running.has(name + peer))
+    .sort((a, b) => Number(isSlow.get(a) ?? false) - Number(isSlow.get(b) ?? false))
+    .slice(0, askedPeerCountMax);
+  const response = await firstAnswer(
+    new Set(joined),
+    peers.map((peer) => () => running.get(name + peer) ?? start(peer)),
+    aloneMs[request.kind],
+  );
+  return { kind: 'answered', id, response };
+}
+
+/** Starts the next request whenever all open ones have failed or are older than `delayMs`. */
+async function firstAnswer(
+  open: Set<RunningRequest>,
+  starts: (() => RunningRequest)[],
+  delayMs: number,
+): Promise<SyncResponse | null> {
+  while (open.size + starts.length > 0) {
+    const leftMs = Math.max(...[...open].map((one) => one.startMs)) + delayMs - performance.now();
+    if (leftMs <= 0 && starts.length > 0) {
+      open.add(starts.shift()!());
+      continue;
+    }
+    const first = Promise.race([...open].map((one) => one.answer.then(() => one)));
+    const ended = await (starts.length > 0 ? withTimeout(first, leftMs, () => null) : first);
+    if (ended === null) continue;
+    open.delete(ended);
+    const response = await ended.answer;
+    if (response !== null) return response;
+  }
+  return null;
+}
+
+/** Returns null if the peer is gone or silent, or has no valid answer. */
+async function askPeer(
+  network: Network,
+  peer: string,
+  request: SyncRequest,
+): Promise<SyncResponse | null> {
+  try {
+    const body = syncRequestCodec.encode(request);
+    const answer = await transfer(network, peer, 'sync', body, { silenceMs });
+    const response = syncResponseCodec.decode(answer);
+    return response.kind === request.kind && !isEmpty(response) ? response : null;
+  } catch (error) {
+    if (error instanceof ProtocolError) return null;
+    throw error;
+  }
+}
+
+/** If a peer has nothing, the next one is asked. */
+function isEmpty(response: SyncResponse): boolean {
+  switch (response.kind) {
+    case 'block':
+      return response.block === null;
+    case 'certificates':
+      return response.certificates.length === 0;
+    case 'final':
+      return response.blocks.length === 0;
+    default:
+      return unreachable(response);
+  }
+}
+
+// Answers requests for blocks and certificates, from memory or disk.
+
+/** Maximum number of blocks in an answer. */
+const stretchBlockCountMax = 256;
+/** A stretch should arrive in about a second. Older nodes drop it after two. */
+const stretchMs = 1_000;
+const stretchBytesMin = 16 * 1024;
+
+/**
+ * The encoded answer to an encoded request. The state must be on disk (`whenWritten`), so that an
+ * answer never contains anything that a crash could undo.
+ * @param bytesPerMs - The rate of the line to the peer.
+ * @throws CodecError for an invalid request; HistoryError for blocks that this node does not keep.
+ */
+export async function answerSync(
+  state: ReplicaState,
+  store: Store,
+  body: Uint8Array,
+  bytesPerMs: number = Infinity,
+): Promise<Uint8Array> {
+  mark('Y1');
+  const request = syncRequestCodec.decode(body);
+  const held = serveFromMemory(state, request);
+  if (held !== null) {
+    mark('Y2');
+    return syncResponseCodec.encode(held);
+  }
+  const bytesTarget = Math.max(stretchBytesMin, bytesPerMs * stretchMs);
+  const response: SyncResponse =
+    request.kind === 'final'
+      ? { kind: 'final', ...(await stretch(store, request.from, bytesTarget)) }
+      : { kind: 'block', block: request.kind === 'block' ? await find(store, request.hash) : null };
+  return syncResponseCodec.encode(response);
+}
+
+async function find(store: Store, hash: Uint8Array): Promise<SealedBlock | null> {
+  const height = await readHeight(store, hash);
+  mark('Y3');
+  return height === null ? null : readBlock(store, height);
+}
+
+/** Final blocks from a height on, as many as fit, up to one that is directly final. */
+async function stretch(
+  store: Store,
+  from: number,
+  bytesTarget: number,
+): Promise<{ blocks: readonly SealedBlock[]; certificate: Certificate | null }> {
+  const blocks: SealedBlock[] = [];
+  let best: { count: number; certificate: Certificate } | null = null;
+  let bytes = 0;
+  for (let height = from; height < from + stretchBlockCountMax; height++) {
+    const block = await readBlock(store, height);
+    // A node in an earlier epoch cannot verify blocks of a later one, so stop at the epoch boundary.
+    if (block === null || block.header.epoch !== (blocks[0] ?? block).header.epoch) break;
+    bytes += sealedBlockCodec.encode(block).length;
+    if (bytes > blockBytesMax && blocks.length > 0) break;
+    if (bytes > bytesTarget && best !== null) break;
+    blocks.push(block);
+    const certificate = await readCertificate(store, height);
+    if (certificate !== null) best = { count: blocks.length, certificate };
+    const overrun = await readOverrun(store, height);
+    if (overrun !== null) {
+      mark('Y6');
+      return { blocks: [...blocks, ...overrun.blocks], certificate: overrun.certificate };
+    }
+  }
+  if (best === null) {
+    const historyStart = await readHistoryStart(store);
+    if (from < historyStart) {
+      mark('Y18');
+      throw new HistoryError(`block ${from}`, historyStart);
+    }
+    mark('Y5');
+    return { blocks: [], certificate: null };
+  }
+  mark('Y4');
+  return { blocks: blocks.slice(0, best.count), certificate: best.certificate };
+}

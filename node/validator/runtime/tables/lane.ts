@@ -1,0 +1,279 @@
+/** Executes a lane of a table's gather, step or group, acting as the seat's host for `runTableLane`. */
+
+import { mark, unreachable } from '../../../../protocol/assert.ts';
+import { concatBytes, hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { machineStore } from '../../../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../../../protocol/ledger/state.ts';
+import {
+  laneTaskOf,
+  runTableLane,
+  type TableLaneTask,
+} from '../../../../protocol/ledger/tables/run-lane.ts';
+import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
+import { listBlobStretches } from '../../../../protocol/merkle/blob.ts';
+import { type Cid, cidCodec, rawCodec } from '../../../../protocol/merkle/cid.ts';
+import { mapGet } from '../../../../protocol/merkle/map.ts';
+import { inlineValueBytesMax } from '../../../../protocol/params.ts';
+import type { Duty } from '../../../../protocol/replica/effect.ts';
+import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
+import type { TableReply, TableRequest } from '../../../../protocol/table/host.ts';
+import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
+import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
+import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
+import { nativeSha256 } from '../../../base/crypto.ts';
+import { tuneHeapForStreaming } from '../../../base/heap.ts';
+import type { Executor } from '../../../base/interfaces.ts';
+import { nameBlob } from '../../../base/name-blob.ts';
+import type { Blobs } from '../../storage/blobs.ts';
+import { type NamedPage, retiredMs, type TableShelf } from '../../storage/page-store.ts';
+import { bringProgram } from '../lanes/program.ts';
+import { Abstention, laneFetchCountMax } from '../lanes/supply.ts';
+import { taskOutcome } from '../machines/turns.ts';
+import { readingAhead } from './read-ahead.ts';
+import type { TableSupply } from './supply.ts';
+
+/** Milliseconds of work after which the lane yields, so that consensus can run. */
+const timeSliceMs = 8;
+/** Maximum background writes per lane. */
+const writeCountMax = 8;
+/** Bytes of pages that a lane collects for one write. */
+const writeBytes = 2 * 1024 * 1024;
+/** Milliseconds to keep asking for a blob that no peer has. The table's queue is blocked meanwhile. */
+const timeoutMsMax = 5_000;
+
+/** What table lanes need from their node, in addition to what all lanes need. */
+export type TableLaneParts = {
+  readonly shelf: TableShelf;
+  readonly supply: TableSupply;
+  /** Called when a lane has ended. Its transition may have ended earlier. */
+  readonly wrote: (table: Uint8Array) => void;
+  readonly running: Map<string, RunningTableLane>;
+};
+
+/** The work on one lane, and how many duties wait for it. */
+type RunningTableLane = {
+  readonly outcome: Promise<LaneOutcome>;
+  readonly stop: AbortController;
+  duties: number;
+};
+
+type TableHostParts = TableLaneParts & {
+  readonly blobs: Blobs;
+  readonly executor: Executor;
+  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
+  /** True for a seat that simulates a dishonest validator. */
+  readonly lie: boolean;
+};
+
+type SeatHostParts = TableHostParts & { readonly programPath: string | null };
+
+/** The task of a duty if it is a table task; otherwise null. */
+export function tableTaskOf({ job, task: state }: Duty): TableLaneTask | null {
+  const task = state && machineStore(new StateCursor(state.map)).task(job).get();
+  return task && 'table' in task ? laneTaskOf(new StateCursor(state!.map), task) : null;
+}
+
+/**
+ * A late seat can be drawn again. Its result does not depend on the draw, so it continues the work in
+ * progress. Otherwise a long lane on a slow machine would restart with each wave and never finish.
+ * @throws Abstention
+ */
+export async function runTableTask(
+  duty: Duty,
+  task: TableLaneTask,
+  parts: TableHostParts,
+  signal: AbortSignal,
+): Promise<LaneOutcome> {
+  const hasProgram = task.kind === 'group' || (task.kind === 'step' && !task.input.isEdit);
+  const programPath = hasProgram
+    ? await bringProgram(task.job, parts, signal, hex(duty.job))
+    : null;
+  // On two forks, one job can have two tasks.
+  const stored = mapGet(duty.task!.map, taskKeys.task(duty.job))!;
+  const encoded =
+    task.kind === 'group' ? concatBytes(stored, groupLogCodec.encode(task.log)) : stored;
+  const name = `${hex(nativeSha256(encoded))}/${duty.lane}/${duty.lanes}`;
+  let lane = parts.running.get(name);
+  if (lane === undefined) {
+    const stop = new AbortController();
+    lane = {
+      stop,
+      duties: 0,
+      outcome: runOnce(duty, task, { ...parts, programPath }, stop.signal),
+    };
+    parts.running.set(name, lane);
+  }
+  lane.duties += 1;
+  try {
+    return await abortable(lane.outcome, signal, () => new Abstention('killed'));
+  } finally {
+    if (--lane.duties === 0) {
+      parts.running.delete(name);
+      lane.stop.abort();
+      await lane.outcome.catch(() => {});
+    }
+  }
+}
+
+/**
+ * Returns a claim only after everything that the next job needs has been written.
+ * @throws Abstention
+ * @see spec/protocol/storage.md B24
+ */
+async function runOnce(
+  duty: Duty,
+  task: TableLaneTask,
+  parts: SeatHostParts,
+  signal: AbortSignal,
+): Promise<LaneOutcome> {
+  mark('B24');
+  const host = seatHost(duty, task, parts, signal);
+  try {
+    const { value, fuel } = parts.lie
+      ? { value: Uint8Array.of(0), fuel: 0n }
+      : await compute(duty, task, host.answer, signal);
+    if (task.kind === 'step') await host.answer({ kind: 'write', of: 'other', blobs: [value] });
+    await host.written();
+    if (task.kind === 'group') {
+      mark('B36');
+      await parts.shelf.hold(task.table, []);
+    }
+    const gathered = task.kind === 'gather' && !parts.lie ? gatheredCodec.decode(value) : null;
+    if (gathered?.kind === 'done' && gathered.refusals !== null) await host.keep(gathered.refusals);
+    const isInline = task.kind !== 'step' || value.length <= inlineValueBytesMax;
+    return { ...taskOutcome(value, fuel), inlineValue: isInline ? value : null };
+  } finally {
+    await host.written().catch(() => {});
+    parts.wrote(task.table);
+  }
+}
+
+async function compute(
+  duty: Duty,
+  task: TableLaneTask,
+  answer: (request: TableRequest) => Promise<TableReply>,
+  signal: AbortSignal,
+) {
+  const work = runTableLane(task, duty);
+  let untilMs = performance.now() + timeSliceMs;
+  for (let next = work.next(); ; ) {
+    if (next.done === true) return next.value;
+    const reply = await answer(next.value);
+    if (performance.now() >= untilMs) {
+      await immediate();
+      untilMs = performance.now() + timeSliceMs;
+    }
+    if (signal.aborted) throw new Abstention('killed');
+    next = work.next(reply);
+  }
+}
+
+function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal: AbortSignal) {
+  const { shelf, supply, blobs, executor } = parts;
+  const { table, job } = task;
+  // A cancelled transition has no run, but its job keeps running.
+  const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
+  const why = { runMs, isVote: task.kind === 'group' };
+  const limits = {
+    signal,
+    fetchTimeoutMs: Math.min(duty.fetchTimeoutMs, timeoutMsMax),
+    waitsForPeers: true,
+  };
+  const writes = boundedWork(writeCountMax, signal);
+  const batch = task.kind === 'gather' ? task.input.batch : null;
+  /** A batch is an upload, so it is in the blob store no matter how small it is. */
+  const isShelved = (cid: Uint8Array): boolean =>
+    cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
+
+  const of = { table, adversary: job.adversary };
+  const ownParts =
+    task.kind === 'step' ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
+  const readPages = readingAhead(
+    ownParts.filter(isShelved),
+    (wanted) => supply.pages(of, wanted, limits),
+    (wanted) => supply.pages(of, wanted, { signal, fetchTimeoutMs: 0 }),
+  );
+  const read = async ({ cids, prefixes, bytesMax }: Extract<TableRequest, { kind: 'read' }>) => {
+    const short = [...cids.keys()].filter((at) => isShelved(cids[at]!));
+    const wanted = short.map((at) => ({ cid: cids[at]!, prefix: prefixes?.[at] ?? null }));
+    const found: Uint8Array[] = [];
+    const take = (at: number, bytes: Uint8Array | null): void => {
+      if (bytes === null || bytes.length > bytesMax) throw new Abstention('unavailable');
+      found[at] = bytes;
+    };
+    const pages = await readPages(wanted);
+    for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
+    const reads = boundedWork(laneFetchCountMax, signal);
+    for (const [at, cid] of cids.entries())
+      if (!isShelved(cid))
+        await reads.add(async (signal) =>
+          take(at, await supply.blob(cid, bytesMax, { ...limits, signal })),
+        );
+    await reads.finish();
+    return found;
+  };
+  const store = (cid: Uint8Array, bytes: Uint8Array, manifest: Uint8Array | null) =>
+    writes.add(async () => {
+      await shelf.pin(table, cid, bytes.length, why);
+      await blobs.putAs(cid, bytes, { manifest });
+    });
+  const unwritten: NamedPage[] = [];
+  let unwrittenBytes = 0;
+  let hasPages = false;
+  const writePages = async (): Promise<void> => {
+    const pages = unwritten.splice(0);
+    unwrittenBytes = 0;
+    if (pages.length > 0) await writes.add(() => shelf.put(table, pages, why));
+  };
+  const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
+    hasPages ||= request.of === 'page';
+    const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
+    for (const { cid, bytes, manifest } of named) {
+      if (manifest !== null) await store(cid, bytes, manifest);
+      else {
+        unwritten.push({ cid, bytes });
+        unwrittenBytes += bytes.length;
+        if (unwrittenBytes < writeBytes) continue;
+        tuneHeapForStreaming();
+        await writePages();
+      }
+    }
+    return named.map(({ cid }) => cid);
+  };
+  const answer = async (request: TableRequest): Promise<TableReply> => {
+    switch (request.kind) {
+      case 'pause':
+        return undefined;
+      case 'read':
+        // A group may merge pages that it has just written.
+        if (task.kind === 'group' && hasPages) await writePages().finally(writes.finish);
+        return read(request);
+      case 'write':
+        return write(request);
+      case 'write-list': {
+        const { cid, bytes } = await runInSlices(listBlobStretches(request.entries), signal);
+        await store(cid, bytes, null);
+        return [cid];
+      }
+      case 'call': {
+        const { input, fuel } = request;
+        const outcome = await executor.render(
+          parts.programPath!,
+          job.parameters,
+          input,
+          fuel,
+          signal,
+        );
+        if (outcome.kind === 'local') throw new Abstention(outcome.class);
+        return outcome;
+      }
+      default:
+        return unreachable(request);
+    }
+  };
+  /** Keeps a blob for a day, even after its transition has ended. */
+  const keep = async (cid: Uint8Array): Promise<void> =>
+    shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
+  return { answer, keep, written: () => writePages().finally(writes.finish) };
+}

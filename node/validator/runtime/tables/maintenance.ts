@@ -1,0 +1,171 @@
+/**
+ * The two background loops that keep pages replicated.
+ *
+ * The *scrub* reads every held page. The store removes a damaged page, and the holder fetches it again.
+ * The *census* counts the copies of every page, and releases the pages that other seats have taken over.
+ */
+import { randomInt } from 'node:crypto';
+import { mark } from '../../../../protocol/assert.ts';
+import { type Hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import { listBlobBytesMax } from '../../../../protocol/merkle/blob.ts';
+import { seatIndex } from '../../../../protocol/replica/epoch.ts';
+import { wait } from '../../../base/async.ts';
+import { askedPageCountMax } from '../../network/page-requests.ts';
+import type { TableIndex } from './catalog.ts';
+import { type AskSeat, classifyPages } from './copies.ts';
+import type { HolderParts } from './holder.ts';
+
+/** The scrub reads about 2 MiB per second, and at most 512 KiB at once, so that votes do not wait. */
+const scrubPace = { bytesPerMs: 2_048, pageCount: 8 };
+/** The pause between two censuses, and the pause for each page in one: 32 kB per second to a holder. */
+const censusPace = { intervalMs: 300_000, pageMs: 1 };
+/** The pause after each table, which bounds the request rate when there are many small tables. */
+const tablePauseMs = 20;
+/** Milliseconds for which peers are asked for a missing list. */
+const fetchTimeoutMs = 1_000;
+
+export type PageCensus = {
+  /** Pages that at least one of their holders lacks, or does not answer for. */
+  underreplicated: number;
+  /** Those of them that no holder has, or whose list is unavailable. */
+  unavailable: number;
+  /** Pages that this node keeps only until their holders have them. */
+  handingOver: number;
+};
+
+export type MaintenanceParts = Pick<
+  HolderParts,
+  'shelf' | 'supply' | 'keys' | 'final' | 'failed'
+> & {
+  readonly index: Pick<TableIndex, 'list' | 'store'>;
+  readonly ask: AskSeat;
+  /** Called after pages of a table were released. */
+  readonly released: (table: Uint8Array) => void;
+  readonly signal: AbortSignal;
+};
+
+export type PageMaintenance = {
+  /** The last complete census, and the wall-clock time at which the last scrub ended (or 0). */
+  readonly report: () => PageCensus & { readonly scrubbedMs: number };
+  /** Resolves once the signal has stopped both loops. */
+  readonly stopped: Promise<unknown>;
+};
+
+const emptyCensus = (): PageCensus => ({ underreplicated: 0, unavailable: 0, handingOver: 0 });
+
+export function startMaintenance(
+  parts: MaintenanceParts,
+  scrubIntervalMs: number,
+): PageMaintenance {
+  const { signal } = parts;
+  const censusMs = Math.min(censusPace.intervalMs, scrubIntervalMs);
+  let census = emptyCensus();
+  let scrubbedMs = 0;
+  const repeat = async (intervalMs: number, pass: () => Promise<void>): Promise<void> => {
+    for (let pauseMs = censusMs; !signal.aborted; pauseMs = intervalMs)
+      await wait(pauseMs, signal)
+        .then(pass)
+        .catch((reason: unknown) => signal.aborted || parts.failed(reason));
+  };
+  const stopped = Promise.all([
+    repeat(scrubIntervalMs, async () => {
+      if (await forEachTable(parts, (table) => scrubTable(parts, table))) scrubbedMs = Date.now();
+    }),
+    repeat(censusMs, async () => {
+      census = await takeCensus(parts);
+    }),
+  ]);
+  return { report: () => ({ ...census, scrubbedMs }), stopped };
+}
+
+/** Starts at a random element, so that a node that restarts often still reaches all of them. */
+function rotated<T>(all: readonly T[]): readonly T[] {
+  const first = randomInt(all.length + 1);
+  return all.slice(first).concat(all.slice(0, first));
+}
+
+/** Visits the tables that this node is responsible for. Returns whether every visit succeeded. */
+async function forEachTable(
+  { index, shelf, keys, final, failed, signal }: MaintenanceParts,
+  visit: (table: Uint8Array) => Promise<void>,
+): Promise<boolean> {
+  let isComplete = true;
+  for (const { address } of rotated(index.list())) {
+    if (seatIndex(final().rules.seats, keys) === null && shelf.bytes(address).held === 0) continue;
+    await visit(address).catch((reason: unknown) => {
+      signal.throwIfAborted();
+      isComplete = false;
+      failed(reason);
+    });
+    await wait(tablePauseMs, signal);
+  }
+  return isComplete;
+}
+
+/** @see spec/protocol/storage.md B30 */
+export async function scrubTable(
+  { shelf, supply, index, signal }: MaintenanceParts,
+  table: Uint8Array,
+): Promise<void> {
+  mark('B30');
+  const { root } = index.store().head(table).get()!;
+  await supply.blob(root, listBlobBytesMax, { signal, fetchTimeoutMs });
+  const held = rotated(shelf.held(table));
+  for (let at = 0; at < held.length; at += scrubPace.pageCount) {
+    const cids = held.slice(at, at + scrubPace.pageCount).map(({ name }) => unhex(name)!);
+    const pages = await shelf.read(table, cids);
+    const bytes = pages.reduce((sum, page) => sum + (page?.length ?? 0), 0);
+    await wait(bytes / scrubPace.bytesPerMs, signal);
+  }
+}
+
+/** @see spec/protocol/storage.md B31 */
+export async function takeCensus(parts: MaintenanceParts): Promise<PageCensus> {
+  mark('B31');
+  const census = emptyCensus();
+  // A seat that hangs costs one timeout, instead of one for each table.
+  const silent = new Set<Hex>();
+  const ask: AskSeat = async (key, body) => {
+    const answer = silent.has(key) ? null : await parts.ask(key, body);
+    if (answer === null) silent.add(key);
+    return answer;
+  };
+  await forEachTable(parts, (table) => countTable({ ...parts, ask }, table, census));
+  return census;
+}
+
+async function countTable(
+  { shelf, supply, index, final, ask, released, signal }: MaintenanceParts,
+  table: Uint8Array,
+  census: PageCensus,
+): Promise<void> {
+  const head = index.store().head(table).get()!;
+  const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
+  if (listing === null) {
+    census.underreplicated += head.pages;
+    census.unavailable += head.pages;
+    return;
+  }
+  const leaving = new Set(
+    shelf.held(table).flatMap(({ name, leftEpoch }) => (leftEpoch === null ? [] : name)),
+  );
+  census.handingOver += leaving.size;
+  for (let at = 0; at < listing.pages.length; at += askedPageCountMax.presence) {
+    const pages = listing.pages.slice(at, at + askedPageCountMax.presence);
+    const { rules } = final();
+    const survey = { table, adversary: head.adversary, rules, ask };
+    const { all = [], none = [] } = await classifyPages({ ...survey, pages, isSampled: false });
+    census.underreplicated += pages.length - all.length;
+    census.unavailable += none.length;
+    const claimed = all.filter(({ name }) => leaving.has(name));
+    const { all: safe } = await classifyPages({ ...survey, pages: claimed, isSampled: true });
+    // If the seats have changed meanwhile, the answers may have come from former holders.
+    if (safe !== undefined && sameBytes(rules.seatSet, final().rules.seatSet)) {
+      const names = safe.map(({ name }) => name);
+      await shelf.release(table, names, final().chain.header.timeMs);
+      census.handingOver -= names.length;
+      released(table);
+    }
+    await wait(pages.length * censusPace.pageMs, signal);
+  }
+}

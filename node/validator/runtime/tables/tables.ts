@@ -1,0 +1,317 @@
+/**
+ * Computes, stores and serves tables on a node.
+ *
+ * - `lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
+ *   their transition has ended. `read-ahead.ts` batches their reads.
+ * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
+ *   `schedule.ts` schedules that work.
+ * - `supply.ts` gets pages and lists for both of these and for readers, through
+ *   `../../network/page-fetch.ts`.
+ * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
+ * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
+ * - `restore.ts` accepts lost pages from clients.
+ * - `catalog.ts` lists the tables of the final state.
+ *
+ * This file connects them, and pins table programs and queued batches.
+ */
+
+import { type Hex, hex, sameBytes } from '../../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
+import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
+import { blobCid, cidCodec, isCid } from '../../../../protocol/merkle/blob.ts';
+import { rawCodec } from '../../../../protocol/merkle/cid.ts';
+import type { RestoreState } from '../../../api-schema/table-views.ts';
+import { defaultScrubIntervalMs } from '../../../base/defaults.ts';
+import type { Network } from '../../../base/interfaces.ts';
+import { pageFetcher } from '../../network/page-fetch.ts';
+import { answerTableRequest } from '../../network/page-requests.ts';
+import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
+import { shortAnswer, transfer } from '../../network/silence.ts';
+import { openTableShelf, type TableShelf } from '../../storage/page-store.ts';
+import type { Driver } from '../driver.ts';
+import type { KeptPrograms } from '../machines/programs.ts';
+import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
+import { type AskSeat, surveyCopies } from './copies.ts';
+import { type FinalView, startHolder } from './holder.ts';
+import type { TableLaneParts } from './lane.ts';
+import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
+import { type OfferedPage, restorePage } from './restore.ts';
+import { type TableSupplyParts, tableSupply } from './supply.ts';
+
+/** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
+const readTimeoutMs = 1_000;
+const holdingMsMax = 5_000;
+
+export type WantedTableBlob = {
+  readonly cid: Uint8Array;
+  /** The prefix of a page; null for a list, a batch or refusals. */
+  readonly prefix: string | null;
+  readonly bytesMax: number;
+};
+
+/** How much of a table's current version one seat holds. Empty pages do not count. */
+export type TableHolding = {
+  readonly seat: number;
+  /** The number of pages in the seat's buckets. */
+  readonly due: number;
+  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
+  readonly held: number | null;
+};
+
+export type NodeTables = {
+  /** The tables of the final state that are not deleted, in no particular order. */
+  readonly list: () => readonly ListedTable[];
+  readonly addresses: TableIndex['addresses'];
+  /**
+   * Reads and verifies a blob, from the disk or otherwise from holders. Null if nobody provides it.
+   * @throws the signal's reason
+   */
+  readonly read: (
+    table: Uint8Array,
+    wanted: WantedTableBlob,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array | null>;
+  /** Asks every seat. Null if the table is unknown or its list is unavailable. */
+  readonly holdings: (
+    table: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<readonly TableHolding[] | null>;
+  /** Stores a page or list of an existing table if it is lost and the bytes match its id. */
+  readonly offer: (
+    table: Uint8Array,
+    page: OfferedPage,
+    signal: AbortSignal,
+  ) => Promise<RestoreState>;
+  /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
+  readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
+  readonly evictedMs: TableShelf['evictedMs'];
+  /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
+  readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
+};
+
+export type TableKeeping = {
+  readonly face: NodeTables;
+  readonly lane: TableLaneParts;
+  /** To be called with each key of the stored state, before `restore`. */
+  readonly noteKey: (key: Uint8Array) => void;
+  /** Pins what the tables need at startup. */
+  readonly restore: (final: FinalView['chain']) => void;
+  readonly start: (driver: Pick<Driver, 'state' | 'take'>) => void;
+  readonly follow: (final: FinalView) => void;
+  /** Answers a peer's request about pages. */
+  readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
+  readonly stop: () => Promise<void>;
+  /** Call after the last lane and the last answer have finished. */
+  readonly close: () => Promise<void>;
+};
+
+export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
+  readonly directory: string;
+  readonly retiredBytesMax: number;
+  readonly scrubIntervalMs?: number | undefined;
+  /** The genesis rules. */
+  readonly rules: LedgerRules;
+  readonly keys: SeatKeys | null;
+  readonly peerProof?: Uint8Array | undefined;
+  readonly network: Network;
+  readonly programs: KeptPrograms;
+  readonly failed: (reason: unknown) => void;
+};
+
+const emptyPageCid = blobCid(new Uint8Array(0));
+
+export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
+  const { network, keys, failed } = parts;
+  const stopped = new AbortController();
+  let damaged = 0;
+  let maintenance: PageMaintenance;
+  const shelf = await openTableShelf({
+    ...parts,
+    damaged: (table) => {
+      damaged++;
+      holder.doubt(table);
+    },
+  });
+  const index = createTableIndex();
+  let driver: Pick<Driver, 'state' | 'take'>;
+  let final: FinalView;
+  let restored: readonly Uint8Array[] = [];
+  let proof = parts.peerProof;
+  const keysOf = peerKeys(network, parts.rules);
+  const supply = tableSupply({
+    ...parts,
+    shelf,
+    fetchPages: pageFetcher(network, keysOf),
+    rules: () => final.rules,
+  });
+  const shared = { shelf, supply, index, keys, failed, blobs: parts.blobs, final: () => final };
+  const holder = startHolder({
+    ...shared,
+    submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
+    isWaiting: (id) => driver.state().pool.transactions.own.has(id),
+  });
+
+  const keepInputs = inputPinner(parts, index);
+
+  const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
+    if (!isCid(cid)) return null;
+    if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
+    const limits = { signal, fetchTimeoutMs: readTimeoutMs };
+    const head = index.store().head(table).get();
+    if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
+      // Small refusals are stored like pages, but a batch never is.
+      const first = prefix === null ? { signal, fetchTimeoutMs: 0 } : limits;
+      const [page] = await supply.pages(
+        { table, adversary: head.adversary },
+        [{ cid, prefix }],
+        first,
+      );
+      if (page != null) return page.length <= bytesMax ? page : null;
+    }
+    return prefix === null ? supply.blob(cid, bytesMax, limits) : null;
+  };
+  const offer: NodeTables['offer'] = async (table, page, signal) => {
+    const { adversary } = index.store().head(table).get()!;
+    const state = await restorePage(shared, { table, adversary }, page, signal);
+    if (state === 'restored') holder.doubt(table);
+    return state;
+  };
+  const answer: TableKeeping['answer'] = (body) =>
+    answerTableRequest(
+      shelf,
+      () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
+      body,
+    );
+  const seats = seatRequests(parts, keysOf, answer);
+
+  return {
+    face: {
+      list: index.list,
+      addresses: index.addresses,
+      read,
+      holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
+      offer,
+      health: () => ({ ...maintenance.report(), damaged }),
+      evictedMs: shelf.evictedMs,
+      bytes: shelf.bytes,
+    },
+    lane: { shelf, supply, wrote: holder.look, running: new Map() },
+    noteKey: index.noteKey,
+    restore: (chain) => {
+      final = { chain, rules: parts.rules };
+      restored = index.restore(chain.map);
+      restored.forEach(keepInputs);
+    },
+    start: (started) => {
+      driver = started;
+      final = { chain: final.chain, rules: driver.state().rules.ledger };
+      restored.forEach(holder.look);
+      restored = [];
+      const { signal } = stopped;
+      maintenance = startMaintenance(
+        { ...shared, signal, ask: seats.asker(signal), released: holder.look },
+        parts.scrubIntervalMs ?? defaultScrubIntervalMs,
+      );
+    },
+    follow: (next) => {
+      const before = final;
+      final = next;
+      if (!next.rules.features.tables) return;
+      for (const table of index.follow(next.chain.map)) {
+        keepInputs(table);
+        holder.look(table);
+      }
+      if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
+        for (const { address } of index.list()) holder.look(address);
+      holder.tick();
+      shelf.expire(next.chain.header.timeMs).catch(failed);
+    },
+    answer,
+    stop: async () => {
+      stopped.abort();
+      await Promise.all([holder.stop(), maintenance?.stopped]);
+    },
+    close: shelf.close,
+  };
+}
+
+/** Returns a function that updates the pins on a table's program and on its queued batches. */
+function inputPinner(
+  { blobs, programs }: TableKeepingParts,
+  index: TableIndex,
+): (table: Uint8Array) => void {
+  /** For each table: its program, and the blobs that its run and its queue refer to. */
+  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
+  return (table) => {
+    const store = index.store();
+    const head = store.head(table).get()!;
+    const run = store.run(table).get();
+    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
+    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
+      (cid) => cid ?? [],
+    );
+    const program = head.isDeleted ? null : head.program;
+    const before = inputs.get(hex(table));
+    for (const cid of pinned) blobs.claim(cid);
+    programs.replace(before?.program ?? null, program);
+    for (const cid of before?.pinned ?? []) blobs.release(cid);
+    if (program === null && pinned.length === 0) inputs.delete(hex(table));
+    else inputs.set(hex(table), { program, pinned });
+  };
+}
+
+type SeatRequests = {
+  /** The peer id of each connected seat, including our own, by its key. */
+  readonly peers: (recheck?: boolean) => Promise<ReadonlyMap<Hex | null, string>>;
+  readonly asker: (signal: AbortSignal) => AskSeat;
+};
+
+function seatRequests(
+  { network, keys }: TableKeepingParts,
+  keysOf: PeerKeys,
+  answer: TableKeeping['answer'],
+): SeatRequests {
+  const peers: SeatRequests['peers'] = async (recheck) => {
+    const found = new Map(
+      [...(await keysOf(holdingMsMax, recheck))].map(([peer, key]) => [key, peer]),
+    );
+    return keys === null ? found : found.set(hex(keys.publicKey), network.self);
+  };
+  return {
+    peers,
+    asker: (signal) => async (key, body) => {
+      const peer = (await peers()).get(key);
+      if (peer === undefined) return null;
+      const limits = shortAnswer(holdingMsMax, signal);
+      const sent =
+        peer === network.self ? answer(body) : transfer(network, peer, 'blob', body, limits);
+      return sent.catch(() => null);
+    },
+  };
+}
+
+async function holdingsOf(
+  { index, supply, final }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'>,
+  seats: SeatRequests,
+  table: Uint8Array,
+  signal: AbortSignal,
+): Promise<readonly TableHolding[] | null> {
+  const { rules } = final();
+  const head = index.store().head(table).get();
+  const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
+  if (head === null || listing === null) return null;
+  const peers = await seats.peers(true);
+  const copies = await surveyCopies({
+    table,
+    adversary: head.adversary,
+    pages: listing.pages,
+    rules,
+    ask: seats.asker(signal),
+    isSampled: true,
+  });
+  return copies.map(({ due, held }, seat) => ({
+    seat,
+    due: due.length,
+    held: held !== null && peers.has(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
+  }));
+}

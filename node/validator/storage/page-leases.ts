@@ -1,0 +1,292 @@
+/** The leases of table pages and blobs, in memory and in LevelDB: why each is kept, and where. */
+import { existsSync } from 'node:fs';
+import { ClassicLevel } from 'classic-level';
+import { type Hex, unhex } from '../../../protocol/bytes.ts';
+import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
+import { bool, nullable, struct, uint } from '../../../protocol/codec/schema.ts';
+import { isCid } from '../../../protocol/merkle/blob.ts';
+import { digestBytes } from '../../../protocol/params.ts';
+import { makeFolder } from '../../base/folders.ts';
+import type { Blobs } from './blobs.ts';
+import type { PageExtent } from './page-files.ts';
+
+/** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
+const countedBytesMin = 4_096;
+
+/** A page or blob is kept while any of these terms applies. */
+type LeaseTerms = {
+  /** Kept because this seat is a holder. */
+  isHeld: boolean;
+  /** The first epoch in which it was still held but no longer in one of this seat's buckets. */
+  leftEpoch: number | null;
+  /** Kept for the transition that began at this chain time. */
+  runMs: number | null;
+  /** Kept until this chain time, if there is room. */
+  untilMs: number;
+};
+
+/** `file` is 0 for a blob of the blob store, and for a page that is not migrated yet. */
+export type Lease = LeaseTerms &
+  PageExtent & {
+    readonly table: Hex;
+    readonly name: Hex;
+    readonly isPage: boolean;
+  };
+
+/** The first byte of a key; the table and the content id follow. */
+const prefixes = { lease: 0, legacyPage: 1 } as const;
+const cidOffset = 1 + digestBytes;
+
+/** Like `hex`, but several times faster when the result is a Map key. */
+export const leaseName = (bytes: Uint8Array): Hex => Buffer.from(bytes).toString('hex') as Hex;
+const leasedCid = ({ name }: Lease): Uint8Array => unhex(name)!;
+const keyOf = (prefix: number, { table, name }: Lease): Uint8Array =>
+  Buffer.from(`0${prefix}${table}${name}`, 'hex');
+const leaseKey = (lease: Lease): Uint8Array => keyOf(prefixes.lease, lease);
+const legacyKey = (lease: Lease): Uint8Array => keyOf(prefixes.legacyPage, lease);
+
+/** A lease without any terms. */
+export function newLease(table: Hex, name: Hex, extent: PageExtent): Lease {
+  return {
+    table,
+    name,
+    isPage: extent.file !== 0,
+    file: extent.file,
+    offset: extent.offset,
+    bytes: extent.bytes,
+    isHeld: false,
+    leftEpoch: null,
+    runMs: null,
+    untilMs: 0,
+  };
+}
+
+const count = uint(2 ** 52);
+const leaseCodec = codec(
+  'table lease',
+  256,
+  struct({
+    isPage: bool,
+    bytes: count,
+    isHeld: bool,
+    leftEpoch: nullable(count),
+    runMs: nullable(count),
+    untilMs: count,
+  }),
+);
+
+/** The lease of a page in a file. Its first byte is not valid CBOR, so older releases skip it. */
+const pageLease = { mark: 0xff, bytes: 38 } as const;
+
+function encodeLease(lease: Lease): Uint8Array {
+  const { isPage, bytes, isHeld, leftEpoch, runMs, untilMs } = lease;
+  if (lease.file === 0)
+    return leaseCodec.encode({ isPage, bytes, isHeld, leftEpoch, runMs, untilMs });
+  const value = Buffer.allocUnsafe(pageLease.bytes);
+  value[0] = pageLease.mark;
+  value[1] = Number(isHeld);
+  value.writeUInt32BE(lease.file, 2);
+  value.writeUInt32BE(lease.offset, 6);
+  value.writeUInt32BE(bytes, 10);
+  value.writeDoubleBE(leftEpoch ?? -1, 14);
+  value.writeDoubleBE(runMs ?? -1, 22);
+  value.writeDoubleBE(untilMs, 30);
+  return value;
+}
+
+function decodeLease(key: Uint8Array, stored: Uint8Array): Lease | null {
+  const table = leaseName(key.subarray(1, cidOffset));
+  const cid = key.subarray(cidOffset);
+  if (!isCid(cid)) return null;
+  if (stored[0] !== pageLease.mark || stored.length !== pageLease.bytes) {
+    const terms = tryDecode(leaseCodec, stored);
+    return (
+      terms && { ...newLease(table, leaseName(cid), { file: 0, offset: 0, bytes: 0 }), ...terms }
+    );
+  }
+  const value = new DataView(stored.buffer, stored.byteOffset, stored.length);
+  const optional = (at: number) => (value.getFloat64(at) >= 0 ? value.getFloat64(at) : null);
+  const extent = {
+    file: value.getUint32(2),
+    offset: value.getUint32(6),
+    bytes: value.getUint32(10),
+  };
+  return {
+    ...newLease(table, leaseName(cid), extent),
+    isPage: true,
+    isHeld: stored[1] === 1,
+    leftEpoch: optional(14),
+    runMs: optional(22),
+    untilMs: optional(30) ?? 0,
+  };
+}
+
+type LeaseDatabase = ClassicLevel<Uint8Array, Uint8Array>;
+
+/** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
+export class PageLeases {
+  /** For each table: all its leases, and the active ones (held, or needed by a run). */
+  readonly tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
+  /** For each file: the leases of its pages, and their total size. */
+  readonly files = new Map<number, { readonly all: Set<Lease>; bytes: number }>();
+  /** The leases that are not active, roughly in order of expiry. */
+  readonly #retired = new Set<Lease>();
+  #retiredBytes = 0;
+  readonly #directory: string;
+  readonly #blobs: Pick<Blobs, 'claim' | 'release'>;
+  #database: LeaseDatabase | null = null;
+  #isDirty = true;
+
+  constructor(directory: string, blobs: Pick<Blobs, 'claim' | 'release'>) {
+    this.#directory = directory;
+    this.#blobs = blobs;
+  }
+
+  async #open(): Promise<LeaseDatabase> {
+    if (this.#database !== null) return this.#database;
+    await makeFolder(this.#directory, 0o700);
+    const database: LeaseDatabase = new ClassicLevel(this.#directory, {
+      keyEncoding: 'view',
+      valueEncoding: 'view',
+      compression: false,
+      writeBufferSize: 16 * 1024 * 1024,
+    });
+    await database.open();
+    this.#database = database;
+    return database;
+  }
+
+  async load(): Promise<void> {
+    if (!existsSync(this.#directory)) return;
+    const database = await this.#open();
+    const rows = await database.iterator({ lt: Uint8Array.of(prefixes.legacyPage) }).all();
+    const found = rows.flatMap(([key, value]) => decodeLease(key, value) ?? []);
+    for (const lease of found.sort((a, b) => a.untilMs - b.untilMs)) this.#list(lease);
+  }
+
+  find(table: Hex, name: Hex): Lease | undefined {
+    return this.tables.get(table)?.all.get(name);
+  }
+
+  inFile(file: number): Lease[] {
+    return [...(this.files.get(file)?.all ?? [])];
+  }
+
+  #unlist(lease: Lease): void {
+    const own = this.tables.get(lease.table)!;
+    own.all.delete(lease.name);
+    own.active.delete(lease);
+    if (this.#retired.delete(lease)) this.#retiredBytes -= Math.max(lease.bytes, countedBytesMin);
+    if (own.all.size === 0) this.tables.delete(lease.table);
+    if (lease.isPage) this.#leaveFile(lease);
+    else this.#blobs.release(leasedCid(lease));
+  }
+
+  #list(lease: Lease): void {
+    if (!lease.isPage) this.#blobs.claim(leasedCid(lease));
+    const before = this.find(lease.table, lease.name);
+    if (before !== undefined) this.#unlist(before);
+    if (lease.isPage) this.#enterFile(lease);
+    const own = this.tables.get(lease.table) ?? { all: new Map(), active: new Set() };
+    this.tables.set(lease.table, own);
+    own.all.set(lease.name, lease);
+    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
+    else {
+      this.#retired.add(lease);
+      this.#retiredBytes += Math.max(lease.bytes, countedBytesMin);
+    }
+  }
+
+  #enterFile(lease: Lease): void {
+    const file = this.files.get(lease.file) ?? { all: new Set(), bytes: 0 };
+    this.files.set(lease.file, file);
+    file.all.add(lease);
+    file.bytes += lease.bytes;
+  }
+
+  #leaveFile(lease: Lease): void {
+    const file = this.files.get(lease.file)!;
+    file.all.delete(lease);
+    file.bytes -= lease.bytes;
+    if (file.all.size === 0) this.files.delete(lease.file);
+  }
+
+  async #store(
+    leases: readonly Lease[],
+    removed: readonly Uint8Array[],
+    sync: boolean,
+  ): Promise<void> {
+    if (leases.length + removed.length === 0 && !(sync && this.#isDirty)) return;
+    const batch = (await this.#open()).batch();
+    for (const lease of leases) batch.put(leaseKey(lease), encodeLease(lease));
+    for (const key of removed) batch.del(key);
+    // An empty batch would flush nothing.
+    if (batch.length === 0) batch.del(Uint8Array.of(prefixes.legacyPage));
+    this.#isDirty = true;
+    try {
+      await batch.write({ sync });
+    } catch (error) {
+      // LevelDB's log may now end in a partial record that hides later ones. Reopening starts a new log.
+      await this.close().catch(() => {});
+      this.#database = null;
+      throw error;
+    }
+    this.#isDirty = !sync;
+  }
+
+  /** Updates memory only after the disk, so that a page is never listed before it is written. */
+  async write(leases: readonly Lease[], sync = false): Promise<void> {
+    await this.#store(leases, [], sync);
+    for (const lease of leases) this.#list(lease);
+  }
+
+  remove(leases: readonly Lease[], sync = false): Promise<void> {
+    for (const lease of leases) this.#unlist(lease);
+    return this.#store(
+      [],
+      leases.flatMap((lease) =>
+        lease.isPage && lease.file === 0 ? [leaseKey(lease), legacyKey(lease)] : [leaseKey(lease)],
+      ),
+      sync,
+    );
+  }
+
+  /** Durably points leases at copies of their pages. The leases keep their order of expiry. */
+  async relocate(leases: readonly Lease[], extents: readonly PageExtent[]): Promise<void> {
+    const moved = leases.map((lease, at) => ({ ...lease, ...extents[at]! }));
+    await this.#store(moved, leases.filter(({ file }) => file === 0).map(legacyKey), true);
+    for (const [at, lease] of leases.entries()) {
+      this.#leaveFile(lease);
+      this.#enterFile(Object.assign(lease, extents[at]));
+    }
+  }
+
+  /** The retired leases that have expired, and the oldest ones beyond the size limit. */
+  expired(timeMs: number, retiredBytesMax: number): readonly Lease[] {
+    const ended: Lease[] = [];
+    let left = this.#retiredBytes;
+    for (const lease of this.#retired) {
+      if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
+      ended.push(lease);
+      left -= Math.max(lease.bytes, countedBytesMin);
+    }
+    return ended;
+  }
+
+  /** Reads pages that an older release stored in the database. */
+  async readLegacy(leases: readonly Lease[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return (await this.#open()).getMany(leases.map(legacyKey), { fillCache: false });
+  }
+
+  /** Frees the disk space of the migrated pages up to a lease's key, or of all of them. */
+  async compactLegacy(last?: Lease): Promise<void> {
+    const start = Uint8Array.of(prefixes.legacyPage, 0);
+    const end = last ? legacyKey(last) : Uint8Array.of(prefixes.legacyPage + 1);
+    if (last || (await this.#database?.approximateSize(start, end)))
+      await this.#database!.compactRange(start, end);
+  }
+
+  async close(): Promise<void> {
+    await this.#database?.close();
+  }
+}

@@ -1,0 +1,26 @@
+/** The type of a report about any kind of file. */
+import type { AttestedResult } from '../../protocol/attest/messages.ts';
+import type { AnswerFields } from './answer.ts';
+import type { ChainFields } from './chain.ts';
+import type { JobFields } from './job.ts';
+import type { CommonReport } from './report.ts';
+import type { StateFields } from './state.ts';
+import type { TableFields } from './table.ts';
+import type { TableHistoryFields } from './table-history.ts';
+
+export type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
+
+type FieldsByKind =
+  | JobFields
+  | ChainFields
+  | StateFields
+  | TableFields
+  | TableHistoryFields
+  | AnswerFields
+  | UnknownFields;
+
+/** An attestation gets the report of the receipt or proof inside it, with the `statement` that follows from it. */
+export type AnyFields = FieldsByKind & { readonly statement?: AttestedResult };
+
+/** What a file proves and how sure that is. `kind` says which further fields there are. */
+export type VerifyReport = CommonReport & AnyFields;

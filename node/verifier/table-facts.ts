@@ -1,0 +1,105 @@
+/** The rows of a report about a table's row or transition. */
+import { hex } from '../../protocol/bytes.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import type { TableHead, TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import { formatCid, isCid } from '../../protocol/merkle/cid.ts';
+import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
+import {
+  orderText,
+  type ProvedOfTable,
+  type ProvedOrder,
+} from '../../protocol/receipt/table/audit.ts';
+import type { Trust } from '../../protocol/receipt/trust/trust.ts';
+import { counted, oneLine } from '../base/text.ts';
+import type { Fact, PartAccount } from './evidence.ts';
+import { accountText } from './submitters.ts';
+import { controlText } from './tables/control-text.ts';
+import { dateText } from './text.ts';
+
+/** If all seats of a lane lie, they can name any bytes as a root. */
+export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));
+
+function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[] {
+  return Object.entries(texts).map(([name, text]) => ({ name, text: oneLine(text) }));
+}
+
+/** Which table it is, and what was asked of it. */
+export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
+  const { name } = proved.kind === 'row' ? proved.head : proved.record;
+  const each = proved.kind === 'row' ? null : proved.record.each;
+  const table = `${JSON.stringify(name)}, ${hex(proved.table)}`;
+  return factsOf({ table, ...(each !== null && { each }) });
+}
+
+/** A creator can name any accounts as owners without their consent, so they never count as submitters. */
+export function controlFacts(
+  { control }: Pick<TableHead, 'control'>,
+  trust: Trust | null,
+): readonly Fact[] {
+  if (control === undefined) return [];
+  const owners = control.owners.map((key) => `co-owner ${accountText(hex(key), trust)}`);
+  const details = [...owners, 'these terms replace the powers of the owner who created the table'];
+  return [{ name: 'control', text: controlText(control), details }];
+}
+
+export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
+  if (proved.kind === 'row') return [{ role: 'owner', key: proved.head.owner }];
+  return [
+    { role: 'owner', key: proved.record.owner },
+    { role: 'writer', key: proved.record.writer },
+  ];
+}
+
+export function outcomeFacts(
+  proved: ProvedOfTable,
+  { height, timeMs }: ProvedEntry,
+): readonly Fact[] {
+  if (proved.kind === 'transition')
+    return factsOf({
+      ...transitionTexts(proved.record),
+      ...groupTexts(proved.record, proved.order),
+    });
+  return factsOf({
+    version: `${proved.head.version}, root ${idText(proved.head.root)}`,
+    key: JSON.stringify(proved.key),
+    value: proved.value ?? 'none: the table has no such row',
+    at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
+  });
+}
+
+function groupTexts(
+  record: TransitionRecord,
+  order: ProvedOrder | undefined,
+): Readonly<Record<string, string>> {
+  if (isGroup(record))
+    return { group: 'the batch is a log of several orders, each with its own writer and outcome' };
+  if (order === undefined) return {};
+  if (order.count === 1) return { group: orderText(record, order) };
+  return {
+    ...(record.outcome.kind === 'failed' && { after: 'not changed by this order, which failed' }),
+    group: `${orderText(record, order)}; the roots are those of the whole group`,
+  };
+}
+
+function transitionTexts(record: TransitionRecord): Readonly<Record<string, string>> {
+  const { version, root, outcome, timeMs } = record;
+  const start = { began: dateText(timeMs), before: `version ${version}, root ${idText(root)}` };
+  if (outcome.kind === 'done')
+    return {
+      ...start,
+      after: `version ${version + 1}, root ${idText(outcome.root)}, ${counted(outcome.rows, 'row')}`,
+      messages: `${record.messages.toLocaleString('en')} in ${counted(record.round, 'round')}, ${record.refused.toLocaleString('en')} refused`,
+    };
+  const { code, detail, key, line } = outcome.failure;
+  const words = [
+    code,
+    detail,
+    key !== null && `key ${JSON.stringify(key)}`,
+    line !== null && `message ${line}`,
+  ];
+  return {
+    ...start,
+    after: 'unchanged, because the transition failed',
+    failure: words.filter(Boolean).join(', '),
+  };
+}

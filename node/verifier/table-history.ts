@@ -1,0 +1,171 @@
+/** Reads the history of a table, which `table audit` gathers. */
+import { hex } from '../../protocol/bytes.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import {
+  auditedRecords,
+  auditedSpans,
+  auditTableHistory,
+  type HistoryFault,
+  type ProvedHistory,
+  type TableHistoryAudit,
+  versionRangeText,
+} from '../../protocol/receipt/table/history.ts';
+import type { Trust } from '../../protocol/receipt/trust/trust.ts';
+import { counted, oneLine } from '../base/text.ts';
+import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
+import type { VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { accountText } from './submitters.ts';
+import { compareBlob } from './table.ts';
+import { controlFacts, idText } from './table-facts.ts';
+import type { ControlView } from './tables/control-text.ts';
+import { dateText } from './text.ts';
+
+/** A program or a writer, with the number of audited versions that it made. */
+type VersionMaker = { readonly id: string; readonly versions: number };
+
+type HistorySummary = {
+  readonly table: string;
+  readonly name: string;
+  readonly owner: string;
+  readonly control?: ControlView;
+  readonly since: number;
+  /** Null if that version lies inside an era, and the file does not have its record. */
+  readonly sinceRoot: string | null;
+  readonly version: number;
+  readonly root: string;
+  readonly height: number;
+  readonly timeMs: number;
+  readonly programs: readonly VersionMaker[];
+  /** Leaves out the versions of groups, and those for which the file has only an era. */
+  readonly writers: readonly VersionMaker[];
+};
+
+export type TableHistoryFields = {
+  readonly kind: 'table-history';
+  readonly proved: HistorySummary | null;
+  readonly faults: readonly (Omit<HistoryFault, 'program'> & { readonly program: string | null })[];
+};
+
+export async function tableHistoryEvidence(
+  bytes: Uint8Array,
+  { trust, host, copies }: VerifyRequest,
+): Promise<FileEvidence<TableHistoryFields>> {
+  const copy = await copies.program?.build(new Uint8Array(), (module) => module);
+  const reason = 'the history includes a program other than yours';
+  return evidenceOfHistory(auditTableHistory(bytes, trust, host), trust, (program) =>
+    compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
+  );
+}
+
+/** @param compare - The file's author chose the allowed programs, so the reader must compare them. */
+export function evidenceOfHistory(
+  { findings, verdict, states, history }: TableHistoryAudit,
+  trust: Trust | null,
+  compare: (program: Uint8Array) => CopyComparison,
+): FileEvidence<TableHistoryFields> {
+  // State keys repeat every 8,192 records. The audit has already rejected true duplicates.
+  const parts = states.flatMap(stateParts).map((part, index) => ({ ...part, id: `${index}` }));
+  const faults = (history?.faults ?? []).map((fault) => ({
+    ...fault,
+    program: fault.program && idText(fault.program),
+  }));
+  const proved = verdict === 'verified' ? summaryOf(history!) : null;
+  const common = { fields: { kind: 'table-history', proved, faults } as const, findings, parts };
+  if (history === null) return { ...common, title: '', bounds: [], question: [], outcome: null };
+  const { head, table, since, terms } = history;
+  const name = oneLine(JSON.stringify(head.name));
+  // A refuted report shows only the title, and anybody can use the same name for a table.
+  const address = proved === null ? ` (${hex(table)})` : '';
+  const context =
+    proved === null
+      ? `, ${head.control ? 'created' : 'owned'} by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}`
+      : '';
+  return {
+    ...common,
+    parts: parts.map((part) => ({ ...part, accounts: [{ role: 'owner', key: head.owner }] })),
+    title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
+    bounds: [{ kind: 'state', terms }],
+    question: [
+      { name: 'table', text: `${name}, ${hex(table)}` },
+      ...controlFacts(head, trust),
+      ...programRows(history, compare),
+    ],
+    outcome: proved && historyOutcome(proved, trust),
+  };
+}
+
+/** The programs that made audited versions, and the table's current program. */
+function programRows(
+  history: ProvedHistory,
+  compare: (program: Uint8Array) => CopyComparison,
+): readonly Dependency[] {
+  const counts = new Map(makersOf(history, 'program').map(({ id, versions }) => [id, versions]));
+  const used = [...auditedSpans(history), history.head].flatMap(({ program }) => program ?? []);
+  return [...new Map(used.map((program) => [idText(program), program]))].map(([id, program]) => ({
+    role: 'program',
+    description: `${id}, ${counted(counts.get(id) ?? 0, 'version')}`,
+    give: 'program',
+    ...compare(program),
+  }));
+}
+
+function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly VersionMaker[] {
+  const counts = new Map<string, number>();
+  const add = (maker: Uint8Array | null, versions: number): void => {
+    if (maker !== null) counts.set(idText(maker), (counts.get(idText(maker)) ?? 0) + versions);
+  };
+  if (role === 'program')
+    for (const span of auditedSpans(history))
+      add(span.program, span.lastVersion - span.version + 1);
+  else for (const record of auditedRecords(history)) add(isGroup(record) ? null : record.writer, 1);
+  return [...counts].map(([id, versions]) => ({ id, versions }));
+}
+
+function summaryOf(history: ProvedHistory): HistorySummary {
+  const { table, head, since, height, timeMs, records, eras } = history;
+  const start =
+    [...records, head].find(({ version }) => version === since) ??
+    eras?.eras.find(({ version }) => version === since + 1);
+  return {
+    table: hex(table),
+    name: head.name,
+    owner: hex(head.owner),
+    ...(head.control && { control: { ...head.control, owners: head.control.owners.map(hex) } }),
+    since,
+    sinceRoot: start?.root ? idText(start.root) : null,
+    version: head.version,
+    root: idText(head.root),
+    height,
+    timeMs,
+    programs: makersOf(history, 'program'),
+    writers: makersOf(history, 'writer'),
+  };
+}
+
+function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
+  const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
+  const unnamed = writers.reduce((left, { versions }) => left - versions, version - since);
+  const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
+  const claim =
+    since === version
+      ? `The table has no version after ${since}.`
+      : `Only the listed programs made ${versionRangeText(since + 1, version)}: there was no edit and no deletion.`;
+  return {
+    summary: claim,
+    facts: [
+      ...writers.map(({ id, versions }) => ({
+        name: 'writer',
+        text: `${accountText(id, trust)}, ${counted(versions, 'version')}`,
+      })),
+      ...(unnamed > 0 ? [others] : []),
+      { name: 'from', text: `version ${since}, root ${sinceRoot ?? 'not shown'}` },
+      { name: 'to', text: `version ${version}, root ${root}` },
+      {
+        name: 'at',
+        text: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
+      },
+      { name: 'history', text: claim },
+    ],
+  };
+}

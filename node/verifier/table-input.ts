@@ -1,0 +1,155 @@
+/** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
+
+import { hex, sameBytes } from '../../protocol/bytes.ts';
+import { verifyListBlob } from '../../protocol/merkle/blob.ts';
+import { auditTableProof, tableTerms } from '../../protocol/receipt/table/audit.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../protocol/receipt/verdict.ts';
+import { pagesOfList } from '../../protocol/table/page.ts';
+import { oneLine } from '../base/text.ts';
+import { tablesLike } from '../engines/sql/match-files.ts';
+import type { InputFile } from '../program/input.ts';
+import { type ErrorBound, type ReportFinding, reportFinding, type SignedPart } from './evidence.ts';
+import type { VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { idText } from './table-facts.ts';
+import { TableError } from './tables/error.ts';
+import {
+  type InputVersion,
+  readSavedVersions,
+  type SavedVersion,
+  versionOfRows,
+  versionText,
+} from './tables/input.ts';
+import { objectTexts } from './tables/json-file.ts';
+
+/** The check of the side file and of the exports. */
+export const sideFileCheck = 'table-input';
+
+/** A proved version of a table. Its pages are read when they are needed. */
+export type NetworkTable = SavedVersion &
+  InputVersion & {
+    readonly label: string;
+    /** The reader's file with its rows. */
+    readonly exported?: InputFile | undefined;
+  };
+
+export type SideFileEvidence = {
+  readonly findings: readonly ReportFinding[];
+  /** Empty unless every version is proved. The parts and bounds are in the same order. */
+  readonly tables: readonly NetworkTable[];
+  readonly parts: readonly SignedPart[];
+  readonly bounds: readonly ErrorBound[];
+  readonly cautions: readonly string[];
+};
+
+export const noSideFile: SideFileEvidence = {
+  findings: [],
+  tables: [],
+  parts: [],
+  bounds: [],
+  cautions: [],
+};
+
+function refused(outcome: CheckOutcome<unknown>): SideFileEvidence {
+  return { ...noSideFile, findings: [reportFinding(sideFileCheck, outcome)] };
+}
+
+/** @throws TableError TABLE_INPUT_FOREIGN, or TABLE_BATCH for an export that cannot be read */
+export async function sideFileEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<SideFileEvidence> {
+  const saved = readSavedVersions(bytes);
+  if (saved === null)
+    return refused(fails('TABLE_PROOF_MALFORMED', 'the .table file is truncated or damaged'));
+  const versions: SavedVersion[] = [];
+  const owners: string[] = [];
+  const parts: SignedPart[] = [];
+  const bounds: ErrorBound[] = [];
+  for (const { proof, list } of saved) {
+    const { proved, code, findings, state } = auditTableProof(proof, request.trust, request.host);
+    if (proved === null) {
+      const { status, because } = findings.find((finding) => finding.code === code)!;
+      return refused({
+        status,
+        code,
+        because: `the version of the table is not proved: ${because}`,
+        value: null,
+      });
+    }
+    const { name, owner, version, root } = proved.kind === 'row' ? proved.head : proved.record;
+    if (verifyListBlob(root, list) === null)
+      return refused(
+        fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
+      );
+    versions.push({ table: proved.table, name, version, root, pages: pagesOfList(root, list) });
+    owners.push(hex(owner));
+    const table = `the table ${oneLine(JSON.stringify(name))}`;
+    // A query names its tables without their owners, and ignores case.
+    parts.push({
+      ...stateParts(state)[0]!,
+      name: `${table} in the .table file`,
+      id: `table ${name.toLowerCase()}`,
+    });
+    const terms = tableTerms(proved, state!.proof!.final.version!, table);
+    bounds.push({ kind: 'state', terms });
+  }
+  const exported = await readExports(versions, request);
+  if (exported.value === null) return refused(exported);
+  const tables = versions.map((version, at) => ({
+    ...version,
+    label: `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`,
+    exported: exported.value!.get(version)?.file,
+    page: exported.value!.get(version)?.page ?? fetchedPages(version, request),
+  }));
+  const cautions = versions
+    .filter((version) => !exported.value!.get(version)?.isConfirmed)
+    .map(
+      (version) =>
+        `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
+    );
+  return { findings: [], tables, parts, bounds, cautions };
+}
+
+/** `isConfirmed`: the reader's file has the name of the table, or there is no other table. */
+type MatchedExport = Pick<InputVersion, 'page'> & {
+  readonly file: InputFile;
+  readonly isConfirmed: boolean;
+};
+
+async function readExports(
+  versions: readonly SavedVersion[],
+  { copies, host }: VerifyRequest,
+): Promise<CheckOutcome<ReadonlyMap<SavedVersion, MatchedExport>>> {
+  const pages = new Map<SavedVersion, MatchedExport>();
+  for (const file of copies.rows ?? []) {
+    const made = await versionOfRows(objectTexts(file, host.signal));
+    const same = versions.filter(({ root }) => sameBytes(root, made.root));
+    const wanted = versions.map(versionText).join(' or ');
+    if (same.length === 0)
+      return cannotTell('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
+    const alike = tablesLike(file.path, versions);
+    if (alike.length > 0 && !alike.some((one) => same.includes(one)))
+      return cannotTell(
+        'AUDIT_OTHER_TABLE',
+        `${file.path} has the rows of ${versionText(same[0]!)}, not of ${versionText(alike[0]!)}`,
+      );
+    for (const version of same.filter((one) => !pages.get(one)?.isConfirmed)) {
+      const isConfirmed = versions.length === 1 || (alike.length === 1 && alike[0] === version);
+      pages.set(version, { page: made.page, file, isConfirmed });
+    }
+  }
+  return holds('each export has the rows of a proved version', pages);
+}
+
+function fetchedPages(version: SavedVersion, { host }: VerifyRequest): InputVersion['page'] {
+  const needed = `the rows of ${versionText(version)} are needed`;
+  return async (index) => {
+    if (version.pages[index]!.rows === 0) return new Uint8Array();
+    if (host.fetchPage === undefined) throw new TableError('TABLE_ROWS_NEEDED', needed);
+    return host.fetchPage(version, index).catch((cause: Error) => {
+      host.signal.throwIfAborted();
+      throw new TableError('TABLE_ROWS_NEEDED', `${needed}, and ${cause.message}`, {}, { cause });
+    });
+  };
+}

@@ -1,0 +1,198 @@
+/** Reads the proof of a table's row, or the receipt of a transition or an order. */
+
+import { sameBytes } from '../../protocol/bytes.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
+import {
+  auditTableProof,
+  orderText,
+  type ProvedOfTable,
+  tableTerms,
+} from '../../protocol/receipt/table/audit.ts';
+import { holds } from '../../protocol/receipt/verdict.ts';
+import { counted } from '../base/text.ts';
+import { VerifyError } from './error.ts';
+import {
+  type CopyComparison,
+  type Dependency,
+  type Fact,
+  type FileEvidence,
+  notCompared,
+  type ProvedOutcome,
+  type ReportFinding,
+  reportFinding,
+} from './evidence.ts';
+import type { FileContent, InputSource, VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
+import { oneBatch } from './tables/batch.ts';
+import { messagesIn } from './tables/json-file.ts';
+import { sentence } from './text.ts';
+
+export type TableFields = {
+  readonly kind: 'table-proof';
+  readonly proved: (ProvedOfTable & { readonly height: number }) | null;
+};
+
+export async function tableEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<FileEvidence<TableFields>> {
+  const { findings, proved, state } = auditTableProof(bytes, request.trust, request.host);
+  const signed = { title: '', findings, parts: stateParts(state) };
+  if (proved === null) {
+    const fields = { kind: 'table-proof', proved } as const;
+    return { ...signed, fields, bounds: [], question: [], outcome: null };
+  }
+  const compared = await compareCopies(proved, request);
+  return {
+    ...signed,
+    parts: signed.parts.map((part) => ({ ...part, accounts: tableAccounts(proved) })),
+    fields: { kind: 'table-proof', proved: { ...proved, height: state!.proved!.height } },
+    findings: [...findings, ...compared.findings],
+    bounds: [{ kind: 'state', terms: tableTerms(proved, state!.proof!.final.version!) }],
+    question: [
+      ...tableFacts(proved),
+      ...controlFacts(proved.kind === 'row' ? proved.head : proved.record, request.trust),
+      ...compared.rows,
+    ],
+    outcome: tableOutcome(proved, state!.proved!, compared.findings),
+    notes: compared.notes,
+  };
+}
+
+type TableCopies = {
+  readonly rows: readonly (Fact | Dependency)[];
+  readonly findings: readonly ReportFinding[];
+  readonly notes: readonly string[];
+};
+
+async function compareCopies(
+  proved: ProvedOfTable,
+  { name, copies, host }: VerifyRequest,
+): Promise<TableCopies> {
+  const { input, reexecute } = copies;
+  if (proved.kind === 'row' && (input ?? reexecute) !== undefined)
+    throw new VerifyError(
+      input === undefined ? 'reexecute' : 'input',
+      `${name} is a row proof, so it has no batch to compare or rerun`,
+    );
+  const copy = await copies.program?.build(new Uint8Array(), (module) => module);
+  const program = programRow(proved, copy);
+  const findings: ReportFinding[] = [];
+  const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
+  const role = proved.kind === 'row' ? "was the table's program at this height" : 'ran';
+  if (isSame(program))
+    findings.push(reportFinding('same-program', holds(`your program ${role}`, true)));
+  if (proved.kind === 'row') return { rows: [program], findings, notes: [] };
+
+  const notes: string[] = [];
+  const batch = input && (await readBatch(input, proved.record, notes, host.signal));
+  const rows = [program, ...batchRows(proved.record, batch)];
+  const isSameBatch = 'the batch contains the same messages as your file, in the same order';
+  if (rows.slice(1).some(isSame))
+    findings.push(reportFinding('same-input', holds(isSameBatch, true)));
+  if (reexecute !== undefined && !rows.some((row) => 'code' in row)) {
+    const own = [copy, batch].flatMap((one) => one?.bytes ?? []);
+    const outcome = await reexecute.transition(proved.table, proved.record, own, proved.order);
+    findings.push(reportFinding('reexecution', outcome));
+  }
+  return { rows, findings, notes };
+}
+
+export function compareBlob(
+  cid: Uint8Array | null,
+  copy: FileContent | undefined,
+  objection: { readonly code: string; readonly reason: string },
+): CopyComparison {
+  if (copy === undefined) return notCompared;
+  if (cid !== null && sameBytes(cid, blobCid(copy.bytes)))
+    return { status: 'same', copy: copy.name };
+  return { status: 'different', copy: copy.name, ...objection };
+}
+
+/** For a row, it is the program that the table has now. Earlier ones, and the owner, have written rows too. */
+function programRow(proved: ProvedOfTable, copy: FileContent | undefined): Fact | Dependency {
+  const { program } = proved.kind === 'row' ? proved.head : proved.record;
+  const isEdit = proved.kind === 'transition' && proved.record.isEdit;
+  const description = isEdit
+    ? 'none: the owner edited the rows directly'
+    : program === null
+      ? 'none'
+      : idText(program);
+  if (copy === undefined && (isEdit || program === null))
+    return { name: 'program', text: description };
+  const reason = 'your program differs from the one in the proof';
+  const history = 'the owner or an earlier program of the table may also have written rows';
+  return {
+    role: 'program',
+    description,
+    details: proved.kind === 'row' ? [history] : [],
+    give: 'program',
+    ...compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
+  };
+}
+
+function batchRows(
+  { batch }: TransitionRecord,
+  copy: FileContent | undefined,
+): readonly Dependency[] {
+  if (batch === null && copy === undefined) return [];
+  const description =
+    batch === null ? 'none' : `${idText(batch.cid)}, ${counted(batch.bytes, 'byte')}`;
+  const reason = 'your file differs from the batch of this transition';
+  const comparison = compareBlob(batch?.cid ?? null, copy, { code: 'AUDIT_OTHER_INPUT', reason });
+  return [{ role: 'batch', description, give: 'input', ...comparison }];
+}
+
+/** The reader's file in the form of a batch. */
+async function readBatch(
+  input: InputSource,
+  { isEdit }: TransitionRecord,
+  notes: string[],
+  signal: AbortSignal,
+): Promise<FileContent> {
+  const [file, other] = await input.files(false);
+  if (file === undefined || other !== undefined)
+    throw new VerifyError('input', 'a transition has one batch, so the input must be one file');
+  const note = (text: string): void => void notes.push(text);
+  const { batchIn } = await import('./tables/rows-file.ts');
+  // A stream can be read only once, which is enough for JSON alone.
+  const read = file.bytes === null ? messagesIn : batchIn;
+  const messages = await read(file, isEdit ? 'value' : 'message', { key: input.key, note, signal });
+  const batch = await oneBatch(messages ?? []);
+  return { name: input.name, bytes: batch?.bytes ?? new Uint8Array() };
+}
+
+function tableOutcome(
+  proved: ProvedOfTable,
+  entry: ProvedEntry,
+  findings: readonly ReportFinding[],
+): ProvedOutcome {
+  const rerun = findings.filter(({ check }) => check === 'reexecution');
+  const facts = [
+    ...outcomeFacts(proved, entry),
+    ...rerun.map(({ because }) => ({ name: 'run again', text: sentence(because) })),
+  ];
+  if (proved.kind === 'row') {
+    const what = proved.value === null ? 'absence of a row' : 'row';
+    const title = `${what} in version ${proved.head.version}`;
+    return { title, summary: 'This is what the table contained for the key at that time.', facts };
+  }
+  const hasFailed = proved.record.outcome.kind === 'failed';
+  if (proved.order !== undefined && proved.order.count > 1) {
+    const summary = hasFailed
+      ? 'The order failed, so it did not change the table.'
+      : `The network applied this batch to the table atomically, in version ${proved.record.version + 1}.`;
+    return { title: orderText(proved.record, proved.order), summary, hasFailed, facts };
+  }
+  const applied = isGroup(proved.record)
+    ? 'ran this group of orders'
+    : 'applied this batch to the table atomically';
+  const summary = hasFailed
+    ? 'The transition failed, so the table did not change.'
+    : `The network ${applied}, which created version ${proved.record.version + 1}.`;
+  return { title: `transition ${proved.record.number}`, summary, hasFailed, facts };
+}

@@ -1,0 +1,87 @@
+/** Reads messages and exported rows from files of JSON objects, in any encoding or compression. */
+import { parseJson } from '../../../protocol/json.ts';
+import { decoded } from '../../engines/reader/decode.ts';
+import { jsonObjects } from '../../engines/reader/json.ts';
+import { unpacked } from '../../program/decompress.ts';
+import type { InputFile } from '../../program/input.ts';
+import type { TableMessage, TableRow } from './batch.ts';
+import { quoted, TableError } from './error.ts';
+import { keepsDigits } from './exact-number.ts';
+
+export type ReadingOptions = {
+  /** Receives notes about the file, each time the file is read. */
+  readonly note: (text: string) => void;
+  readonly signal?: AbortSignal;
+};
+
+export function refuse({ path }: InputFile, line: number | null, what: string): never {
+  const place = line === null ? path : `line ${line} of ${path}`;
+  throw new TableError('TABLE_FILE', `${place} ${what}`, { line });
+}
+
+export function textOf(file: InputFile, { note, signal }: ReadingOptions) {
+  return decoded(unpacked(file.open(signal), file), note);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The first number in a JSON text that has more digits than a row preserves. */
+function roundedNumber(json: string): string | undefined {
+  if (!/[\d.]{17}|\d[eE]-\d{3}/.test(json)) return undefined;
+  const numbers = json
+    .replace(/\\./g, '')
+    .replace(/"[^"]*"/g, '')
+    .match(/-?\d[\d.eE+-]*/g);
+  return numbers?.find((text) => !keepsDigits(text));
+}
+
+export async function* objectsOf(file: InputFile, options: ReadingOptions) {
+  let rounded: string | undefined;
+  for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
+    yield some.map(([text, line]): readonly [Fields, number] => {
+      if (rounded === undefined) {
+        rounded = roundedNumber(text);
+        if (rounded !== undefined)
+          options.note(
+            `line ${line} has the number ${quoted(rounded)}, which is rounded to ${Number(rounded)}; to keep all digits, write it as a string`,
+          );
+      }
+      try {
+        return [parseJson(text) as Record<string, unknown>, line];
+      } catch {
+        return refuse(file, line, 'begins an object that is not JSON');
+      }
+    });
+}
+
+/** Reads an object's key. An integer is converted to its decimal string. */
+export function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
+  const key = Object.hasOwn(object, field) ? object[field] : undefined;
+  if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
+  if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
+  return refuse(file, line, 'has a key that is neither a string nor a whole number below 2^53');
+}
+
+/** Reads objects that have a `key` and either a `message` or, as in an export, a `value`. */
+export async function* messagesIn(
+  file: InputFile,
+  field: 'message' | 'value',
+  options: ReadingOptions,
+): AsyncGenerator<TableMessage & TableRow> {
+  for await (const some of objectsOf(file, options))
+    for (const [object, line] of some) {
+      if (Object.keys(object).length !== 2 || !('key' in object && field in object))
+        refuse(file, line, `is not of the form {"key":…,"${field}":…}`);
+      const value = object[field];
+      yield { key: keyIn(file, object, 'key', line), message: value, value, line };
+    }
+}
+
+/** The text of each object in an export. @throws TableError TABLE_BATCH */
+export async function* objectTexts(file: InputFile, signal: AbortSignal): AsyncGenerator<string> {
+  const unreadable = (_line: number | null, what: string): never => {
+    throw new TableError('TABLE_BATCH', `these are not exported rows: ${file.path} ${what}`);
+  };
+  for await (const some of jsonObjects(textOf(file, { note: () => {}, signal }), unreadable))
+    for (const [text] of some) yield text;
+}

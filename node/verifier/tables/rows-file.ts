@@ -1,0 +1,110 @@
+/** Reads the rows of a new table, or the messages of a batch, from a file in any table format. */
+import { InputError } from '../../../protocol/input/error.ts';
+import { lineCountMax } from '../../../protocol/table/row.ts';
+import { decoded } from '../../engines/reader/decode.ts';
+import { jsonObjects, jsonTestBytes, startsLikeJson } from '../../engines/reader/json.ts';
+import { decodeText } from '../../engines/reader/rows.ts';
+import { peeked, unpacked } from '../../program/decompress.ts';
+import type { InputFile } from '../../program/input.ts';
+import { type TableMessage, type TableRow, tooManyMessages } from './batch.ts';
+import { keyIn, messagesIn, objectsOf, refuse, textOf } from './json-file.ts';
+import { type RowFileOptions, tabularRows } from './tabular-file.ts';
+
+export type { RowFileOptions };
+
+/** What a file starts like. JSON bypasses the reader's rows, which would flatten its nested values. */
+async function startOf(
+  file: InputFile,
+  { signal }: RowFileOptions,
+): Promise<'json' | 'parquet' | 'blank' | 'other'> {
+  const bytes = unpacked(file.open(signal), file);
+  try {
+    const [head, chunks] = await peeked(bytes, jsonTestBytes);
+    if (decodeText(head.subarray(0, 4)) === 'PAR1') return 'parquet';
+    const [start] = await peeked(
+      decoded(chunks, () => {}),
+      jsonTestBytes,
+    );
+    if (startsLikeJson(start)) return 'json';
+    return /\S/.test(decodeText(start.subarray(0, jsonTestBytes))) ? 'other' : 'blank';
+  } catch (error) {
+    if (error instanceof InputError && error.code === 'INPUT_NOT_TEXT') return 'other';
+    throw error;
+  } finally {
+    await bytes.return();
+  }
+}
+
+function jsonEntries(
+  file: InputFile,
+  field: 'message' | 'value',
+  options: RowFileOptions,
+): AsyncIterable<TableMessage & TableRow> {
+  const { key, types, dateFormat, decimal, nulls } = options;
+  if (types ?? dateFormat ?? decimal ?? nulls)
+    refuse(
+      file,
+      null,
+      'is JSON, whose values are stored as they are: remove --type, --date-format, --decimal and --null, or convert the file to CSV',
+    );
+  return key === undefined ? messagesIn(file, field, options) : keyedObjects(file, key, options);
+}
+
+async function* keyedObjects(
+  file: InputFile,
+  key: string,
+  options: RowFileOptions,
+): AsyncGenerator<TableMessage & TableRow> {
+  for await (const some of objectsOf(file, options))
+    for (const [object, line] of some) {
+      const { [key]: _, ...value } = object;
+      yield { key: keyIn(file, object, key, line), message: value, value, line };
+    }
+}
+
+/** Reads a table once to infer its column types, and returns a function that reads its rows. */
+export async function rowsIn(
+  file: InputFile,
+  options: RowFileOptions,
+): Promise<() => AsyncIterable<TableRow>> {
+  const start = await startOf(file, options);
+  if (start === 'json') return () => jsonEntries(file, 'value', options);
+  return tabularRows(file, options, start === 'parquet');
+}
+
+/**
+ * Returns the messages of a batch, or null if it has none. They are counted before any is converted, so
+ * that a huge file is refused quickly.
+ * @throws TableError TABLE_FILE, TABLE_TOO_LARGE
+ */
+export async function batchIn(
+  file: InputFile,
+  field: 'message' | 'value',
+  options: RowFileOptions,
+): Promise<AsyncIterable<TableMessage> | null> {
+  let count = 0;
+  const onRow = (line: number): void => {
+    if (++count > lineCountMax) throw tooManyMessages(line);
+  };
+  const start = await startOf(file, options);
+  if (start === 'json' || start === 'blank') {
+    const texts = textOf(file, { ...options, note: () => {} });
+    for await (const some of jsonObjects(texts, (...why) => refuse(file, ...why)))
+      for (const [, line] of some) onRow(line);
+    return count === 0 ? null : jsonEntries(file, field, options);
+  }
+  const rows = await tabularRows(file, options, start === 'parquet', onRow);
+  async function* messages(): AsyncGenerator<TableMessage> {
+    for await (const row of rows()) {
+      const cell = row.value[field];
+      if (options.key === undefined && typeof cell === 'string' && /^[[{]/.test(cell))
+        refuse(
+          file,
+          row.line ?? null,
+          `seems to have JSON in the column "${field}": give each field its own column, or use JSON Lines; to send it as a string field, add --key key`,
+        );
+      yield { ...row, message: row.value };
+    }
+  }
+  return count === 0 ? null : messages();
+}

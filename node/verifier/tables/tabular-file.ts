@@ -1,0 +1,161 @@
+/** Reads rows from delimited text, Parquet or Excel: once to decide the types, and then for the values. */
+
+import { SqlError } from '../../base/sql-error.ts';
+import { type ColumnNames, nameKey } from '../../engines/reader/column-names.ts';
+import { TableColumns } from '../../engines/reader/columns.ts';
+import type { ReadOptions } from '../../engines/reader/options.ts';
+import { type OpenedFile, readFile } from '../../engines/reader/read-file.ts';
+import { decodeText, unescapeCell } from '../../engines/reader/rows.ts';
+import type { RowChunks } from '../../engines/reader/source.ts';
+import type { ExampleCell } from '../../engines/reader/tally.ts';
+import type { InputFile } from '../../program/input.ts';
+import type { TableRow } from './batch.ts';
+import { quoted, TableError } from './error.ts';
+import { type ReadingOptions, refuse } from './json-file.ts';
+import {
+  type CellConverter,
+  checkReadable,
+  converterFor,
+  type SourceColumn,
+} from './stored-column.ts';
+
+export type RowFileOptions = ReadingOptions &
+  ReadOptions & {
+    /** The column or JSON field that contains the keys. */
+    readonly key?: string | undefined;
+    /** Columns that are kept as strings. */
+    readonly text?: readonly string[];
+  };
+
+function openRows(
+  file: InputFile,
+  options: RowFileOptions,
+  onRow: (line: number) => void,
+): OpenedFile {
+  const { key = 'key', signal } = options;
+  const opened = readFile(
+    file,
+    { names: [], spellings: [] },
+    { options, receiver: 'table', expected: [key], onRow, ...(signal && { signal }) },
+  );
+  async function* rows(): RowChunks {
+    try {
+      yield* opened.rows;
+    } catch (cause) {
+      if (!(cause instanceof SqlError && cause.code.startsWith('SQL_'))) throw cause;
+      throw new TableError(
+        'TABLE_FILE',
+        cause.message,
+        { line: opened.columns.position || null },
+        { cause },
+      );
+    }
+  }
+  return { ...opened, rows: rows() };
+}
+
+/** Yields batches of rows in the reader's format, and the line on which each starts. */
+async function* numberedRows(
+  file: InputFile,
+  options: RowFileOptions,
+): AsyncGenerator<readonly [rows: string[], lines: number[]]> {
+  const lines: number[] = [];
+  for await (const chunk of openRows(file, options, (line) => lines.push(line)).rows) {
+    const rows = decodeText(chunk).split('\n');
+    rows.pop();
+    yield [rows, lines.splice(0, rows.length)];
+  }
+}
+
+/** Undoes the suffix that the reader gives a repeated name, since fields are case-sensitive. */
+function fieldNames(file: InputFile, { all, spellings }: ColumnNames): readonly string[] {
+  const names = all.map((name) => name.replace(/_\d+$/, ''));
+  for (const [name, index] of spellings) names[index] = name.trim().normalize('NFC');
+  const twice = names.find((name, at) => names.indexOf(name) < at);
+  if (twice !== undefined) refuse(file, null, `has two columns ${quoted(twice)}: rename one`);
+  return names;
+}
+
+/** Checks all column names in the options, and returns the index of the keys. */
+function keyIndex(file: InputFile, names: readonly string[], options: RowFileOptions): number {
+  const { key = 'key', text = [], types = {}, dateFormat = {} } = options;
+  const indexOf = (requested: string, option: string): number => {
+    const exact = names.indexOf(requested);
+    const at = exact >= 0 ? exact : names.map(nameKey).indexOf(nameKey(requested.trim()));
+    const all = names.slice(0, 20).map(quoted).join(', ');
+    if (at < 0)
+      refuse(file, null, `has no column ${quoted(requested)}: ${option} takes one of ${all}`);
+    return at;
+  };
+  for (const name of text) indexOf(name, '--text');
+  for (const name of Object.keys(types)) indexOf(name, '--type');
+  if (typeof dateFormat !== 'string')
+    for (const name of Object.keys(dateFormat)) indexOf(name, '--date-format');
+  return indexOf(key, '--key');
+}
+
+/** @param onRow - Receives the line of each row during the first pass. */
+export async function tabularRows(
+  file: InputFile,
+  given: RowFileOptions,
+  isParquet: boolean,
+  onRow: (line: number) => void = () => {},
+): Promise<() => AsyncIterable<TableRow<Record<string, unknown>>>> {
+  const texts = (given.text ?? []).map((name) => [name.trim(), 'text'] as const);
+  const options = { ...given, types: { ...given.types, ...Object.fromEntries(texts) } };
+  const { rows, columns, notes } = openRows(file, options, onRow);
+  for await (const _ of rows);
+  for (const text of notes) options.note(text.slice(`${file.path}: `.length));
+  const table = new TableColumns(options);
+  table.add(columns.evidence());
+  const names = fieldNames(file, table.names);
+  if (names.length === 0) refuse(file, null, 'is empty');
+  const key = keyIndex(file, names, options);
+  const fields: { name: string; index: number; convert: CellConverter }[] = [];
+  for (const [index, decided] of table.decided().entries()) {
+    const example = (cell: string, line: number): ExampleCell => ({
+      place: columns.place(index, line),
+      line,
+      text: unescapeCell(cell),
+    });
+    const column: SourceColumn = {
+      ...decided,
+      path: file.path,
+      options,
+      nulls: table.nulls,
+      isDeclared: isParquet && columns.unit === 'row',
+      note: options.note,
+      example,
+      find: async (test) => {
+        for await (const [rows, lines] of numberedRows(file, options)) {
+          const cells = rows.map((row) => row.split('\t', index + 1)[index] ?? '');
+          const at = cells.findIndex(test);
+          if (at >= 0) return example(cells[at]!, lines[at]!);
+        }
+        return undefined;
+      },
+    };
+    checkReadable(column);
+    if (index !== key)
+      fields.push({ name: names[index]!, index, convert: await converterFor(column) });
+  }
+  // A copy of this object owns all its fields, so that even `__proto__` can be assigned.
+  const blank: Record<string, unknown> = Object.fromEntries(fields.map(({ name }) => [name, null]));
+  return async function* () {
+    for await (const [rows, lines] of numberedRows(file, options))
+      for (let at = 0; at < rows.length; at++) {
+        const cells = rows[at]!.split('\t');
+        const line = lines[at]!;
+        if (cells.length === 1 && names.length > 1 && columns.unit === 'line')
+          refuse(
+            file,
+            line,
+            `has no separator, so it is not a row: ${quoted(unescapeCell(cells[0]!))}`,
+          );
+        const value = { ...blank };
+        for (const { name, index, convert } of fields)
+          value[name] = convert(cells[index] ?? '', line);
+        yield { key: unescapeCell(cells[key] ?? '').trim(), value, line };
+      }
+  };
+}

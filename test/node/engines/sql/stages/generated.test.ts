@@ -1,0 +1,31 @@
+// Goal: generated queries give the same result under every plan and packing, and that of SQLite.
+// Method: compare random plans, run in this process, with node:sqlite or with a second plan.
+
+import { expect, test } from 'vitest';
+import { rounds } from '../../../../support/effort.ts';
+import { tryMany } from './generated.ts';
+
+test.each([
+  ['flat', rounds(100)],
+  ['nested', rounds(150)],
+  ['open', rounds(50)],
+] as const)(
+  '%s queries with random plans and shuffled pieces',
+  async (kind, count) => {
+    const { faults, withRows } = await tryMany(kind, 0, count);
+    expect(faults).toEqual([]);
+    expect(withRows).toBeGreaterThan(0.45 * count);
+  },
+  60_000,
+);
+
+test.each(['flat', 'nested', 'open'] as const)(
+  'the comparison of %s queries notices a lost row',
+  async (kind) => {
+    expect((await tryMany(kind, 0, 8, true)).faults).not.toEqual([]);
+  },
+);
+
+test('an OR in a scalar subquery does not let the plan choose its row', async () => {
+  expect(await tryMany('open', 4_270, 1)).toEqual({ faults: [], compared: 1, withRows: 1 });
+});
