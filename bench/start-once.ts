@@ -1,9 +1,10 @@
 /** `start-once.ts CHECKOUT DIRECTORY NETWORK`: reads a store as a node of a checkout does at its start. */
+
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { immediate } from '../node/base/async.ts';
+import { importFrom, pathIn } from './import-from.ts';
 
 export type StartFigures = {
   readonly ms: number;
@@ -13,12 +14,12 @@ export type StartFigures = {
 };
 
 const [checkout, directory, network] = process.argv.slice(2) as [string, string, string];
-const load = (path: string) => import(join(checkout, 'node', path));
-const { tuneHeap } = await load('heap.ts');
+const load = (path: string) => importFrom(checkout, `node/validator/${path}`);
+const { tuneHeap } = await importFrom(checkout, 'node/base/heap.ts');
 const { installHashes } = await load('runtime/hashes.ts');
 // Released versions have the second path.
 const indexPath = ['runtime/machines/catalog.ts', 'runtime/machine-index.ts'].find((path) =>
-  existsSync(join(checkout, 'node', path)),
+  existsSync(pathIn(checkout, `node/validator/${path}`)),
 );
 const { createMachineIndex } = await load(indexPath!);
 const { openLevelStore } = await load('storage/level.ts');

@@ -1,8 +1,6 @@
-/** Runs transfers on four seats of a checkout and prints their costs. Arguments: CHECKOUT ROWS COUNT… */
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { hex } from '../protocol/bytes.ts';
 import { tablesAt, transfersBatch } from '../test/support/tables/owner.ts';
+import { importFrom } from './import-from.ts';
 import { take } from './measure.ts';
 
 export type TransitionCost = {
@@ -11,11 +9,11 @@ export type TransitionCost = {
   readonly root: string;
 };
 
-const load = (path: string) => import(pathToFileURL(join(process.argv[2]!, path)).href);
+const load = (path: string) => importFrom(process.argv[2]!, path);
 const [rows, ...counts] = process.argv.slice(3).map(Number) as [number, ...number[]];
 
 (await load('node/base/heap.ts')).tuneHeap();
-await (await load('node/runtime/hashes.ts')).installHashes();
+await (await load('node/validator/runtime/hashes.ts')).installHashes();
 const checkout: typeof import('./table-network.ts') = await load('bench/table-network.ts');
 
 let fetchedBytes = 0;

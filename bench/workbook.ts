@@ -1,10 +1,11 @@
 /** Measures how long the reader takes for a workbook of a million cells. */
-import { resolve } from 'node:path';
+
 import { readFile } from '../node/engines/reader/read-file.ts';
 import { memoryFile } from '../node/program/input.ts';
 import { joinBytes, sameBytes } from '../protocol/bytes.ts';
 import { arrayOf, workbook } from '../test/support/formats/workbook.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
+import { importFrom } from './import-from.ts';
 import { paired, spread, take } from './measure.ts';
 
 /** Ten columns of integers, fractions, dates and shared strings, as Excel stores them. */
@@ -27,7 +28,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       arrayOf(read(file, { names: [], spellings: [] }, { options: {}, receiver: 'query' }).rows),
     );
   const root = process.env.BENCH_RELEASED;
-  const released = root && (await import(resolve(root, 'node/reader/read-file.ts'))).readFile;
+  const released = root && (await importFrom(root, 'node/engines/reader/read-file.ts')).readFile;
   const times: number[] = [];
   const peer = { name: 'released', values: [] as number[] };
   for (let left = effort.runs(5); left > 0; left--) {

@@ -1,6 +1,8 @@
 /** `real-node.ts CHECKOUT DIRECTORY`: runs seat 0 with the code of a checkout, and reports each final block. */
+
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { importFrom } from '../import-from.ts';
 
 /** `cpuMs` is the processor time of this process so far, without its sandboxes. */
 export type NodeReport = {
@@ -10,7 +12,7 @@ export type NodeReport = {
 };
 
 const [root, directory] = process.argv.slice(2) as [string, string];
-const load = <T>(path: string): Promise<T> => import(join(root, path));
+const load = <T>(path: string): Promise<T> => importFrom(root, path);
 const heap = await load<typeof import('../../node/base/heap.ts')>('node/base/heap.ts');
 const crypto = await load<typeof import('../../node/base/crypto.ts')>('node/base/crypto.ts');
 const pool = await load<typeof import('../../node/sandbox/executor/pool.ts')>(
