@@ -1,12 +1,12 @@
 /**
  * The schemas of the HTTP API, shared by routes, clients and the OpenAPI document.
  *
- * Server (`../validator/api/`) and client (`../client/`) both import this folder, and neither imports the other,
- * so that a web page bundles no node code.
+ * The validator and the client both import this folder, and neither imports the other.
  *
  * - A *schema* is a zod type. Routes declare their responses with schemas, and the client checks them.
  * - A *view* is the type of a response. Amounts are decimal strings, since JSON has no 64-bit numbers.
  * - `routes/` declares each route: its method, path, parameters and responses.
+ * - `bids.ts` prices and signs a transaction from a node's status. Both sides send transactions.
  * - `blob-set.ts` is the format for uploading many small blobs; `duty-view.ts` has a seat's duties.
  *
  * Never change or remove a released field. Add a new field instead.

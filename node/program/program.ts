@@ -3,13 +3,11 @@
  *
  * A *program* is a WebAssembly module with a manifest. It exports `anw_map`, which computes a value
  * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which turns the
- * final value into the result. This folder contains what every submitter needs. The tools that find
- * and build programs are in `../extras/authoring/`.
+ * final value into the result. This folder contains what submitters and verifiers share. The
+ * tools that find and build programs are in `node/extras/authoring/`.
  *
  * - `input.ts` reads a file and splits it into items.
- * - Before a job is submitted, `measure.ts` runs a few of its items. `fuel-limits.ts` derives its
- *   limits, and `predict-failure.ts` rejects jobs that would fail. `failing-lines.ts` finds the lines of the
- *   input that cause a failure. `laws/` checks that the result does not depend on the order.
+ * - `measure.ts` runs a few items, and `failing-lines.ts` finds the lines that cause a failure.
  * - `audit-result.ts` audits a receipt and renders its result.
  * - `machine.ts` runs the steps of a machine.
  */

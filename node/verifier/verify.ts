@@ -1,7 +1,7 @@
 /**
  * The verifier: takes any receipt, bundle, proof or answer, and returns one report.
  *
- * `anwansi verify`, `anwansi-verify`, the audit page and `verify` of the library (`library.ts`) all call
+ * `anwansi verify`, `anwansi-verify`, the audit page and `verify` of the library all call
  * `verifyFile`. They gather the reader's files (`request.ts`) and display the report, and decide nothing.
  *
  * 1. `kinds.ts` recognizes the file.

@@ -11,7 +11,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   receipts: ['protocol/receipt'],
   snapshots: ['protocol/snapshot'],
   stages: ['node/engines/sql/stages/check.ts', 'node/engines/sql/stages/exchange.ts'],
-  verifier: ['node/verifier'],
+  verifier: globSync('node/verifier/*.ts').sort(),
   queries: ['node/verifier/sql'],
   scripts: ['node/verifier/python'],
 };
@@ -22,8 +22,8 @@ export function sourceFiles(path: string): readonly string[] {
 
 /** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */
 export function testFolder(file: string): string {
-  // The verifier's tests cover the descriptions of the engines too.
-  if (/\/engines\/\w+\/verify\//.test(file)) return 'test/node/verifier/';
+  // The verifier's tests cover its subfolders too.
+  if (file.startsWith('node/verifier/')) return 'test/node/verifier/';
   let folder = dirname(join('test', file));
   while (globSync(join(folder, '*.test.ts')).length === 0) folder = dirname(folder);
   return `${folder}/`;

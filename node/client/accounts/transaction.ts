@@ -4,7 +4,7 @@
  * This folder holds what a client does in the name of an account, which is a key pair. The clients of
  * machines and tables make all their changes through `transactOn`, which is `transact` with hooks.
  *
- * - A *bid* is the transaction signed with one price. `bids.ts` signs a higher one when the price rises.
+ * - A *bid* is the transaction signed with one price. A higher one replaces it when the price rises.
  * - A node may restart and forget a pending transaction. The client then submits it again.
  * - A node may lie. A transaction counts as gone, and is signed again, only with a proof from `fate.ts`.
  * - `identifiers.ts` rejects an id that was pasted in place of a public key.

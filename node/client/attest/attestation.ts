@@ -3,11 +3,11 @@
  *
  * 1. The client verifies a receipt or row proof. `item-lists.ts` adds what a staged receipt lacks.
  *    Together with the ABI types, that is the *subject*.
- * 2. `statement.ts` decides whether the subject may be attested, and derives its *statement*, with the
- *    ids of `ids.ts`. Each validator runs the same code, so most refusals appear before a request is sent.
+ * 2. `node/verifier/attest/` decides whether the subject may be attested, and derives its *statement*.
+ *    Each validator runs the same code, so most refusals appear before a request is sent.
  * 3. `collect.ts` asks the validators, and checks their signatures against a list from `signers.ts`.
  *
- * The file (`file.ts`) contains the subject. So it can be verified offline, gives the proof of each row,
+ * The file contains the subject. So it can be verified offline, gives the proof of each row,
  * and can be signed again by later validators. `library.ts` has the exported functions.
  */
 import { loadTreeBuilder } from '#job-host';

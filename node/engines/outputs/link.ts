@@ -4,12 +4,12 @@
  * The *keeper* (`programs/runtime/outputs/`) is linked into a program whose result is a listing of files. It
  * hashes each file, and drops the contents from a value that would be too large. A small result is
  * therefore a listing, and a large one has only the SHA-256 and path of each file. The contents are then
- * in the values of the subtasks, which seats store (`../../validator/storage/kept-outputs.ts`) and serve once the job
- * is settled (`../../validator/runtime/outputs.ts`). None of this is part of the protocol.
+ * in the values of the subtasks, which seats store (`node/validator/storage/kept-outputs.ts`) and serve
+ * once the job is settled (`node/validator/runtime/outputs.ts`). None of this is part of the protocol.
  *
  * - This file links the keeper. `../../program/kept-outputs.ts` reads its values and results.
  * - `files.ts` says which files a result has, and where each is written.
- * - `../../client/jobs/fetch-outputs.ts` writes the files to a folder, or to a store (`store.ts`).
+ * - `node/client/jobs/fetch-outputs.ts` writes the files to a folder or a store.
  * - `compare.ts` compares a reader's files with them.
  *
  * Readers relink their copy of a program to compare it, so the output of this file and the keeper must

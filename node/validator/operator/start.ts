@@ -1,8 +1,8 @@
 /**
  * Runs a node as a process: starts its parts in order, and stops them in reverse.
  *
- * The *data directory* (`paths.ts`) contains everything that a node stores: settings, keys, genesis
- * and database. A node is started as follows:
+ * The *data directory* (`node/base/paths.ts`) contains everything that a node stores: settings, keys,
+ * genesis and database. A node is started as follows:
  *
  * 1. `config.ts` resolves the settings: flags, environment, config.toml, defaults.
  * 2. `genesis.ts` finds the genesis, which identifies the network.
@@ -19,8 +19,7 @@
  *
  * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
  *   `new-network.ts` ends that wait in a network that has yet to start.
- * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself,
- *   and `doctor.ts` has the checks from the outside.
+ * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
  * - `closed-network.ts` sets up the gate of a network whose genesis has the mark of `closed-mark.ts`.

@@ -1,4 +1,15 @@
-/** Decides whether a verifier's report may be attested, and derives the statement that validators sign. */
+/**
+ * Decides whether a verifier's report may be attested, and derives the statement that validators sign.
+ *
+ * The *subject* is a receipt or a row proof, with the ABI types that a contract wants. The client and
+ * every validator run this code on the same subject, so they all arrive at the same *statement*.
+ *
+ * 1. `attestable.ts` refuses a file that is neither a query's receipt nor a row proof, before it runs.
+ * 2. The verifier checks the file under `attestPolicy`.
+ * 3. This file applies the further rules. `ids.ts` computes the ids that a contract pins.
+ *
+ * `file.ts` repeats these steps for a saved attestation.
+ */
 import { code, mark } from '../../../protocol/assert.ts';
 import { type AbiValue, abiType, encodeAbiRow } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';

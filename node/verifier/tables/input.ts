@@ -1,6 +1,13 @@
 /**
  * Uses a table version as a job's input, and writes the file that lets a reader verify this.
  *
+ * A reader can compare a table with a file of its rows, so this folder also has the code that turns
+ * files into rows. The client uses the same code to create tables and batches.
+ *
+ * - `rows-file.ts` reads JSON (`json-file.ts`) or any format of the reader (`tabular-file.ts`).
+ * - `batch.ts` validates rows and messages as the seats will.
+ * - `pages.ts` reads the pages of a version in order.
+ *
  * The input derived from a version must never change, because receipts are compared with it.
  */
 

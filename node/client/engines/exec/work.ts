@@ -8,7 +8,7 @@
  * - The *setting* (how to cut and combine, memory, accepted exit statuses) and the *side files* are
  *   linked into the program by `node/engines/wasi/`.
  * - Arguments and environment variables are the job's parameters.
- * - `input.ts` and `cut-check.ts` warn if the result may differ from one run over the whole input.
+ * - `node/verifier/exec/` warns if the result may differ from one run over the whole input.
  *
  * A failure is reported with the place of its item in the input, and with the command's exit status.
  */

@@ -5,7 +5,7 @@
  * `../exec/`. The host links the program (`node/engines/python/`), because that needs files and a cache.
  *
  * - This file reads the script and its *added modules*: .py files, package folders and wheels.
- * - `cut-check.ts` warns about a script that seems to expect the whole input.
+ * - `node/verifier/python/cut-check.ts` warns about a script that seems to expect the whole input.
  * - `discarded.ts` warns about output that is lost, and `dependencies.ts` about missing packages.
  * - `explain.ts` shows the traceback of a failure, with advice for common exceptions.
  *

@@ -2,7 +2,7 @@
  * Property tests of a program: whether its result depends on the order of combining values.
  *
  * Each seat of a lane combines the values of its items in an order of its own, and all must get the
- * same bytes. A program must therefore obey *laws* (`property.ts`): `combine` is commutative and
+ * same bytes. A program must therefore obey *laws*: `combine` is commutative and
  * associative, the empty value changes nothing, and the same item always gives the same value. A
  * program that encodes its items has one more (`encoding.ts`).
  *
