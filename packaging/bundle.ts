@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type BuildOptions, buildSync } from 'esbuild';
 import { codeCatalogue } from '../node/base/codes.ts';
 import { sqlEngine } from '../node/engines/sql/engine.ts';
+import { bundleOptions } from './bundle-options.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -14,10 +15,9 @@ const verdictPattern =
   /^((AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF|ANSWER_PROOF)_|TABLE_ROWS_NEEDED$)/;
 const verdictCodes = codeCatalogue.filter(({ code }) => verdictPattern.test(code));
 
-function bundle(entry: string, options: BuildOptions): string {
+function bundle(options: BuildOptions): string {
   const { outputFiles } = buildSync({
     absWorkingDir: root,
-    entryPoints: [entry],
     bundle: true,
     minify: true,
     ...options,
@@ -28,16 +28,14 @@ function bundle(entry: string, options: BuildOptions): string {
 
 /** The worker of `anwansi/browser`, as one classic script. */
 export function workerText(): string {
-  return bundle('node/sandbox/browser/worker.ts', { format: 'iife', target: 'es2022' });
+  return bundle(bundleOptions.worker);
 }
 
 /** The command `anwansi-verify`. */
 export function verifierText(): string {
   const { version } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'));
-  return bundle('packaging/anwansi-verify/main.ts', {
-    format: 'esm',
-    platform: 'node',
-    target: 'node20.12',
+  return bundle({
+    ...bundleOptions.verifier,
     banner: { js: '#!/usr/bin/env node' },
     define: {
       version: quoted(version),
@@ -81,15 +79,11 @@ type PageParts = {
 
 /** One HTML file of the folder `pages/NAME`, with a policy that allows its own script only. */
 function pageText(name: string, { define, policy: own }: PageParts): string {
-  const script = bundle(`pages/${name}/main.ts`, {
-    format: 'iife',
-    target: 'es2022',
-    loader: { '.wasm': 'binary' },
-    // Pages have their modules built in, so they never load a file by its URL.
-    logOverride: { 'empty-import-meta': 'silent' },
-    define,
-  }).replaceAll('</script', '<\\/script');
-  const style = bundle(`pages/${name}/${name}.css`, { target: 'es2022' });
+  const script = bundle({ ...bundleOptions.page(name), define }).replaceAll(
+    '</script',
+    '<\\/script',
+  );
+  const style = bundle({ entryPoints: [`pages/${name}/${name}.css`], target: 'es2022' });
   const policy = [
     "default-src 'none'",
     ...own,
