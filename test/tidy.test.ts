@@ -18,15 +18,10 @@ function quotedPaths(text: string): string[] {
   );
 }
 
-/** The rows of the tables, from the highest layer to the lowest. */
-const rows = [...layersSection.matchAll(/^\| (`[^|]*)\|([^|]*)\|/gm)].map(([, paths, main]) => ({
-  paths: quotedPaths(paths!),
-  main: quotedPaths(main!)[0],
-}));
-/** Groups of folders that must not import each other. */
-const independent = (layersSection.match(/^- `.*/gm) ?? []).map(quotedPaths);
-/** The files outside `node/client/engines/` that may import an engine's folder. */
-const engineImporters = (layersSection.match(/^\d\. `.*/gm) ?? []).flatMap(quotedPaths);
+/** The rows of the table, from the highest layer to the lowest. */
+const rows = [...layersSection.matchAll(/^\| (`[^|]*)\|/gm)].map(([, paths]) =>
+  quotedPaths(paths!),
+);
 /** The folders whose files must have a row. */
 const layered = /^(protocol|node|contracts-sim|pages)\//;
 /** It is not in the package, and uses development dependencies and the simulator of the tests. */
@@ -37,12 +32,12 @@ function matches(pattern: string, path: string): boolean {
 }
 
 const longestFirst = rows
-  .flatMap(({ paths }, row) => paths.map((pattern) => ({ pattern, row })))
+  .flatMap((paths, row) => paths.map((pattern) => ({ pattern, row })))
   .sort((a, b) => b.pattern.length - a.pattern.length);
 
-/** The index of the row with the longest matching path; -1, above all rows, if there is none. */
-function rowOf(path: string): number {
-  return longestFirst.find(({ pattern }) => matches(pattern, path))?.row ?? -1;
+/** The longest matching path and the index of its row, which is -1 if there is none. */
+function layerOf(path: string): { pattern: string; row: number } {
+  return longestFirst.find(({ pattern }) => matches(pattern, path)) ?? { pattern: '', row: -1 };
 }
 
 /** The external packages that each folder of protocol/ may import. Other folders may import none. */
@@ -140,27 +135,22 @@ type Rule = (path: string, text: string) => readonly string[];
 
 const rules = {
   'every source file has a row in the layers': (path) =>
-    layered.test(path) && rowOf(path) < 0 ? ['add it to docs/architecture.md'] : [],
+    layered.test(path) && layerOf(path).row < 0 ? ['add it to docs/architecture.md'] : [],
   'imports point down': (path, text) =>
     // A URL locates a file, such as a program or a page, without importing it.
     importedFiles(path, text.replaceAll('new URL(', ''))
       // Build products have no row.
       .filter((target) => !/^dist\/|\.wasm$/.test(target))
       .filter((target) => !(isSimulation(path) && target.startsWith('test/')))
-      .filter((target) => rowOf(target) < rowOf(path))
+      .filter((target) => layerOf(target).row < layerOf(path).row)
       .map((target) => `imports ${target}`),
-  'independent folders do not import each other': (path, text) => {
-    const others = independent
-      .filter((group) => group.some((folder) => matches(folder, path)))
-      .flatMap((group) => group.filter((folder) => !matches(folder, path)));
-    return importedFiles(path, text)
-      .filter((target) => others.some((folder) => matches(folder, target)))
-      .map((target) => `imports ${target}`);
+  'folders in the same row do not import each other': (path, text) => {
+    const own = layerOf(path);
+    return importedFiles(path, text).filter((target) => {
+      const { pattern, row } = layerOf(target);
+      return row === own.row && pattern !== own.pattern && pattern.endsWith('/');
+    });
   },
-  'engines are imported through their list': (path, text) =>
-    !layered.test(path) || path.startsWith('node/client/engines/') || engineImporters.includes(path)
-      ? []
-      : importedFiles(path, text).filter((target) => /^node\/client\/engines\/\w+\//.test(target)),
   'packages stay in their places': (path, text) =>
     importsOf(text).flatMap((specifier) => {
       if (specifier.startsWith('.') || isSimulation(path)) return [];
@@ -269,10 +259,11 @@ const texts = new Map(sources().map((path) => [path, readFileSync(join(root, pat
 /** For each rule, a file that breaks it. */
 const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: string]>> = {
   'every source file has a row in the layers': ['node/poetry/a.ts', ''],
-  // The row of the file is lower than that of its folder.
-  'imports point down': ['protocol/ledger/state.ts', "from './jobs/order.ts'"],
-  'independent folders do not import each other': ['node/client/a.ts', "from '../runtime/node.ts'"],
-  'engines are imported through their list': ['node/client/a.ts', "from './engines/sql/work.ts'"],
+  'imports point down': ['node/verifier/a.ts', "from '../client/index.ts'"],
+  'folders in the same row do not import each other': [
+    'node/client/a.ts',
+    "from '../validator/a.ts'",
+  ],
   'packages stay in their places': ['protocol/crypto/a.ts', "from 'node:crypto'"],
   'protocol/ is pure, synchronous and whole-numbered': ['protocol/job/a.ts', 'Date.now()'],
   'processes and workers share no memory': ['node/a.ts', 'new SharedArrayBuffer(8)'],
@@ -302,9 +293,9 @@ test.each(Object.entries<Rule>(rules))('%s', (name, rule) => {
 });
 
 test('each path in the layers exists, and is in only one row', () => {
-  const patterns = rows.flatMap(({ paths }) => paths);
+  const patterns = rows.flat();
   const isMissing = (path: string): boolean => !existsSync(join(root, path));
-  expect([...patterns, ...independent.flat(), ...engineImporters].filter(isMissing)).toEqual([]);
+  expect(patterns.filter(isMissing)).toEqual([]);
   expect(patterns.filter((path, at) => patterns.indexOf(path) !== at)).toEqual([]);
 });
 
@@ -353,10 +344,9 @@ function overviewLength(text: string): number {
   return comment === undefined ? 1 : comment.split('\n').length;
 }
 
-test('each folder has a main file that opens with an overview', () => {
-  const main = rows
-    .flatMap(({ paths, main }) => (main === undefined ? [] : [paths[0]!.replace(/[^/]*$/, main)]))
-    .filter((path) => !path.startsWith('contracts-sim/'));
+test('each folder has a main file in the code map, which opens with an overview', () => {
+  const map = readFileSync(join(root, 'docs/code-map.md'), 'utf8');
+  const main = [...map.matchAll(/^\| `([\w/-]+\.ts)` \|/gm)].map(([, path]) => path!);
   const folders = [...texts.keys()]
     .map((path) => dirname(path))
     .filter((path) => /^(protocol|node)\//.test(path) && !/^node\/cli\/(?!frame)/.test(path));
