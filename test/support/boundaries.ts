@@ -123,7 +123,15 @@ export const boundaries = {
         '',
       ),
       ...['@hono/node-server', '@hono/zod-openapi', 'zod', '@prometheus-io/client'],
-      ...['classic-level', '@chainsafe/hashtree', 'commander', 'env-paths', 'pino', 'smol-toml'],
+      ...[
+        'classic-level',
+        '@chainsafe/hashtree',
+        'sodium-native',
+        'commander',
+        'env-paths',
+        'pino',
+        'smol-toml',
+      ],
       // For fleets and object stores, where they are configured.
       ...['@nats-io/jetstream', '@nats-io/transport-node', 'aws4fetch', 'fast-xml-parser'],
       // Bundles the sandbox, in a clone.
@@ -179,9 +187,14 @@ export async function contentsOf(builds: readonly BuildOptions[]): Promise<Conte
         packages.add(packageOf(path.split('node_modules/').at(-1)!));
       else files.set(path, importers.get(path));
   }
-  const lines = [...files.keys()]
-    .filter((path) => path.endsWith('.ts'))
-    .reduce((sum, path) => sum + readFileSync(join(root, path), 'utf8').split('\n').length - 1, 0);
+  let lines = 0;
+  for (const path of [...files.keys()].filter((name) => name.endsWith('.ts'))) {
+    const text = readFileSync(join(root, path), 'utf8');
+    lines += text.split('\n').length - 1;
+    // The bundler does not follow these.
+    for (const [, name] of text.matchAll(/createRequire\([^)]*\)\('([^']+)'\)/g))
+      packages.add(packageOf(name!));
+  }
   return { files, packages: [...packages], lines };
 }
 

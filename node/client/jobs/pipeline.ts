@@ -1,5 +1,5 @@
 /**
- * The pipeline that every job goes through, whether a command, the library or a web page runs it.
+ * The pipeline that takes a request of a command or of the library to its verified result.
  *
  * An *engine* (`program/`, `sql/`, `exec/`, `python/`; see `engine.ts`) turns a request into *work*: a program
  * and its input. The caller adds the settings and opens a *session* with a node. Then the steps are:
