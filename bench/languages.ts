@@ -6,10 +6,10 @@ import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.t
 import { buildProgram } from '../node/extras/authoring/build.ts';
 import { hasClang } from '../node/extras/authoring/languages/c.ts';
 import { type Language, languages } from '../node/extras/authoring/languages/languages.ts';
-import { hasRust } from '../node/extras/authoring/languages/rust.ts';
 import { beginProject } from '../node/extras/authoring/project.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../node/sandbox/executor/program.ts';
 import { sameBytes, utf8 } from '../protocol/bytes.ts';
+import { hasRust } from '../test/support/programs/rust.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, interleave, paired, processor } from './measure.ts';
 

@@ -422,6 +422,13 @@ export type Files = {
   readonly remove: (path: string) => Promise<void>;
 };
 
+/** What it takes to run a program on this computer. The executor can read the files. */
+export type LocalSandbox = {
+  readonly executor: Executor;
+  readonly files: Files;
+  readonly signal: AbortSignal;
+};
+
 /** The time in milliseconds since 1970, and a wake-up timer. */
 export type Clock = {
   readonly now: () => number;

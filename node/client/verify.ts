@@ -7,6 +7,7 @@ import { VerifyError } from '../verifier/error.ts';
 import type { CopyRole } from '../verifier/kinds.ts';
 import type { InputSource, ReaderCopies, Requirements } from '../verifier/request.ts';
 import type { VerifyReport } from '../verifier/verify.ts';
+import { listOf } from './jobs/library.ts';
 import { type TrustOption, trustOf } from './trust-option.ts';
 
 /** The content of a file, with a name if that matters. A `File` has its own name. */
@@ -124,10 +125,6 @@ async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<Re
 function memoryInput(files: readonly InputFile[]): InputSource {
   if (files.length === 0) throw new VerifyError('input', 'the option input is an empty list');
   return { name: files.map(({ name }) => name).join(', '), files: async () => files };
-}
-
-function listOf<T>(given: T | readonly T[] | undefined): readonly T[] {
-  return given === undefined ? [] : Array.isArray(given) ? given : [given as T];
 }
 
 function filesOf(

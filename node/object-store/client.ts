@@ -1,6 +1,7 @@
 /** The S3 and HTTPS client for commands: lists, reads and writes the objects that the user names. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import type { StoreRetryPolicy } from './access.ts';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
 import type { StoreEnvironment } from './credentials.ts';
 import { EmptyPrefixError, isInaccessible, StoreError } from './error.ts';
@@ -11,12 +12,10 @@ import {
   defaultRetryPolicy,
   exchange,
   readRange,
-  type StoreRetryPolicy,
   type StoreTarget,
 } from './requests.ts';
 import { userSettings } from './user-settings.ts';
 
-export type { StoreAccess } from './allowed.ts';
 export { StoreError } from './error.ts';
 export { isPlaceable, isStoreUrl } from './names.ts';
 

@@ -6,12 +6,10 @@ import { AwsV4Signer } from 'aws4fetch';
 import { backoffMs, jitter, retry, wait } from '../base/async.ts';
 import { systemCode } from '../base/system-error.ts';
 import { spanText } from '../base/text.ts';
-import type { StoreRetryPolicy } from './access.ts';
-import type { KeySource, StoreEnvironment } from './credentials.ts';
+import type { StoreAccess, StoreRetryPolicy } from './access.ts';
+import type { StoreEnvironment } from './credentials.ts';
 import { StoreError, shownUrl } from './error.ts';
 import { proxyPool } from './proxy.ts';
-
-export type { StoreRetryPolicy };
 
 /** Tolerates about 10 s of refused requests, or a minute of silence. */
 export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };
@@ -21,14 +19,11 @@ const silenceCountMax = 4;
 const retryAfterMsMax = 60_000;
 
 /** An object or a listing, and how to request it. */
-export type StoreTarget = {
+export type StoreTarget = Pick<StoreAccess, 'region' | 'keys' | 'retryPolicy'> & {
   /** Its name, for messages. */
   readonly url: string;
   /** The address that the request is sent to. */
   readonly address: string;
-  readonly region: string;
-  readonly keys: KeySource;
-  readonly retryPolicy: StoreRetryPolicy;
   /** The variables that name a proxy. Default: those of the process. */
   readonly environment?: StoreEnvironment;
 };

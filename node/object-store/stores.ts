@@ -37,8 +37,6 @@ import { errorReason, StoreError } from './error.ts';
 import { placedBytes, rangeBytesMax } from './places.ts';
 import { readWatched } from './stalls.ts';
 
-export { allowedStores, type StoreAccess, storesSchema } from './allowed.ts';
-
 export type StoreUse = {
   readonly stores: readonly StoreAccess[];
   /** A folder that the executor can read. */

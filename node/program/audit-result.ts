@@ -11,7 +11,7 @@ import {
   type FoldOutcome,
 } from '../../protocol/receipt/job/audit.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import type { CallOutcome, Executor, Files } from '../base/interfaces.ts';
+import type { CallOutcome, Executor, LocalSandbox } from '../base/interfaces.ts';
 
 export type SettledReceipt = {
   readonly audit: Audit;
@@ -26,11 +26,8 @@ export type SettledReceipt = {
 export async function settleReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
-  parts: {
-    readonly executor: Executor;
-    readonly files: Files;
+  parts: LocalSandbox & {
     readonly suite: CryptoSuite;
-    readonly signal: AbortSignal;
     /** Fetches a program that the receipt names but does not contain; null if it is unavailable. */
     readonly programOf?: (cid: Cid) => Promise<Uint8Array | null>;
   },
@@ -59,11 +56,7 @@ export async function auditSupplied(
 /** Folds and renders what an audit asks for. */
 export async function foldWork(
   { work }: Pick<Audit, 'work'>,
-  {
-    executor,
-    files,
-    signal,
-  }: { readonly executor: Executor; readonly files: Files; readonly signal: AbortSignal },
+  { executor, files, signal }: LocalSandbox,
   onFailure: (reason: string) => void = () => {},
 ): Promise<FoldOutcome> {
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };

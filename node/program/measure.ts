@@ -64,11 +64,7 @@ export type MeasuredCombines = {
 };
 
 /** The measurement of rendering the folded value; a failure counts its whole fuel limit. */
-export type MeasuredRender = {
-  readonly fuel: bigint;
-  readonly class: FailureClass | null;
-  readonly said: string | null;
-};
+export type MeasuredRender = Pick<MeasuredItem, 'fuel' | 'class' | 'said'>;
 
 /** A combine that returned a value: its fuel, the total size of both arguments, and the value's size. */
 export type CombineSample = {

@@ -12,7 +12,7 @@ import { pageFiles } from './tables/input.ts';
 const notChecked =
   'It was not checked here whether the result depends on how the items were grouped.';
 
-type ProvedProgram = {
+export type ProvedProgram = {
   readonly work: FoldWork;
   readonly copies: JobCopies;
   readonly compared: InputComparison;

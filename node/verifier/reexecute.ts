@@ -13,20 +13,14 @@ import {
 } from '../../protocol/receipt/job/reexecution.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
 import { runInSlices } from '../base/async.ts';
-import type { Executor, Files, ItemSource } from '../base/interfaces.ts';
-
-type ReexecutionParts = {
-  readonly executor: Executor;
-  readonly files: Files;
-  readonly signal: AbortSignal;
-};
+import type { ItemSource, LocalSandbox } from '../base/interfaces.ts';
 
 /** The local result of each drawn subtask; null if this machine cannot run it. */
 export async function reexecute(
   { reexecution, receipt }: Pick<Audit, 'reexecution' | 'receipt'>,
   /** Paths of the items of the reader's input. */
   sources: readonly string[],
-  parts: ReexecutionParts,
+  parts: LocalSandbox,
 ): Promise<readonly (ReexecutedSubtask | null)[]> {
   const tasks = reexecution?.value ?? null;
   if (tasks === null || receipt === null) return [];
@@ -61,7 +55,7 @@ async function runTask(
   programPath: string,
   { parameters, input, fuelItem, fuelCombine }: Job,
   sources: readonly string[],
-  { executor, signal }: ReexecutionParts,
+  { executor, signal }: LocalSandbox,
 ): Promise<ReexecutedSubtask | null> {
   const items: ItemSource[] = [];
   const plan: number[] = [];

@@ -215,15 +215,15 @@ const statusWords = {
 } as const;
 
 function findingsView(findings: readonly ReportFinding[]): HTMLElement {
-  const rows = findings.map(({ check, lane = null, status, code, because }) => {
-    return element(
+  const rows = findings.map(({ check, lane = null, status, code, because }) =>
+    element(
       'li',
       { className: status },
       element('strong', {}, lane === null ? check : `${check} ${lane}`),
       ` ${statusWords[status]}: ${visible(because)}`,
       code === null ? null : element('code', {}, ` ${code}`),
-    );
-  });
+    ),
+  );
   const passed = findings.filter(({ status }) => status === 'ok').length;
   return element(
     'details',

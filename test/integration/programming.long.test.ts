@@ -8,10 +8,10 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findAssemblyScript } from '../../node/extras/authoring/languages/assemblyscript.ts';
 import { hasClang } from '../../node/extras/authoring/languages/c.ts';
-import { hasRust } from '../../node/extras/authoring/languages/rust.ts';
 import { engine } from '../../node/sandbox/executor/engine.ts';
 import { anwansi, type Ended, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { wordsOf } from '../support/pages/commands.ts';
+import { hasRust } from '../support/programs/rust.ts';
 
 const msMax = 900_000;
 /** In this order, since later pages use the files of earlier ones. */

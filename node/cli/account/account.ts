@@ -97,7 +97,6 @@ export const accountShow = defineCommand({
       if (seats.length > 0)
         context.output.note('this is a validator’s account; `seats` lists its seat numbers');
       context.output.result(account, lines.join('\n'));
-      return undefined;
     }),
 });
 
@@ -138,7 +137,6 @@ export const accountSend = defineCommand({
       const place = height === null ? '' : ` in block ${height}`;
       const sent = `sent ${tokens} to ${hex(to)}${place}; ${costText(outcome)}`;
       context.output.result(document, sent);
-      return undefined;
     }),
 });
 

@@ -65,7 +65,6 @@ const publish = defineCommand({
         `your node and ${peers} peers have it, until ${new Date(expiresMs).toISOString()}`,
       );
       output.result({ address: hex(address), expiresMs, peers }, addressText(address));
-      return undefined;
     }),
 });
 
@@ -115,7 +114,6 @@ const find = defineCommand({
       ];
       const document = { ...named, places, replicas, seenMs, expiresMs };
       output.result(document, lines.map(withoutControls).join('\n'));
-      return undefined;
     }),
 });
 

@@ -109,10 +109,8 @@ const collectionNew = defineCommand({
   run: async (context, values) => {
     if (values.order !== undefined && values.machine !== undefined)
       throw usageError('--order and --machine exclude each other', 'Use one of them.');
-    const [{ commandPeer }, { openDefined }] = await Promise.all([
-      import('./peer.ts'),
-      import('../../extras/collections/host.ts'),
-    ]);
+    const { commandPeer } = await import('./peer.ts');
+    const { openDefined } = await import('../../extras/collections/host.ts');
     const { peer } = await commandPeer(context, values);
     if ((await peer.definitions()).some((one) => one.name === values.name))
       throw usageError(`there is a collection ${values.name} already`, 'Choose another name.');
@@ -385,7 +383,6 @@ const collectionWatch = defineCommand({
     collection.watch(refresh);
     await refresh(null);
     await fired(signal);
-    return undefined;
   },
 });
 
@@ -458,10 +455,8 @@ const collectionServe = defineCommand({
     context,
     { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins, memoryMax },
   ) => {
-    const [{ serveStore, storeOfDataDirectory }, { warnOf }] = await Promise.all([
-      import('../../extras/collections/host.ts'),
-      import('./peer.ts'),
-    ]);
+    const { serveStore, storeOfDataDirectory } = await import('../../extras/collections/host.ts');
+    const { warnOf } = await import('./peer.ts');
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
     const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));
     const warn = warnOf(context);
@@ -478,7 +473,6 @@ const collectionServe = defineCommand({
     context.onExit(close);
     context.output.event({ event: 'ready', url }, `serving at ${url}`);
     await fired(context.signal);
-    return undefined;
   },
 });
 

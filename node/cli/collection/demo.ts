@@ -21,15 +21,12 @@ export const collectionDemo = defineCommand({
   examples: [['anwansi collection demo', 'All in this process; nothing is kept.']],
   run: async (context) => {
     await demonstrate(context);
-    return undefined;
   },
 });
 
 async function demonstrate(context: Context): Promise<void> {
-  const [{ duplexPair, latest }, proving] = await Promise.all([
-    import('../../extras/collections/index.ts'),
-    import('../../extras/collections/prove.ts'),
-  ]);
+  const { duplexPair, latest } = await import('../../extras/collections/index.ts');
+  const proving = await import('../../extras/collections/prove.ts');
   const { output, signal } = context;
   const average = rules({
     combine: {

@@ -65,10 +65,8 @@ async function collectionToSync(
   values: SyncValues,
   { output }: Context,
 ): Promise<{ readonly collection: Collection; readonly isKnown: boolean }> {
-  const [{ differingTerms }, { chooseCollection, isBound }] = await Promise.all([
-    import('./peer.ts'),
-    import('../../extras/collections/folder/identity.ts'),
-  ]);
+  const { differingTerms } = await import('./peer.ts');
+  const { chooseCollection, isBound } = await import('../../extras/collections/folder/identity.ts');
   const { name, noted, fresh } = await chooseCollection(
     { peer, data: paths.data },
     values.folder,
@@ -123,12 +121,11 @@ const folderSync = defineCommand({
   run: async (context, values) => {
     const { output, signal } = context;
     const { folder, ignore } = values;
-    const [{ commandPeer, noteStatus }, { syncFolder }, { bindFolder, chooseCollection }] =
-      await Promise.all([
-        import('./peer.ts'),
-        import('../../extras/collections/folder/folder.ts'),
-        import('../../extras/collections/folder/identity.ts'),
-      ]);
+    const { commandPeer, noteStatus } = await import('./peer.ts');
+    const { syncFolder } = await import('../../extras/collections/folder/folder.ts');
+    const { bindFolder, chooseCollection } = await import(
+      '../../extras/collections/folder/identity.ts'
+    );
     if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
       throw usageError(
         `${folder} contains the data directory of --peer`,
@@ -203,12 +200,11 @@ type FoundHistory = {
 };
 
 async function findHistory(context: Context, values: HistoryValues): Promise<FoundHistory> {
-  const [{ commandPeer }, { chooseCollection, earlierCollections }, { openDefined }] =
-    await Promise.all([
-      import('./peer.ts'),
-      import('../../extras/collections/folder/identity.ts'),
-      import('../../extras/collections/host.ts'),
-    ]);
+  const { commandPeer } = await import('./peer.ts');
+  const { chooseCollection, earlierCollections } = await import(
+    '../../extras/collections/folder/identity.ts'
+  );
+  const { openDefined } = await import('../../extras/collections/host.ts');
   const { folder, file = '.' } = values;
   const { peer, paths, open } = await commandPeer(context, values);
   const { name } = await chooseCollection({ peer, data: paths.data }, folder, values.name);

@@ -46,10 +46,8 @@ async function accessTo(
   isOrdered: boolean,
   context: Context,
 ): Promise<NetworkAccess> {
-  const [{ openAccount }, { machineOrder }] = await Promise.all([
-    import('../../client/machines/machines.ts'),
-    import('../../extras/collections/prove.ts'),
-  ]);
+  const { openAccount } = await import('../../client/machines/machines.ts');
+  const { machineOrder } = await import('../../extras/collections/prove.ts');
   const { signal } = context;
   const keys = await ownKeys(await node.genesis({ signal }), values.keyFile, context);
   const trust = await chosenTrust(node, values.trust, context);
@@ -139,10 +137,8 @@ export const collectionProve = defineCommand({
     if (values.program === undefined) throw usageError('missing --program', 'Add --program mean.');
     const loss = Number(`1e-${parseLoss(values.loss)}`);
     if (values.receipt !== undefined) await checkTarget(values.receipt);
-    const [{ prove }, { provedDocument, provedLines }] = await Promise.all([
-      import('../../extras/collections/prove.ts'),
-      import('./print-proof.ts'),
-    ]);
+    const { prove } = await import('../../extras/collections/prove.ts');
+    const { provedDocument, provedLines } = await import('./print-proof.ts');
     const { bytes: program } = await loadProgram(values.program, resolvePath);
     const collection = await openNamed(context, values);
     const isOrdered = collection.definition.order?.startsWith('machine:') === true;
@@ -184,10 +180,8 @@ export async function nodeFor(
     const node = await (isNamed ? openClient : findNode)(values, context);
     if (node !== null) return { node, failed: context.signal };
   }
-  const [{ startNetwork }, { localNode }] = await Promise.all([
-    import('../job/embedded-network.ts'),
-    import('../../embedded/local-node.ts'),
-  ]);
+  const { startNetwork } = await import('../job/embedded-network.ts');
+  const { localNode } = await import('../../embedded/local-node.ts');
   const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, seatsCheckLaws: true };
   return localNode(await startNetwork(networkOptions, context));
 }

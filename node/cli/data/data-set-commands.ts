@@ -1,13 +1,13 @@
 /** The commands for data sets: `data add`, `list`, `show`, `check`, `update`, `remove`. */
 
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type CommandEnd, type Context, defineCommand } from '../frame/command.ts';
 import { storeOptions } from './store-options.ts';
 
 const name = { kind: 'text', describe: 'Name of the data set.' } as const;
 
 type Steps = typeof import('./data-set.ts');
 const step =
-  <Values>(pick: (steps: Steps) => (values: Values, context: Context) => Promise<number>) =>
+  <Values>(pick: (steps: Steps) => (values: Values, context: Context) => CommandEnd) =>
   async (context: Context, values: Values) =>
     pick(await import('./data-set.ts'))(values, context);
 

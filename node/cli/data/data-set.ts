@@ -83,7 +83,6 @@ export async function add(
   const set = await listed(name, base, values, context);
   await addSet(root, set);
   context.output.result(summary(set), summaryLine(set), true);
-  return exitCodes.done;
 }
 
 export async function update(values: Named & StoreValues, context: Context) {
@@ -98,13 +97,11 @@ export async function update(values: Named & StoreValues, context: Context) {
     `${summaryLine(set)}; ${counts.join(', ')}`,
     true,
   );
-  return exitCodes.done;
 }
 
 export async function remove({ name }: Named, context: Context) {
   await removeSet(await setsFolder(dataUser(context)), name);
   context.output.result({ name }, `${name} is no longer a data set; its files are kept`);
-  return exitCodes.done;
 }
 
 export async function list(_: unknown, context: Context) {
@@ -119,7 +116,6 @@ export async function list(_: unknown, context: Context) {
   const text =
     sets.length === 0 ? 'no data sets' : table([['name', 'files', 'bytes', 'source'], ...rows]);
   context.output.result({ sets }, text, true);
-  return exitCodes.done;
 }
 
 export async function show({ name }: Named, context: Context) {
@@ -137,7 +133,6 @@ export async function show({ name }: Named, context: Context) {
   ];
   const objects = set.files.map((file) => ({ ...file, url: shown(file.url) }));
   context.output.result({ ...summary(set), forms, objects }, lines.join('\n'), true);
-  return exitCodes.done;
 }
 
 /** Maximum number of files of each kind that are listed in the text output. */

@@ -28,7 +28,6 @@ export const dataPut = defineCommand({
       const sent = client.putBlob(counted(source, bytes, context), { signal, keep: true });
       const cid = formatCid(await sent.finally(() => source.destroy()));
       output.result({ cid, bytes }, cid);
-      return undefined;
     }),
 });
 
@@ -103,7 +102,6 @@ export const dataGet = defineCommand({
       await checkTarget(out);
       const bytes = await getFile(client, cid, out, context);
       context.output.result({ cid: values.cid, bytes, file: out }, `blob ${out}`);
-      return undefined;
     }),
 });
 

@@ -75,7 +75,6 @@ const fleetInit = defineCommand({
     output.note(`start the server: cd ${shellWord(directory)} && nats-server -c nats.conf`);
     output.note('put these lines under [fleet] in config.toml of the node, and restart it:');
     output.result({ directory, settings }, tomlLines(settings), true);
-    return undefined;
   },
 });
 
@@ -101,7 +100,6 @@ const fleetAdd = defineCommand({
       `copy this file to the worker, and run: anwansi worker start --config ${name}.toml`,
     );
     output.result({ name, file }, file, true);
-    return undefined;
   },
 });
 
@@ -111,10 +109,8 @@ const fleetStatus = defineCommand({
   examples: [['anwansi fleet status', 'Query the local node.']],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const [{ askFleet }, { settingsOf }] = await Promise.all([
-      import('../../validator/operator/fleet-seat.ts'),
-      import('../../validator/operator/local-settings.ts'),
-    ]);
+    const { askFleet } = await import('../../validator/operator/fleet-seat.ts');
+    const { settingsOf } = await import('../../validator/operator/local-settings.ts');
     const directory = dataDirectory(context, dataDir);
     const config = await settingsOf(directory, context.environment);
     const { cores, tasks, workers } = await askFleet({
@@ -125,7 +121,6 @@ const fleetStatus = defineCommand({
     const list = workers.length === 0 ? 'no worker has connected' : workerTable(workers);
     const lines = [`cores  ${cores}`, `tasks  ${counts.join(', ')}`, '', list];
     context.output.result({ cores, tasks, workers }, lines.join('\n'), true);
-    return undefined;
   },
 });
 
@@ -160,10 +155,10 @@ export const workerStart = defineCommand({
   run: async ({ output, signal }, { config, cores = availableParallelism() }) => {
     if (config === undefined)
       throw usageError('--config is missing', 'Name the file that `anwansi fleet add` has made.');
-    const [{ readWorkerSettings, startWorker }, { openLog }] = await Promise.all([
-      import('../../validator/operator/fleet-worker.ts'),
-      import('../../validator/operator/log.ts'),
-    ]);
+    const { readWorkerSettings, startWorker } = await import(
+      '../../validator/operator/fleet-worker.ts'
+    );
+    const { openLog } = await import('../../validator/operator/log.ts');
     const settings = await readWorkerSettings(config);
     const { user: name, url } = settings.login;
     const alone = new AbortController();
@@ -176,7 +171,6 @@ export const workerStart = defineCommand({
     };
     const options = { cores, drainMs, joined, log: openLog('info', process.stderr) };
     await startWorker(settings, options, AbortSignal.any([signal, alone.signal]));
-    return undefined;
   },
 });
 

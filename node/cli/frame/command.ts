@@ -119,8 +119,12 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
    */
   readonly stopMsMax?: number;
   /** Returns the exit code, 0 by default; throws a CliError or ProtocolError when it fails. */
-  readonly run: (context: Context, values: Values<A, O>) => Promise<number | undefined>;
+  readonly run: (context: Context, values: Values<A, O>) => CommandEnd;
 };
+
+/** A command's exit code, or nothing if it succeeded. */
+// biome-ignore lint/suspicious/noConfusingVoidType: most commands end without a return statement.
+export type CommandEnd = Promise<number | void>;
 
 /** A command with its type parameters erased. */
 export type Command = {
@@ -136,7 +140,7 @@ export type Command = {
 
 /** The selected command, with its values. */
 export type FoundCommand = {
-  readonly run: (context: Context) => Promise<number | undefined>;
+  readonly run: (context: Context) => CommandEnd;
   /** See {@link CommandSpec}; null for a command that is aborted immediately when interrupted. */
   readonly stopMsMax: number | null;
 };
@@ -259,6 +263,7 @@ function argumentOf(name: string, { describe, optional, many }: ArgumentSpec): A
   return new Argument(optional ? `[${shown}]` : `<${shown}>`, describe);
 }
 
+/** Spells the name of an option as a flag: `okStatus` as `--ok-status`. */
 export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }

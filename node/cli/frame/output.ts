@@ -40,8 +40,6 @@ export type Output = {
    * JSON values keep `anwansi`.
    */
   readonly typed: (command: string) => string;
-  /** Colors a string for standard error, if that stream supports colors. */
-  readonly style: (style: Style, text: string) => string;
   /** Replaces a path in all messages with the name that the user gave. */
   readonly rename: (path: string, name: string) => void;
   /** Whether the result is one JSON document. */
@@ -96,6 +94,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
   const named = (text: string): string =>
     [...names].reduce((renamed, [path, name]) => renamed.replaceAll(path, () => name), text);
 
+  /** Colors a string for standard error, if that stream supports colors. */
   const style = (name: Style, text: string): string =>
     colored ? styleText(name, text, { validateStream: false }) : text;
   const line = (text: string): void => {
@@ -108,7 +107,6 @@ export function openOutput(options: OutputOptions): OutputFrame {
   return {
     json,
     verbose: verbosity > 0,
-    style,
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,

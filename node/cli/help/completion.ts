@@ -28,7 +28,6 @@ export function completion(allCommands: () => Promise<readonly Command[]>): Comm
       for (const command of await allCommands()) command.register(program, String, () => undefined);
       const script = write(completionsOf(program, ''));
       output.result({ script }, script);
-      return undefined;
     },
   });
 }

@@ -14,10 +14,9 @@ import { findFiles } from '../../program/find-files.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { filesInput } from '../../program/input.ts';
 import { scratchFolder } from '../connection/connect.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { JobConnection } from './embedded-network.ts';
-import { flagOf } from './job-options.ts';
 import { developmentCaveat } from './print-summary.ts';
 
 const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
@@ -131,10 +130,8 @@ async function runAndVerify(
   const { prepared, record, audited } = outcome.job;
   if (audited === null) throw badEnd(hex(prepared.id), record.state, record.reason);
   await writeFile(receiptFile, audited.receipt);
-  const [{ verifyFile }, { commandHost }] = await Promise.all([
-    import('../../verifier/verify.ts'),
-    import('../verify/host.ts'),
-  ]);
+  const { verifyFile } = await import('../../verifier/verify.ts');
+  const { commandHost } = await import('../verify/host.ts');
   const request = {
     name: receiptFile,
     trust: devTrust,

@@ -14,7 +14,7 @@ import { type Gateway, remoteGateway } from '../../client/jobs/gateway.ts';
 import type { Auditor } from '../../client/jobs/plan.ts';
 import type { Submitter } from '../../client/jobs/prepare.ts';
 import { countExecuted, type Executed, localNode } from '../../embedded/local-node.ts';
-import type { StoreAccess } from '../../object-store/client.ts';
+import type { StoreAccess } from '../../object-store/allowed.ts';
 import { ClientError } from '../../program/error.ts';
 import { folderFiles } from '../../program/files.ts';
 import { type Embedded, startEmbedded } from '../../validator/runtime/dev-network.ts';

@@ -15,12 +15,12 @@ type ExecValues = Values<object, typeof execOptions> & {
   readonly with?: readonly string[];
 };
 
-/** Runs the command as a job; returns the exit code. */
+/** Runs the command as a job. */
 export async function runCommandJob(
   context: Context,
   given: ExecValues & { readonly module: string },
   networks: JobNetworks,
-): Promise<number> {
+): Promise<void> {
   const [module, values] = withProgramFirst(given.module, '.wasm', given);
   const request = { ...requestOf(values), module };
   const named = { program: module, input: [], params: undefined };
@@ -28,12 +28,12 @@ export async function runCommandJob(
   return runJobCommand(context, values, { named, prepare }, networks);
 }
 
-/** Runs the script as a job; returns the exit code. */
+/** Runs the script as a job. */
 export async function runScriptJob(
   context: Context,
   given: ExecValues & { readonly script: string },
   networks: JobNetworks,
-): Promise<number> {
+): Promise<void> {
   // A script need not end in .py, while its inputs and modules may.
   const [program, values] = existsSync(context.resolvePath(given.script))
     ? [given.script, given]

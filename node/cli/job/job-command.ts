@@ -12,7 +12,7 @@ import { defaultFee } from '../../program/fuel.ts';
 import { cacheRewritten } from '../../sandbox/executor/rewrite.ts';
 import { installHashes } from '../../validator/runtime/hashes.ts';
 import { openClient, retriesOf, shortened, toCliError } from '../connection/connect.ts';
-import type { Context } from '../frame/command.ts';
+import { type Context, flagOf } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
 import { fuelLimitsOf, parseTier } from '../frame/options.ts';
@@ -20,7 +20,7 @@ import { checkReceiptFolder, checkTarget, unwritable } from '../frame/write-file
 import { adversaryWord, checkFaults, checkName, checkSince, tryCreating } from './check-options.ts';
 import { chosenNode } from './choose-network.ts';
 import type { JobConnection } from './embedded-network.ts';
-import { flagOf, type JobNetworks, type JobValues } from './job-options.ts';
+import type { JobNetworks, JobValues } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
 import type { NamedJob } from './print-forecast.ts';
 import type { Present } from './print-run.ts';
@@ -35,13 +35,13 @@ export type JobCommand = {
   readonly present?: Present;
 };
 
-/** Runs a job through a node, or on an embedded network; returns the exit code. */
+/** Runs a job through a node, or on an embedded network. */
 export async function runJobCommand(
   context: Context,
   values: JobValues,
   command: JobCommand,
   { start, find }: JobNetworks,
-): Promise<number> {
+): Promise<void> {
   const faults = checkFaults(values);
   checkName(values.name);
   checkSince(values);

@@ -163,8 +163,3 @@ export const defaultNetworks: JobNetworks = {
 };
 
 export type JobValues = Values<object, typeof jobOptions>;
-
-/** Spells the name of an option as a flag: `okStatus` as `--ok-status`. */
-export function flagOf(name: string): string {
-  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-}

@@ -10,13 +10,13 @@ import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import { hasFiles } from '../../program/output.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { agoText, askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/choose-trust.ts';
 import { everyJob, findJob } from './find-job.ts';
-import { flagOf } from './job-options.ts';
+import { jobOptions } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
 import {
   badEnd,
@@ -69,7 +69,6 @@ export const jobList = defineCommand({
       if (more) output.note(`Showing the newest ${jobs.length}. Raise --limit to see more.`);
       if (jobs.length === 0) output.note('No jobs found. To submit one, see: anwansi run --help');
       output.result({ jobs, more }, jobTable(jobs));
-      return undefined;
     }),
 });
 
@@ -112,7 +111,6 @@ export const jobShow = defineCommand({
       const failure = job.state === 'failed' ? await failureOf(client, job.id, context) : null;
       const lines = failure === null ? [] : failureLines(failure);
       output.result({ ...job, failure }, [...jobLines(job, client.url), ...lines].join('\n'));
-      return undefined;
     }),
 });
 
@@ -199,9 +197,8 @@ async function watch(
     for await (const event of events) {
       last = event.job;
       if (output.json) output.event(event, '');
-      const { items, subtasks } = event.job;
       const elapsedMs = Date.now() - startedAt;
-      const terms = { items, subtasks, loss: null };
+      const terms = { subtasks: event.job.subtasks, loss: null };
       const seen = progressView({ job: seenJob(event.job), elapsedMs }, terms);
       progress.show({ ...seen, guess: guessText(event.job) });
     }
@@ -248,12 +245,7 @@ export const jobResult = defineCommand({
       describe:
         'File for the result, or a folder or s3://PREFIX for output files. Default: standard output.',
     },
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
-    },
+    trust: jobOptions.trust,
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {
@@ -277,7 +269,6 @@ export const jobResult = defineCommand({
         await writeTarget(out, result);
       }
       output.result(document, out === null ? result : `result ${out}`);
-      return undefined;
     }),
 });
 
@@ -295,12 +286,7 @@ export const jobReceipt = defineCommand({
       placeholder: 'FILE',
       describe: 'Output file for the receipt (required).',
     },
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
-    },
+    trust: jobOptions.trust,
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {
@@ -326,7 +312,6 @@ export const jobReceipt = defineCommand({
         receipt: { file: out, bytes: files.receipt.length },
       };
       output.result(document, `receipt ${out}`);
-      return undefined;
     }),
 });
 
@@ -343,7 +328,6 @@ export const jobCancel = defineCommand({
       await client.cancel(job, { signal });
       output.note('The job may still run if other nodes have already received it.');
       output.result({ job, state: 'cancelled' }, `cancelled ${job}`);
-      return undefined;
     }),
 });
 

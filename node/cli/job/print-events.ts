@@ -261,7 +261,7 @@ export function printState(output: Context['output'], id: Uint8Array, state: str
   if (output.json) output.result({ job: hex(id), state, result: null }, '');
 }
 
-function jobTerms({ signed, items }: PreparedJob): JobTerms {
+function jobTerms({ signed }: PreparedJob): JobTerms {
   const { subtasks, lossExponent, tier } = signed.job;
-  return { items, subtasks, loss: tier === 'none' ? 'none' : `1e-${lossExponent}` };
+  return { subtasks, loss: tier === 'none' ? 'none' : `1e-${lossExponent}` };
 }

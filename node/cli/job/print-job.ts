@@ -14,7 +14,6 @@ import type { Output, Progress, ProgressView } from '../frame/output.ts';
 
 /** The requested size and assurance of a job. Each field is null if it is unknown. */
 export type JobTerms = {
-  readonly items: number | null;
   readonly subtasks: number | null;
   /** The requested loss, as text. */
   readonly loss: string | null;

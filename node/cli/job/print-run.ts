@@ -57,9 +57,8 @@ type RunFiles = {
 };
 
 /**
- * Prints a finished job and returns the exit code. If the result cannot be written to its file, it
- * is printed to standard output. @throws CliError if there is no result, or a file could not be
- * written
+ * Prints a finished job. If the result cannot be written to its file, it goes to standard output.
+ * @throws CliError if there is no result, or a file could not be written
  */
 export async function tellRun(
   job: FinishedJob,
@@ -75,7 +74,7 @@ export async function tellRun(
     present,
   }: RunFiles,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { output } = context;
   const { conclusion, audit, prepared } = job;
   const { job: terms } = prepared.signed;
@@ -135,7 +134,6 @@ export async function tellRun(
   const [first, ...others] = [unkept, unwritten].filter((error) => error !== null);
   for (const { message } of others) output.warn(message);
   if (first !== undefined) throw first;
-  return exitCodes.done;
 }
 
 function printOutvoted(job: FinishedJob, { output }: Context): void {

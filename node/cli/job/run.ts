@@ -75,10 +75,8 @@ export function runOn(
       '--seats': 'Use --nodes N for the number of validators of an embedded network.',
     },
     run: async (context, values) => {
-      const [{ programWork }, { runJobCommand }] = await Promise.all([
-        import('../../client/engines/engines.ts'),
-        import('./job-command.ts'),
-      ]);
+      const { programWork } = await import('../../client/engines/engines.ts');
+      const { runJobCommand } = await import('./job-command.ts');
       const { program, input, each, params } = values;
       const request = { ...values, parameters: params ?? '' };
       const named = { program, input: [...input, ...each], params };

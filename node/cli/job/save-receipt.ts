@@ -12,7 +12,6 @@ import type { EndedJob } from '../../client/jobs/submit.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import type { Context } from '../frame/command.ts';
-import { exitCodes } from '../frame/error.ts';
 import { writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/choose-trust.ts';
 import type { JobConnection } from './embedded-network.ts';
@@ -43,13 +42,13 @@ type CommandRun = {
   readonly present?: Present | undefined;
 };
 
-/** Returns the exit code. @throws CliError if there is no result, or a file could not be written */
+/** @throws CliError if there is no result, or a file could not be written */
 export async function saveAndPrint(
   outcome: PipelineOutcome | { readonly kind: 'stopped'; readonly error: StageError },
   given: CommandRun,
   givenValues: JobValues,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { outputs } = given.plan;
   const present: Present | undefined =
     outputs === undefined
@@ -93,7 +92,7 @@ async function printDetached(
   { plan, connection }: CommandRun,
   values: JobValues,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { output } = context;
   if (plan.outputs !== undefined)
     output.note('When the job ends, download its files with: anwansi job result JOB --out FOLDER');
@@ -105,7 +104,6 @@ async function printDetached(
   output.note(`The job continues in the background. To follow it: ${attach}`);
   output.note('A detached job is not resubmitted automatically. If it expires, run it again.');
   output.result({ job, state: 'pending', attach }, job);
-  return exitCodes.done;
 }
 
 async function printEnded(
@@ -113,7 +111,7 @@ async function printEnded(
   { plan, connection, networkMs, named, present }: CommandRun,
   values: JobValues,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { id } = ended.prepared;
   if (audited === null) {
     printState(context.output, id, ended.record.state);
@@ -210,7 +208,7 @@ async function printBundle(
   { plan, connection, present }: CommandRun,
   values: JobValues,
   { output }: Context,
-): Promise<number> {
+): Promise<void> {
   if (result === null)
     throw unrenderableJob(bundle.fold, null, bundle.foldReason, bundle.explanation);
   const file = plan.since!.next;
@@ -240,5 +238,4 @@ async function printBundle(
     receipt: { file, bytes: bundle.files.receipt.length },
   };
   output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
-  return exitCodes.done;
 }

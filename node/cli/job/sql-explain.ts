@@ -14,7 +14,6 @@ import { privateJob, singleJob, stagedPlan } from '../../engines/sql/choose-run.
 import { tooLargeForOneJob } from '../../engines/sql/job.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
-import { exitCodes } from '../frame/error.ts';
 import { parseTier } from '../frame/options.ts';
 import { adversaryWord } from './check-options.ts';
 import { entryFeeOf } from './print-fuel.ts';
@@ -23,7 +22,7 @@ import { type LocalCommand, localSession, type SqlValues } from './sql-local.ts'
 export async function explainQuery(
   { request, values, engine }: LocalCommand,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { output } = context;
   const obstacle =
     values.since === undefined
@@ -58,7 +57,6 @@ export async function explainQuery(
     lines.map(oneLine).join('\n'),
     true,
   );
-  return exitCodes.done;
 }
 
 type QueryCost = QueryEstimate & {

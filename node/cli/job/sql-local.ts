@@ -16,7 +16,7 @@ import { createExecutor } from '../../sandbox/executor/pool.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
-import { exitCodes, usageError } from '../frame/error.ts';
+import { usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import type { ReadValues } from '../frame/read-options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
@@ -64,7 +64,7 @@ export async function localSession(
 export async function runLocalQuery(
   { request, values, engine }: LocalCommand,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { output } = context;
   const print = await resultPrinter('--local', values, context);
   const opened = await openQuery(request, engine);
@@ -90,7 +90,7 @@ export async function runLocalQuery(
 export async function describeTable(
   { request, values, engine }: LocalCommand,
   context: Context,
-): Promise<number> {
+): Promise<void> {
   const { output } = context;
   const print = await resultPrinter('DESCRIBE', values, context);
   const opened = await openQuery(request, engine);
@@ -122,7 +122,7 @@ async function resultPrinter(
   mode: string,
   values: SqlValues,
   context: Context,
-): Promise<(result: Uint8Array, ids?: Readonly<Record<string, string>>) => Promise<number>> {
+): Promise<(result: Uint8Array, ids?: Readonly<Record<string, string>>) => Promise<void>> {
   const needsJob = (['receipt', 'since', 'detach', 'upload'] as const).find((name) => values[name]);
   if (needsJob !== undefined)
     throw usageError(
@@ -143,6 +143,5 @@ async function resultPrinter(
     };
     const text = ids ? table(Object.entries(ids)) : out === null ? shown : `result ${out}`;
     context.output.result({ ...document, ...fields, ...(ids && { ids }) }, text);
-    return exitCodes.done;
   };
 }

@@ -34,7 +34,7 @@ export async function runQuery(
   given: GivenValues,
   context: Context,
   networks: JobNetworks,
-): Promise<number> {
+): Promise<void> {
   const values = given.file ? { ...given, query: await readQuery(given, context) } : given;
   const described = describedQuery(values.query);
   if (values.head !== undefined && (described === null || !/^[1-9]\d{0,5}$/.test(values.head)))

@@ -76,7 +76,7 @@ export function acting(
   context: Context,
   values: AccountValues & PriceValues,
   work: (acting: Acting) => Promise<Printed>,
-): Promise<undefined> {
+): Promise<void> {
   return askNode(values, context, async (client) => {
     const { signal, output } = context;
     const genesis = await client.genesis({ signal });
@@ -95,7 +95,6 @@ export function acting(
     } finally {
       await account.sweep().catch(() => output.warn('the answer stays in your inbox'));
     }
-    return undefined;
   });
 }
 
@@ -606,7 +605,6 @@ const listen = defineCommand({
         hasChanged,
         trouble: (key, reason) => output.note(`${key}: ${plainText(reason, 200)}`),
       });
-      return undefined;
     }),
 });
 

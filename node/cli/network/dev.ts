@@ -99,11 +99,10 @@ export const dev = defineCommand({
         '--upgrade needs --data-dir',
         'Name the folder of the network, or start a new one with --rules N.',
       );
-    const [{ layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork }, { openLog }] =
-      await Promise.all([
-        import('../../validator/operator/dev-network.ts'),
-        import('../../validator/operator/log.ts'),
-      ]);
+    const { layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork } = await import(
+      '../../validator/operator/dev-network.ts'
+    );
+    const { openLog } = await import('../../validator/operator/log.ts');
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)
@@ -139,7 +138,6 @@ export const dev = defineCommand({
     onExit(() => network.stop());
     if (!signal.aborted) sayReady(context, layout, network.api);
     await Promise.race([fired(signal), orphaned(), network.failed]);
-    return undefined;
   },
 });
 

@@ -21,7 +21,7 @@ import { catalogued, orderActions } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import { readProof } from '../verify/read-proof.ts';
 
-type Accuser = {
+export type Accuser = {
   readonly client: Client;
   readonly context: Context;
   readonly genesis: Genesis;

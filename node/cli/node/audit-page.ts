@@ -39,6 +39,5 @@ export const nodeAuditPage = defineCommand({
     );
     if (!trust.names?.length)
       output.note('the trust file names no validators; `anwansi node names` adds their names');
-    return undefined;
   },
 });

@@ -48,10 +48,8 @@ export const nodeCompare = defineCommand({
         '--job is not a full job id',
         '`anwansi job show JOB` prints its 64 digits.',
       );
-    const [{ compareNodes }, { createClient }] = await Promise.all([
-      import('../../client/compare-nodes.ts'),
-      import('../../client/http/http.ts'),
-    ]);
+    const { compareNodes } = await import('../../client/compare-nodes.ts');
+    const { createClient } = await import('../../client/http/http.ts');
     const clients = [
       await openClient({ api: api[0], tokenFile }, context),
       ...api.slice(1).map((url) => createClient({ url, retries: 1 })),

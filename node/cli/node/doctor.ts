@@ -50,7 +50,6 @@ export async function diagnose(
   client: Client,
   options: DoctorOptions,
   signal: AbortSignal,
-  now: () => number = Date.now,
 ): Promise<readonly Finding[]> {
   const { directory } = options;
   const asked = await Promise.allSettled([client.status({ signal }), client.health({ signal })]);
@@ -63,7 +62,7 @@ export async function diagnose(
     alive ? answers(client, status.value) : silent(client, status.reason, lock),
     ...(alive ? await token(client, options, signal) : []),
     ...(alive
-      ? [clock(status.value, now(), local), quorum(status.value), peers(status.value)]
+      ? [clock(status.value, Date.now(), local), quorum(status.value), peers(status.value)]
       : []),
     ...(alive ? reach(status.value) : []),
     ...(local ? [...(await ports(options, alive ? status.value : null)), await engine()] : []),

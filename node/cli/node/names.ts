@@ -70,7 +70,6 @@ export const nodeNames = defineCommand({
       output.note(
         'Anyone can declare any name. Confirm each key with its operator, then add --accept KEY for each.',
       );
-    return undefined;
   },
 });
 

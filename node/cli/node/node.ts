@@ -96,7 +96,6 @@ export const nodeStatus = defineCommand({
       ];
       const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
       output.result({ api: client.url, ...status, ...now, dissent, names }, lines.join('\n'));
-      return undefined;
     }),
 });
 
@@ -174,7 +173,6 @@ export const nodePeers = defineCommand({
       if (peers.length === 0)
         output.note('no peers: `anwansi node doctor` can help to find out why');
       output.result({ peers }, peerTable(peers));
-      return undefined;
     }),
 });
 
@@ -243,7 +241,6 @@ export const nodeDuties = defineCommand({
       const summary = await client.dutySummary({ signal });
       output.note(plainText(summary.text, 400));
       output.result({ duties, more, summary }, dutyTable(duties));
-      return undefined;
     }),
 });
 

@@ -66,7 +66,6 @@ export const nodeRules = defineCommand({
       { ...(seen === null ? {} : rulesData(seen)), own: requested },
       (seen === null ? kept : rulesLines(seen)).join('\n'),
     );
-    return undefined;
   },
 });
 

@@ -6,13 +6,13 @@ import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { shellWord } from '../../base/text.ts';
 import { awaitLatestBlocks } from '../../client/http/catch-up.ts';
-import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
+import type { EpochSeat, EpochView } from '../../client/http/http.ts';
 import { readValidator } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
 import { settledApi } from '../../validator/operator/local-settings.ts';
@@ -32,7 +32,7 @@ import { catalogued, costText, orderActions } from '../connection/transaction.ts
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { writeTarget } from '../frame/write-files.ts';
-import { accuseSigners } from './accuse.ts';
+import { type Accuser, accuseSigners } from './accuse.ts';
 
 export const seatOptions = {
   ...nodeOptions,
@@ -66,14 +66,7 @@ type SeatValues = PriceValues &
   Partial<OptionValues<{ keyFile: typeof seatOptions.keyFile; offer: typeof offerOption }>>;
 
 /** The state that these commands load before they submit a transaction. */
-type SeatState = {
-  readonly client: Client;
-  readonly context: Context;
-  readonly values: SeatValues;
-  readonly genesis: Genesis;
-  readonly owner: SeatKeys;
-  readonly epoch: EpochView;
-};
+type SeatState = Accuser & { readonly values: SeatValues };
 
 /** The keys of the validator on this machine. @throws OperatorError */
 async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
@@ -96,7 +89,7 @@ export async function withSeats(
   values: SeatValues,
   context: Context,
   act: (session: SeatState) => Promise<void>,
-): Promise<undefined> {
+): Promise<void> {
   const { keyFile, dataDir } = values;
   const owner =
     keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile);
@@ -121,7 +114,6 @@ export async function withSeats(
     if (epoch.ends === null)
       throw catalogued('SEATS_FIXED', 'the seats of this network never change');
     await act({ client, context, values, genesis, owner, epoch });
-    return undefined;
   });
 }
 

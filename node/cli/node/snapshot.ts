@@ -42,7 +42,6 @@ export const nodeExport = defineCommand({
           file,
         );
         printSnapshot(context, 'Exported', manifest);
-        return undefined;
       } catch (error) {
         await rm(values.file, { force: true });
         throw isSystemError(error) ? unwritable(values.file, systemReason(error), error) : error;
@@ -87,7 +86,6 @@ export const nodeImport = defineCommand({
           'if this data directory was copied back from a backup, continue with `anwansi node restore`, not `node start`',
         );
       printSnapshot(context, 'Imported', manifest);
-      return undefined;
     } catch (error) {
       throw isSystemError(error)
         ? invalidSnapshot(`${values.file}: ${systemReason(error)}`)

@@ -110,13 +110,11 @@ async function runNode(
   context: Context,
   values: OptionValues<typeof startOptions>,
   mode: Pick<ValidatorOptions, 'role' | 'restore'>,
-): Promise<undefined> {
+): Promise<void> {
   const { output, signal, environment } = context;
-  const [{ openLog }, { runValidator }, { servers }] = await Promise.all([
-    import('../../validator/operator/log.ts'),
-    import('../../validator/operator/run.ts'),
-    import('../../validator/operator/servers.ts'),
-  ]);
+  const { openLog } = await import('../../validator/operator/log.ts');
+  const { runValidator } = await import('../../validator/operator/run.ts');
+  const { servers } = await import('../../validator/operator/servers.ts');
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   const settled = await settleConfig({
     flags: {
@@ -159,7 +157,6 @@ async function runNode(
   );
   await runValidator(options, started, ended);
   output.detail('stopped');
-  return undefined;
 }
 
 /** Returns undefined for an omitted option, so that other sources of the setting apply. */

@@ -4,8 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { shellWord } from '../../base/text.ts';
 import { standsForQuick } from '../../client/preflight/laws/cache.ts';
-import type { Check } from '../../client/preflight/laws/check.ts';
-import { checkLaws } from '../../client/preflight/laws/check.ts';
+import { type Check, checkLaws } from '../../client/preflight/laws/check.ts';
 import { lawBlob, seedLengthMax } from '../../client/preflight/laws/report.ts';
 import {
   combinesNothing,
@@ -26,8 +25,7 @@ import type { PredictedFailure } from '../../program/failure.ts';
 import { isTableProgram } from '../../program/kind.ts';
 import type { Program } from '../../program/program.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
-import type { Context } from '../frame/command.ts';
-import { defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';
 import type { Output } from '../frame/output.ts';

@@ -69,7 +69,6 @@ export const stateGet = defineCommand({
         `reported by the node at height ${height} (not verified); use --proof FILE to verify it`,
       );
       output.result(document, entryWords(key, value, height));
-      return undefined;
     }),
 });
 
@@ -149,7 +148,6 @@ export async function proved(
     },
     entryWords(key, entry.value, entry.height),
   );
-  return undefined;
 }
 
 function refuted(code: string, because: string, exitCode: 4 | 5 = exitCodes.refuted): CliError {

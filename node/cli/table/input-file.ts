@@ -2,7 +2,7 @@
 
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
-import type { RowFileOptions } from '../../verifier/tables/rows-file.ts';
+import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readOptions, readOptionsOf } from '../frame/read-options.ts';

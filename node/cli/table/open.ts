@@ -55,7 +55,7 @@ export function withTables(
   values: TableValues,
   isReading: boolean,
   work: (opened: Opened) => Promise<void>,
-): Promise<undefined> {
+): Promise<void> {
   return askNode(values, context, async (node) => {
     const { signal } = context;
     const [{ openTables }, genesis] = await Promise.all([
@@ -84,7 +84,6 @@ export function withTables(
         'Use OWNER/NAME for another account’s table. To list all tables: anwansi table list --all',
       );
     });
-    return undefined;
   });
 }
 

@@ -1,5 +1,5 @@
 /** Uploads and downloads blobs as streams, and verifies their content ids. */
-import { sameBytes } from '../../../protocol/bytes.ts';
+import { joinBytes, sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
   type Cid,
@@ -73,12 +73,7 @@ async function checkedList(cid: Cid, pieces: AsyncIterable<Uint8Array>): Promise
       throw mismatch(cid, 'a response that exceeds the size limit for a list');
     parts.push(piece);
   }
-  const whole = new Uint8Array(bytes);
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
+  const whole = joinBytes(parts);
   if (verifyListBlob(cid, whole) === null) throw mismatch(cid, 'something else');
   return whole;
 }

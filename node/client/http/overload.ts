@@ -1,7 +1,6 @@
 /** Queues and retries jobs and transactions while a node is overloaded. */
 import { type AwakeTimer, awakeTimer, retry, semaphore } from '../../base/async.ts';
-import type { ApiError } from './error.ts';
-import { isOverload } from './error.ts';
+import { type ApiError, isOverload } from './error.ts';
 import { awayMsMax } from './retry.ts';
 import type { Repeating } from './transport.ts';
 

@@ -1,5 +1,6 @@
 /** Makes HTTP requests to a node, each with a timeout and a limit on the size of the response. */
 
+import { joinBytes } from '../../../protocol/bytes.ts';
 import { parseJson as parseText } from '../../../protocol/json.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { problemSchema } from '../../api-schema/schemas.ts';
@@ -305,13 +306,7 @@ async function readAll(answer: Answer, base: string, bytesMax: number): Promise<
     if (bytes > bytesMax) throw tooLarge();
     parts.push(chunk);
   }
-  const all = new Uint8Array(bytes);
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  return all;
+  return joinBytes(parts);
 }
 
 /** The error for an unsuccessful response. */

@@ -22,7 +22,7 @@ import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
 import { type FateSource, provedFate, provedValue } from '../accounts/fate.ts';
 import { awaitChainTime, rulesOf } from '../http/catch-up.ts';
-import { ApiError } from '../http/error.ts';
+import { ApiError, malformed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
 
@@ -199,7 +199,10 @@ export async function remoteGateway(
       const accepted = await client.submit(signed, { signal, name: jobName, places });
       if (places !== undefined) placed.add(accepted.id);
       if (accepted.id !== hex(jobId(signed.job)))
-        throw malformed(client, `it acknowledged job ${accepted.id} instead of the submitted job`);
+        throw malformed(
+          client.url,
+          `it acknowledged job ${accepted.id} instead of the submitted job`,
+        );
     },
     look: async (job, signal) => {
       const view = await unlessUnknown(client.job(hex(job), { signal }));
@@ -218,7 +221,7 @@ export async function remoteGateway(
       });
       if (!sameBytes(unhex(entry.key) ?? key, key) || entry.value === null) return null;
       const record = tryDecode(recordCodec, unhex(entry.value)!);
-      if (record === null) throw malformed(client, 'its record of the job cannot be decoded');
+      if (record === null) throw malformed(client.url, 'its record of the job cannot be decoded');
       return record;
     },
     provedRecord: async (job, signal) => {
@@ -290,8 +293,4 @@ async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
       return null;
     throw error;
   }
-}
-
-function malformed({ url }: Client, reason: string): ClientError {
-  return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
 }

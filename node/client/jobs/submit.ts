@@ -3,6 +3,7 @@ import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Executor } from '../../base/interfaces.ts';
+import type { StagedRun } from '../../engines/sql/stages/run.ts';
 import { type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
@@ -28,18 +29,11 @@ export type EndedJob = {
   readonly audited: (SettledReceipt & { readonly receipt: Uint8Array }) | null;
   /** If this is the last job of work that ran in stages. `audited` and `timings` then cover all stages. */
   readonly staged?: {
-    readonly stages: readonly EndedStage[];
+    /** The stages, with the jobs that the receipt contains. */
+    readonly stages: StagedRun<EndedJob>['stages'];
     /** All jobs, including those that had to run again. */
     readonly paid: readonly EndedJob[];
   };
-};
-
-export type EndedStage = {
-  readonly label: string;
-  /** The indexes of the stages whose output it reads. */
-  readonly inputs: readonly number[];
-  /** The jobs that the receipt contains. */
-  readonly jobs: readonly EndedJob[];
 };
 
 /**

@@ -7,8 +7,7 @@ import {
   type Decision,
   decisionId,
 } from '../../../protocol/ledger/tables/owners.ts';
-import type { TableControl } from '../../../protocol/ledger/tables/store.ts';
-import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
+import { type TableControl, tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { ownerCountMax } from '../../../protocol/table/change.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { poll } from '../../base/async.ts';

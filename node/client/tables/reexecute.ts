@@ -15,7 +15,7 @@ import type { TableWork } from '../../../protocol/table/host.ts';
 import { noSuccessCode } from '../../../protocol/table/order-formats.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
-import type { Executor, Files } from '../../base/interfaces.ts';
+import type { LocalSandbox } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import {
   driveTable,
@@ -30,12 +30,9 @@ import type { Client } from '../http/http.ts';
 import { tableEndpoints } from './endpoints.ts';
 import { nullIfUnavailable, openVersion, type TableVersion, wrongAnswer } from './read.ts';
 
-export type TransitionRerun = {
+export type TransitionRerun = LocalSandbox & {
   /** Not trusted: everything that the node sends is checked against the record. */
   readonly node: Client;
-  readonly executor: Executor;
-  readonly files: Files;
-  readonly signal: AbortSignal;
   /** The reader's own copies of blobs. Missing blobs are fetched from the node. */
   readonly copies?: readonly Uint8Array[];
 };

@@ -6,8 +6,7 @@ import { valueBytesMax } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { isMissing, systemCode, systemReason } from '../../base/system-error.ts';
 import { JobError } from '../../program/job-error.ts';
-import type { FileSink } from './files.ts';
-import { digestOf, isPlainPath, type OutputFile, unwritten } from './files.ts';
+import { digestOf, type FileSink, isPlainPath, type OutputFile, unwritten } from './files.ts';
 
 /** Checks that a folder is writable or can be created, before the work starts. @throws JobError */
 export async function checkFolder(folder: string): Promise<void> {

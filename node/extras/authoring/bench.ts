@@ -1,41 +1,26 @@
 /** Measures a program: fuel, time and memory per item, fuel per combine. */
 
 import { statSync } from 'node:fs';
+import { placeStates } from '../../../protocol/execution/evaluate.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import type { FailureClass } from '../../base/interfaces.ts';
 import { foreseenFailures } from '../../client/preflight/predict-failure.ts';
-import type { FailingLines, ItemPlace } from '../../program/failure.ts';
 import type { FuelLimits } from '../../program/fuel.ts';
-import { evenIndices, type JobItems, linesOf, placeOf } from '../../program/measure.ts';
+import {
+  evenIndices,
+  type JobItems,
+  linesOf,
+  type MeasuredItem,
+  placeOf,
+} from '../../program/measure.ts';
 import type { SandboxedProgram } from '../../program/program.ts';
-import { placeStates } from '../../sandbox/executor/task.ts';
-import type { InputPaths } from './workspace.ts';
-import { type Estimate, estimateJob, underRules } from './workspace.ts';
+import { type Estimate, estimateJob, type InputPaths, underRules } from './workspace.ts';
 
 /** Minimum, median and maximum. */
 export type Spread<T> = { readonly least: T; readonly median: T; readonly most: T };
 
-/** The measurement of one item. */
-export type BenchedItem = {
-  readonly index: number;
-  /** Size of the item; null if the program generates it. */
-  readonly bytes: number | null;
-  /** Why it failed; null if it succeeded. */
-  readonly class: FailureClass | null;
-  /**
-   * The engine's message for the failure, and the position of the item in the input; null if there
-   * is none.
-   */
-  readonly said: string | null;
-  readonly place: ItemPlace | null;
-  /** The lines that cause the failure; null if they were not searched for or not found. */
-  readonly lines: FailingLines | null;
-  readonly fuel: bigint;
-  /** The fastest of its runs. */
-  readonly ms: number;
-  /** The maximum memory of an instance. */
-  readonly memoryBytes: number;
-};
+/** The measurement of one item. `ms` is the fastest of its runs. */
+export type BenchedItem = Omit<MeasuredItem, 'valueBytes'>;
 
 export type Bench = Estimate & {
   readonly benched: readonly BenchedItem[];

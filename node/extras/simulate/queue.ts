@@ -6,7 +6,6 @@ export type EventQueue = {
   readonly add: (at: number, act: () => void) => void;
   /** Removes and returns the next event; null if the queue is empty. */
   readonly next: () => { readonly at: number; readonly act: () => void } | null;
-  readonly size: () => number;
 };
 
 /** A binary heap. */
@@ -46,5 +45,5 @@ export function queue(): EventQueue {
     return top;
   };
 
-  return { add, next, size: () => heap.length };
+  return { add, next };
 }

@@ -131,18 +131,14 @@ function attempt(find: () => VectorAnswer): VectorAnswer {
 const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'));
 const fromHex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));
 
-function rewritten(module: string): Module {
+export function rewritten(module: string): Module {
   const made = instrument(fromBase64(module));
   if (made.kind === 'rejected') throw new Error(`${made.code} at byte ${made.offset}`);
   return new engine.Module(made.bytes);
 }
 
 /** The result of a run. */
-export function foundByRun(vector: RunQuestion): VectorAnswer {
-  return runOnce(rewritten(vector.module), vector);
-}
-
-function runOnce(
+export function runOnce(
   module: Module,
   { export: name, arguments: given, fuel }: RunQuestion,
 ): VectorAnswer {

@@ -1,5 +1,6 @@
 /** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
 import { assert } from '../../../protocol/assert.ts';
+import { placeStates } from '../../../protocol/execution/evaluate.ts';
 import { digestBytes, fuelCallMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
 import type {
   CallOutcome,
@@ -14,7 +15,6 @@ import { plainText } from '../../base/text.ts';
 import {
   type CallTask,
   callLimits,
-  placeStates,
   type SubtaskResult,
   type SubtaskTask,
   type Task,
@@ -180,17 +180,16 @@ function coherent(states: Uint8Array): boolean {
   return true;
 }
 
+const wrongReply = {
+  kind: 'local',
+  class: 'killed',
+  reason: 'the sandbox process replied to a different request',
+} as const;
+
 /** Returns the outcomes of the first subtasks of the task, at least one. */
 export function subtaskOutcomes(result: TaskResult): readonly SubtaskOutcome[] {
   if (result.kind === 'local') return [sanitizedLocal(result)];
-  if (result.kind !== 'subtasks')
-    return [
-      {
-        kind: 'local',
-        class: 'killed',
-        reason: 'the sandbox process replied to a different request',
-      },
-    ];
+  if (result.kind !== 'subtasks') return [wrongReply];
   return result.results.map(subtaskOutcome);
 }
 
@@ -222,11 +221,7 @@ export function callOutcome(result: TaskResult): CallOutcome {
       };
     case 'subtasks':
     case 'examined':
-      return {
-        kind: 'local',
-        class: 'killed',
-        reason: 'the sandbox process replied to a different request',
-      };
+      return wrongReply;
     case 'failed':
       return { ...result, reason: sanitizedLine(result.reason) };
     default:

@@ -10,6 +10,7 @@ import {
 import type { ProgramExports } from '../../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../../protocol/wasm/admit.ts';
 import type { ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
+import type { CheckQuestion } from '../../base/interfaces.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -241,13 +242,7 @@ export function sample(program: OpenedProgram, seed: Uint8Array, fuel: bigint): 
 }
 
 /** The arguments of `anw_check`, which tests whether a value is correct for an item. */
-export type Question = {
-  readonly parameters: Uint8Array;
-  readonly item: Item;
-  readonly value: Uint8Array;
-  /** 32 bytes. */
-  readonly seed: Uint8Array;
-};
+export type Question = Omit<CheckQuestion, 'item'> & { readonly item: Item };
 
 /**
  * Whether a program's own check accepts a value: one byte, 1 or 0.

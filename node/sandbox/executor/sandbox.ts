@@ -23,12 +23,6 @@ export type Hardening = {
   readonly wrapper: readonly string[];
   /** V8 flags that speed up metered code; they never change a result. */
   readonly engineFlags: readonly string[];
-  /** The child has no network access. */
-  readonly networkless: boolean;
-  /** The system limits the child's memory. */
-  readonly memoryBounded: boolean;
-  /** The system kills the child when its parent ends, even if the child is busy. */
-  readonly diesWithParent: boolean;
 };
 
 export type ChildCommand = { readonly command: string; readonly args: readonly string[] };
@@ -87,17 +81,17 @@ export function engineIdentity(): readonly string[] {
 }
 
 async function probe(): Promise<Hardening> {
-  const [wrapping, engineFlags] = await Promise.all([
+  const [wrapper, engineFlags] = await Promise.all([
     probeWrapping(),
     rememberedJson('v8-flags', engineIdentity(), supportedFlags),
   ]);
-  return { ...wrapping, engineFlags };
+  return { wrapper, engineFlags };
 }
 
-async function probeWrapping(): Promise<Omit<Hardening, 'engineFlags'>> {
+/** Limits the child's memory, removes its network, and ends it with its parent, where possible. */
+async function probeWrapping(): Promise<readonly string[]> {
   const limits = [`--data=${dataBytesMax}`, `--stack=${stackBytes}:`];
-  const bounded = await extend([], 'prlimit', limits);
-  const afterLimits = bounded ?? [];
+  const afterLimits = (await extend([], 'prlimit', limits)) ?? [];
   const alone =
     (await extend(afterLimits, 'unshare', ['--net'])) ??
     (await extend(afterLimits, 'unshare', ['--map-root-user', '--net']));
@@ -106,12 +100,7 @@ async function probeWrapping(): Promise<Omit<Hardening, 'engineFlags'>> {
     '--no-new-privs',
     '--pdeathsig=KILL',
   ]);
-  return {
-    wrapper: orphanless ?? alone ?? afterLimits,
-    networkless: alone !== null,
-    memoryBounded: bounded !== null,
-    diesWithParent: orphanless !== null,
-  };
+  return orphanless ?? alone ?? afterLimits;
 }
 
 let probed: Promise<Hardening> | null = null;

@@ -4,7 +4,12 @@ import { combineLimit, type FoldFuel } from '../../../protocol/execution/evaluat
 import type { SharedTurn } from '../../../protocol/machine/shared-lane.ts';
 import type { Owner } from '../../../protocol/machine/update.ts';
 import type { OwnedEntry } from '../../../protocol/machine/value.ts';
-import type { FailureClass, ItemSource, LocalFailureClass } from '../../base/interfaces.ts';
+import type {
+  CallOutcome,
+  ItemSource,
+  LocalFailureClass,
+  SubtaskOutcome,
+} from '../../base/interfaces.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 
 /** Subtasks of one job. Numbers and bytes are packed: a subtask may have 2^20 items. */
@@ -83,50 +88,16 @@ export function callLimits(task: CallTask): { readonly all: bigint; readonly eac
     : { all: task.fuel, each: task.fuel };
 }
 
-export { placeStates } from '../../../protocol/execution/evaluate.ts';
+type SubtaskDone = Extract<SubtaskOutcome, { readonly kind: 'done' }>;
 
-/**
- * The peak fuel of an item and of a combine, the total fuel of combines, and the peak instance memory.
- */
-export type TaskUsage = {
-  readonly itemMax: bigint;
-  readonly combineMax: bigint;
-  readonly combineSum: bigint;
-  readonly memoryBytesMax: number;
-  /** Fuel used by all calls. For failing calls, this is the local engine's count. */
-  readonly used: bigint;
-};
+type CallDone = Extract<CallOutcome, { readonly kind: 'ok' }>;
+type ValueResult = Omit<CallDone, 'kind'> & { readonly kind: 'value' };
 
-type ValueResult = {
-  readonly kind: 'value';
-  readonly value: Uint8Array;
-  readonly wallMs: number;
-  readonly fuel: bigint;
-};
-
-type FailedResult = {
-  readonly kind: 'failed';
-  readonly class: FailureClass;
-  readonly reason: string;
-  /** Limit of the call that failed. */
-  readonly fuel: bigint;
-  /** Fuel used by all calls, as counted by the local engine. */
-  readonly used: bigint;
-};
+type FailedResult = Required<Extract<CallOutcome, { readonly kind: 'failed' }>>;
 
 /** The result of a subtask. */
-export type SubtaskResult = {
-  /** One of {@link placeStates} per item. */
-  readonly states: Uint8Array;
-  /** 32 bytes per item. */
-  readonly hashes: Uint8Array;
-  /** 32 bytes per combine, or null. */
-  readonly folds: Uint8Array | null;
-  readonly value: Uint8Array | null;
-  readonly combineFailed: boolean;
-  readonly mapFuel: bigint;
-  readonly spent: TaskUsage;
-  readonly slowestItemMs: number;
+export type SubtaskResult = Omit<SubtaskDone, 'kind' | 'spent' | 'said'> & {
+  readonly spent: Required<SubtaskDone['spent']>;
   /** The message of the failing item with the lowest index, or else of the failing combine. */
   readonly said: string | null;
 };

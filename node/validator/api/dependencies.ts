@@ -6,6 +6,7 @@ import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import type { AddressDirectory } from '../network/directory.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import type { GuardOptions } from './request-guard.ts';
 
 /** Events for logs and metrics. They contain no secrets, and untrusted strings are truncated. */
 export type ApiEvent =
@@ -36,7 +37,7 @@ export type PageOf<T> = (
   limit: number,
 ) => Promise<{ readonly data: readonly T[]; readonly next: string | null }>;
 
-export type ApiParts = {
+export type ApiParts = Omit<GuardOptions, 'openToLocal'> & {
   readonly node: AnwansiNode;
   readonly executor: Executor;
   /** A folder that the executor may read, for the programs that render results. */
@@ -54,16 +55,6 @@ export type ApiParts = {
   readonly duties: PageOf<DutyView>;
   /** Returns a proof of a key's presence or absence in the last final state. */
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;
-  /**
-   * The token that every request needs; null if none is needed, which is only allowed on loopback.
-   */
-  readonly token: string | null;
-  /** The folder of the named tokens, which are accepted wherever `token` is required. */
-  readonly tokenFolder?: string;
-  /** Whether reading needs no token. */
-  readonly openToRead?: boolean;
-  /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */
-  readonly allowedHosts: readonly string[];
   readonly log: ApiLog;
 };
 

@@ -3,8 +3,7 @@
 import { type Hex, hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
-import type { JobView } from '../../api-schema/schemas.ts';
-import { eventsType } from '../../api-schema/schemas.ts';
+import { eventsType, type JobView } from '../../api-schema/schemas.ts';
 import { withTimeout } from '../../base/async.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';

@@ -1,15 +1,12 @@
 /** Holds requests until their orders end. A block costs one lookup per ended order, however many wait. */
 import { hex } from '../../../protocol/bytes.ts';
+import type { BatchEvent } from '../../../protocol/ledger/events.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** Further requests return at once, so that a quarter of the server's connections stay free. */
 export const orderWaiterCountMax = 3_072;
 
-type AwaitedOrder = {
-  readonly table: Uint8Array;
-  readonly writer: Uint8Array;
-  readonly tag: bigint;
-};
+type AwaitedOrder = Pick<BatchEvent, 'table' | 'writer' | 'tag'>;
 
 /** Resolves when the order ends, the time is over, or the signal fires. */
 export type OrderWaiter = (order: AwaitedOrder, ms: number, signal: AbortSignal) => Promise<void>;

@@ -2,8 +2,7 @@
 import { routes } from '../../api-schema/routes/routes.ts';
 import { ApiServerError } from './error.ts';
 import { readPage } from './page-text.ts';
-import type { Route } from './route.ts';
-import { route } from './route.ts';
+import { type Route, route } from './route.ts';
 
 /** The routes of the pages that a node serves. */
 export function pageRoutes(): readonly Route[] {

@@ -10,9 +10,11 @@ import { scopeOfToken, type TokenScope } from './named-tokens.ts';
 const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
 export type GuardOptions = {
+  /** The token that every request needs; null if none is needed, which only loopback allows. */
   readonly token: string | null;
   /** The folder of the named tokens, which are accepted wherever `token` is required. */
   readonly tokenFolder?: string;
+  /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */
   readonly allowedHosts: readonly string[];
   /** Whether anyone who reaches the API may read. Only writes then need the token. */
   readonly openToRead?: boolean;

@@ -4,12 +4,8 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { makeFolder } from '../../base/files.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
-import {
-  allowedStores,
-  type StoreAccess,
-  storesSchema,
-  withStores,
-} from '../../object-store/stores.ts';
+import { allowedStores, type StoreAccess, storesSchema } from '../../object-store/allowed.ts';
+import { withStores } from '../../object-store/stores.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerParts } from '../fleet/worker.ts';

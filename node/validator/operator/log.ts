@@ -110,10 +110,8 @@ const settledMs = 5_000;
 const hashDigits = 16;
 
 /** Logs the events of a network. */
-export function networkLines(
-  log: Log,
-  limiter: LogLimiter = seldom(),
-): (event: NetworkEvent) => void {
+export function networkLines(log: Log): (event: NetworkEvent) => void {
+  const limiter = seldom();
   const module = 'net';
   return (event) => {
     switch (event.kind) {

@@ -14,7 +14,7 @@ import { nativeKeys } from '../../base/crypto.ts';
 import { makeFolder } from '../../base/folders.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
-import type { StoreAccess } from '../../object-store/client.ts';
+import type { StoreAccess } from '../../object-store/allowed.ts';
 import { withStores } from '../../object-store/stores.ts';
 import { type ChildPool, createExecutor } from '../../sandbox/executor/pool.ts';
 import { memoryNetworks } from '../network/memory.ts';

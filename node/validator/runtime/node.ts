@@ -49,12 +49,12 @@ import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip-judge.ts';
 import { isTableRequest } from '../network/page-requests.ts';
 import { StorageError } from '../storage/error.ts';
-import type { Submission } from '../storage/jobs.ts';
 import {
   endedChanges,
   jobLogChanges,
   orderedChanges,
   readSubmissionsSince,
+  type Submission,
 } from '../storage/jobs.ts';
 import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';

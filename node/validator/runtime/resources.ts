@@ -16,7 +16,7 @@ import type { Duty, Notice } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import type { Executor, Network, Store, StoreChange } from '../../base/interfaces.ts';
-import type { StoreAccess } from '../../object-store/stores.ts';
+import type { StoreAccess } from '../../object-store/allowed.ts';
 import type { Fleet } from '../fleet/fleet.ts';
 import { type BlobFetch, fetchBlob } from '../network/blob-fetch.ts';
 import { peersFrom } from '../network/peer-choice.ts';

@@ -12,8 +12,7 @@ import { openJobs } from '../../../protocol/replica/block-content.ts';
 import { immediate, runInSlices } from '../../base/async.ts';
 import type { Bucket, Store, StoreChange } from '../../base/interfaces.ts';
 import type { BlobHold, Blobs } from './blobs.ts';
-import type { Submission } from './jobs.ts';
-import { listedSubmissions, readPlaces, readSubmission } from './jobs.ts';
+import { listedSubmissions, readPlaces, readSubmission, type Submission } from './jobs.ts';
 import { pages } from './records.ts';
 
 /** Pins the blobs of jobs until the jobs end. */

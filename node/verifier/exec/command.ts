@@ -13,7 +13,6 @@
  */
 import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
-import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { programInput } from '../../engines/reader/program-input.ts';
 import { daySeconds, timeText } from '../../engines/wasi/clock.ts';
 import {
@@ -25,17 +24,17 @@ import {
   programOrigin,
 } from '../../engines/wasi/origin.ts';
 import { inputCautions, submitterWarning } from '../input-cautions.ts';
-import type { InputComparison, InputOpener, JobCopies } from '../job-copies.ts';
+import type { InputOpener } from '../job-copies.ts';
 import { describeProgram, type JobDescription, type UnauditedJob } from '../job-description.ts';
 import { movedFileCautions } from '../linked-files.ts';
+import type { ProvedProgram } from '../program-cautions.ts';
 import type { VerifyHost, VerifyRequest } from '../request.ts';
 import { fewNames } from '../text.ts';
 import { type CutTrial, checkCut, hasSeveralParts } from './cut-check.ts';
 import { commandInput } from './input.ts';
 
 /** A verified job of a command or script. */
-export type ProvedCommand = {
-  readonly work: FoldWork;
+export type ProvedCommand = ProvedProgram & {
   /** When the job ended. */
   readonly timeMs: number;
   /** What the command sees of the parameters; null if that is unknown. */
@@ -44,8 +43,6 @@ export type ProvedCommand = {
   readonly files: readonly { readonly name: string }[];
   /** Those of `files` that are in the working folder, in the order in which it lists them. */
   readonly linked: ProvedCommand['files'];
-  readonly copies: JobCopies;
-  readonly compared: InputComparison;
   /** A variable that the engine sets itself. */
   readonly ownVariable?: string;
   readonly checkCut: typeof checkCut;

@@ -1,6 +1,5 @@
 /** Cautions about a verified Python job in which other code may have run than the reader expects. */
 
-import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { timedCall } from '../../engines/python/clock.ts';
 import { passedSource } from '../../engines/python/loader.ts';
 import { unpackModules } from '../../engines/python/modules.ts';
@@ -13,22 +12,18 @@ import { standardModules } from '../../engines/python/standard-modules.ts';
 import { type CommandCall, commandCall, type SideFile } from '../../engines/wasi/origin.ts';
 import { commandCautions } from '../exec/command.ts';
 import { submitterWarning } from '../input-cautions.ts';
-import type { InputComparison, JobCopies } from '../job-copies.ts';
 import { movedFileCautions } from '../linked-files.ts';
-import { programCautions } from '../program-cautions.ts';
+import { type ProvedProgram, programCautions } from '../program-cautions.ts';
 import type { VerifyRequest } from '../request.ts';
 import { fewNames } from '../text.ts';
 import { scriptCutCheck } from './cut-check.ts';
 import { inputWarnings } from './input-check.ts';
 import type { ConfirmedProgram } from './recipe.ts';
 
-type ProvedPython = {
-  readonly work: FoldWork;
+type ProvedPython = ProvedProgram & {
   readonly timeMs: number;
   readonly program: ConfirmedProgram;
   readonly source: string | null;
-  readonly copies: JobCopies;
-  readonly compared: InputComparison;
 };
 
 export async function pythonCautions(

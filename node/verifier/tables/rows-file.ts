@@ -10,8 +10,6 @@ import { type TableMessage, type TableRow, tooManyMessages } from './batch.ts';
 import { keyIn, messagesIn, objectsOf, refuse, textOf } from './json-file.ts';
 import { type RowFileOptions, tabularRows } from './tabular-file.ts';
 
-export type { RowFileOptions };
-
 /** What a file starts like. JSON bypasses the reader's rows, which would flatten its nested values. */
 async function startOf(
   file: InputFile,

@@ -4,9 +4,10 @@ import {
   type CallVector,
   type EngineVectors,
   foundByCall,
-  foundByRun,
   type RunQuestion,
   type RunVector,
+  rewritten,
+  runOnce,
 } from '../../../node/sandbox/executor/engine-vectors.ts';
 import { type FunctionSource, i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { type Extra, f64, moduleOf, type Source } from '../execution/modules.ts';
@@ -306,7 +307,7 @@ function outside(): Uint8Array {
 export function makeVectors(): EngineVectors {
   return {
     runs: runs().map(({ timed, ...question }): RunVector => {
-      const { outcome, used, left = null, value } = foundByRun(question);
+      const { outcome, used, left = null, value } = runOnce(rewritten(question.module), question);
       const found = { ...question, outcome, used, left, value };
       return timed === true ? { ...found, timed } : found;
     }),

@@ -6,7 +6,12 @@ import { sqlFuel } from '../../../engines/sql/job.ts';
 import { type LoadedTable, tableInputs } from '../../../engines/sql/load-tables.ts';
 import { stageProgram } from '../../../engines/sql/stages/engine-program.ts';
 import type { ReadableItems } from '../../../engines/sql/stages/host.ts';
-import type { ScannedTable, StageHost, StageJob } from '../../../engines/sql/stages/run.ts';
+import type {
+  ScannedTable,
+  StagedRun,
+  StageHost,
+  StageJob,
+} from '../../../engines/sql/stages/run.ts';
 import type { Scratch, StoredBytes } from '../../jobs/host.ts';
 import type { JobSession } from '../../jobs/plan.ts';
 import { hostStages } from './host-stages.ts';
@@ -32,15 +37,9 @@ export type JobUsage = {
   readonly writtenBytes: number;
 };
 
-export type LocalRun = {
-  readonly result: Uint8Array;
+export type LocalRun = Omit<StagedRun<JobUsage>, 'claim'> & {
   /** Set if the query ran in stages. */
   readonly claim?: Uint8Array;
-  readonly stages: readonly {
-    readonly label: string;
-    readonly inputs: readonly number[];
-    readonly jobs: readonly JobUsage[];
-  }[];
 };
 
 /** Reads the tables into scratch space. Their types, and so the plan, are known only after the last row. */

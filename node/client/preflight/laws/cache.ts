@@ -10,7 +10,7 @@ import { listRoot } from '../../../../protocol/merkle/list.ts';
 import { costTableVersion, itemCountMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import { makeFolder } from '../../../base/folders.ts';
-import type { Executor, Files } from '../../../base/interfaces.ts';
+import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
 import type { InputOf, JobInput } from '../../../program/input.ts';
 import type { Program, SandboxedProgram } from '../../../program/program.ts';
@@ -154,12 +154,9 @@ export type LawStatus = {
   readonly timedOutMs: number | null;
 };
 
-export type LawCheckParts = {
-  readonly executor: Executor;
-  /** Files that the executor can read. Those that the check writes are removed at its end. */
-  readonly files: Files;
+/** The files that the check writes are removed at its end. */
+export type LawCheckParts = LocalSandbox & {
   readonly remembered: ReportCache;
-  readonly signal: AbortSignal;
   /**
    * Called when a law is broken, before its counterexample is shrunk within {@link shrinkMsMax}.
    */

@@ -1,11 +1,11 @@
 /** Computes and combines values in the sandbox, and counts the fuel. */
 import { hash } from 'node:crypto';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { semaphore } from '../../../base/async.ts';
 import type { CallOutcome, ItemSource, SubtaskOutcome } from '../../../base/interfaces.ts';
 import { type Origin, originKey, type Statement, type Tree } from '../../../program/laws.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
-import { placeStates } from '../../../sandbox/executor/task.ts';
 
 /** The outcome of computing a value: its bytes, a deterministic failure, or a local failure. */
 export type ComputedValue =

@@ -12,6 +12,7 @@ import {
   withoutOperand,
 } from '../../../program/laws.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
+import type { PoolContext } from './generate.ts';
 import type { CheckBounds } from './report.ts';
 import { type ComputedValue, type Items, type LawRunner, openWorkbench } from './runner.ts';
 
@@ -151,14 +152,7 @@ export type Tally = {
 };
 
 /** The shared state of a check. */
-export type CheckWork = {
-  readonly subject: SandboxedProgram;
-  readonly items: Items;
-  readonly bench: LawRunner;
-  readonly bounds: CheckBounds;
-  readonly tally: Tally;
-  readonly enough: () => boolean;
-};
+export type CheckWork = PoolContext & { readonly tally: Tally };
 
 /** Starts a check. */
 export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckBounds): CheckWork {

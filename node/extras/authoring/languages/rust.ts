@@ -105,11 +105,3 @@ async function rootWithTarget(
   const files = await readdir(join(root, 'lib/rustlib', target, 'lib')).catch((): string[] => []);
   return files.some((file) => /^libstd-.*\.rlib$/.test(file)) ? root : null;
 }
-
-/** Whether Rust programs can be built on this computer. */
-export async function hasRust(): Promise<boolean> {
-  return findRust(process.env, systemFolder).then(
-    () => true,
-    () => false,
-  );
-}

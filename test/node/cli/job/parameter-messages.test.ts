@@ -4,7 +4,7 @@
 // catalog.
 import { expect, test } from 'vitest';
 import { codeEntry } from '../../../../node/base/codes.ts';
-import { flagOf } from '../../../../node/cli/job/job-options.ts';
+import { flagOf } from '../../../../node/cli/frame/command.ts';
 import { submitJob } from '../../../../node/client/jobs/submit.ts';
 import { countItems } from '../../../../node/program/measure.ts';
 import { bytes, never } from '../../../support/execution/sandbox.ts';

@@ -12,10 +12,11 @@ import {
   hasClang,
   systemFolder,
 } from '../../../../node/extras/authoring/languages/c.ts';
-import { findRust, hasRust } from '../../../../node/extras/authoring/languages/rust.ts';
+import { findRust } from '../../../../node/extras/authoring/languages/rust.ts';
 import { openProject } from '../../../../node/extras/authoring/project.ts';
 import { buildProgram as buildExample, programPath } from '../../../../programs/build.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
+import { hasRust } from '../../../support/programs/rust.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-compilers-'));
 afterAll(() => rmSync(directory, { recursive: true }));

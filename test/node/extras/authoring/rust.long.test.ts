@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { buildProgram } from '../../../../node/extras/authoring/build.ts';
-import { hasRust } from '../../../../node/extras/authoring/languages/rust.ts';
 import { beginProject } from '../../../../node/extras/authoring/project.ts';
 import {
   combine,
@@ -18,6 +17,7 @@ import {
   openProgram,
   render,
 } from '../../../../node/sandbox/executor/program.ts';
+import { hasRust } from '../../../support/programs/rust.ts';
 
 const source = `mod anwansi;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};

@@ -17,10 +17,11 @@ import {
   childPath,
   probeHardening,
 } from '../../../../node/sandbox/executor/sandbox.ts';
-import { placeStates } from '../../../../node/sandbox/executor/task.ts';
+import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../../fixtures/programs/assemble.ts';
 import { leftPlan } from '../../../fixtures/programs/plan.ts';
+import { isWrappedBy } from '../../../support/execution/hardening.ts';
 import {
   bytes,
   hashed,
@@ -310,7 +311,7 @@ describe('the pool', () => {
   });
 
   test('dies with its parent, even in an endless loop', async (context) => {
-    const { diesWithParent } = await probeHardening();
+    const diesWithParent = isWrappedBy(await probeHardening(), 'setpriv');
     if (!diesWithParent) context.skip('setpriv is missing: a busy child ends with its guard only');
     const script = fileURLToPath(new URL('../../../fixtures/programs/parent.ts', import.meta.url));
     const args = [script, directory, file(loops), file(bytes('item'))];
@@ -393,7 +394,7 @@ describe('the sandbox', () => {
       addon: 'ERR_DLOPEN_DISABLED',
       environment: '',
     });
-    if (hardening.networkless) expect(inside.network).not.toBe('done');
+    if (isWrappedBy(hardening, 'unshare')) expect(inside.network).not.toBe('done');
     expect(existsSync(join(directory, 'written')), 'written by the free probe only').toBe(true);
   });
 

@@ -5,9 +5,10 @@ import { describe, expect, test } from 'vitest';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
 import { startProcess } from '../../../../node/sandbox/executor/process.ts';
 import { childCommand, probeHardening } from '../../../../node/sandbox/executor/sandbox.ts';
-import { placeStates } from '../../../../node/sandbox/executor/task.ts';
+import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../protocol/params.ts';
 import { i32, i64, op, program, unsigned } from '../../../fixtures/programs/assemble.ts';
+import { isWrappedBy } from '../../../support/execution/hardening.ts';
 import {
   bytes,
   never,
@@ -152,7 +153,7 @@ describe('hostile programs', () => {
 
   test('running out of host memory is a local failure, not a failure of the program', async (context) => {
     const hardening = await probeHardening();
-    if (!hardening.memoryBounded) context.skip('prlimit is missing');
+    if (!isWrappedBy(hardening, 'prlimit')) context.skip('prlimit is missing');
     const pages = unsigned(4_096);
     const grows = [...op.i32(4_000), ...op.grow, 0x1a, ...op.i64(0n)];
     const memory = [1, 1, ...pages];

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { startProcess } from '../../../../node/sandbox/executor/process.ts';
 import { childCommand, probeHardening } from '../../../../node/sandbox/executor/sandbox.ts';
-import { placeStates } from '../../../../node/sandbox/executor/task.ts';
+import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { running } from '../../../fixtures/hostile/running.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-stack-'));

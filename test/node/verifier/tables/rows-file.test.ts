@@ -8,11 +8,8 @@ import { checkRows } from '../../../../node/client/tables/check-rows.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { batchesOf, oneBatch } from '../../../../node/verifier/tables/batch.ts';
 import { messagesIn } from '../../../../node/verifier/tables/json-file.ts';
-import {
-  batchIn,
-  type RowFileOptions,
-  rowsIn,
-} from '../../../../node/verifier/tables/rows-file.ts';
+import { batchIn, rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
+import type { RowFileOptions } from '../../../../node/verifier/tables/tabular-file.ts';
 import { all as allOf } from '../../../support/nodes/client-answers.ts';
 
 async function load(data: string | Uint8Array, options: Partial<RowFileOptions> = {}) {
