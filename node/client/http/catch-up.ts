@@ -22,11 +22,11 @@ const startingMs = 60_000;
 const oldMs = 10_000;
 const syncingPollsMax = 3_600;
 
-type StatusSource = Pick<Client, 'status'>;
+type PolledNode = Pick<Client, 'status'>;
 
 /** Returns the first status that is not behind. A node may restart meanwhile, to install a snapshot. */
 async function untilCaughtUp(
-  node: StatusSource,
+  node: PolledNode,
   status: Status,
   retrier: Retrier,
   isBehind: (status: Status, poll: number) => boolean,
@@ -40,7 +40,7 @@ async function untilCaughtUp(
 }
 
 /** Waits for a limited time until a node has the latest blocks, and thus current balances and seats. */
-export async function awaitLatestBlocks(node: StatusSource, retrier: Retrier): Promise<void> {
+export async function awaitLatestBlocks(node: PolledNode, retrier: Retrier): Promise<void> {
   const first = await node.status({ signal: retrier.signal });
   await untilCaughtUp(node, first, retrier, ({ sync, final, startedAt }, poll) => {
     const isOld = Date.now() - final.timeMs > oldMs;
@@ -64,7 +64,7 @@ type ChainTimeBasis = {
  * @throws ClientError NETWORK_NO_QUORUM, NETWORK_TIME_BEHIND; errors of the node; the signal's reason
  */
 export async function awaitChainTime(
-  node: StatusSource,
+  node: PolledNode,
   { genesis, status: first, isResubmission }: ChainTimeBasis,
   retrier: Retrier,
 ): Promise<Status> {
