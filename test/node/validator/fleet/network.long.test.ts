@@ -158,7 +158,7 @@ test('a node loads the fleet modules only if a fleet is configured', async () =>
     node.child.kill('SIGTERM');
     const { err, exitCode } = await node.ended;
     expect(exitCode).toBe(0);
-    return err.match(/@nats-io\/|\/node\/(fleet\/|\w+\/fleet-)/g) ?? [];
+    return err.match(/@nats-io\/|\/node\/validator\/(fleet\/|\w+\/fleet-)/g) ?? [];
   };
   try {
     expect(await loaded({})).toEqual([]);
