@@ -50,8 +50,8 @@ export type NetworkHandlers = {
   ) => Promise<Uint8Array>;
   /** Validates and handles a frame that a peer sent with {@link Network.send}. */
   readonly received?: (bytes: Uint8Array, from: string) => Verdict;
-  /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
-  readonly seatOf?: (peer: string) => Promise<string | null>;
+  /** The peers that have proved a seat, each with the seat's key. Does not wait for any peer. */
+  readonly seatPeers?: () => Promise<ReadonlyMap<string, string>>;
 };
 
 /** The measurements of the connection to one peer. */

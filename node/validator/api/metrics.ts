@@ -24,6 +24,8 @@ export type MetricsParts = {
   readonly software: string;
   readonly peers: () => readonly Peer[];
   readonly measures: readonly Measure[];
+  /** How often peers have exceeded each limit of their budget. */
+  readonly exceeded?: () => Readonly<Record<string, number>>;
   /** Whether to include metrics of the process. Only one node per process may. */
   readonly process: boolean;
 };
@@ -43,6 +45,7 @@ export function createMetrics(parts: MetricsParts): Metrics {
   if (parts.process) collectDefaultMetrics({ register: registry });
   describeNode(parts, registry);
   countDamagedPages(parts.node, registry);
+  countExcesses(parts, registry);
   for (const { name, help, read } of [...pageMeasures(parts.node), ...parts.measures]) {
     const gauge: Gauge = new Gauge({
       name,
@@ -161,6 +164,20 @@ function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
       read: () => tables.health().scrubbedMs / 1000,
     },
   ];
+}
+
+function countExcesses({ exceeded }: MetricsParts, registry: Registry): void {
+  const excesses: Counter<'limit'> = new Counter({
+    name: 'anwansi_peer_budget_exceeded_total',
+    help: 'Times that a connection was closed because of a limit on peers.',
+    labelNames: ['limit'],
+    registers: [registry],
+    collect: () => {
+      excesses.reset();
+      for (const [limit, count] of Object.entries(exceeded?.() ?? {}))
+        excesses.inc({ limit }, count);
+    },
+  });
 }
 
 function countDamagedPages({ tables }: AnwansiNode, registry: Registry): void {

@@ -31,6 +31,7 @@ import {
   type Unreachable,
   wantedPeerCountMax,
 } from './limits.ts';
+import type { ConfiguredPeer } from './preferred-peers.ts';
 
 /** Milliseconds after which a connection counts as stable. */
 const steadyMs = 5_000;
@@ -87,6 +88,7 @@ export type Redial = {
   readonly blame: (peer: string, reason: string) => void;
   /** Whether a peer was configured; such peers are never banned. */
   readonly knows: (peer: string) => boolean;
+  readonly configured: () => readonly ConfiguredPeer[];
   /** Configured addresses whose peers are not connected. */
   readonly unreachable: () => readonly Unreachable[];
   /** All wanted peers: configured or discovered, connected or not. */
@@ -106,6 +108,7 @@ type Dialler = {
   readonly known: Map<string, Known>;
   readonly book: AddressBook;
   readonly isClosed: boolean;
+  readonly isPreferred: (peer: string) => boolean;
   stopping: AbortController;
 };
 
@@ -134,6 +137,7 @@ export function createRedial(
   log: NetworkLog,
   saved?: SavedAddresses,
   isClosed = false,
+  isPreferred: (peer: string) => boolean = () => false,
 ): Redial {
   const book = addressBook(isHere, saved);
   const known = new Map<string, Known>();
@@ -145,6 +149,7 @@ export function createRedial(
     known,
     book,
     isClosed,
+    isPreferred,
     stopping: new AbortController(),
   };
   const entries = (): Known[] => [...known.values()];
@@ -186,6 +191,10 @@ export function createRedial(
       for (const entry of of(peer)) entry.reason = reason;
     },
     knows: (peer) => of(peer).some(({ isFound }) => !isFound),
+    configured: () =>
+      entries().flatMap(({ isFound, peer, targets }) =>
+        isFound ? [] : { peer, target: targets[0]! },
+      ),
     unreachable: () =>
       entries()
         .filter((entry) => !entry.isFound && !here(entry))
@@ -210,7 +219,8 @@ export function createRedial(
 /** The default reason. */
 export const lostReason = 'the connection was lost';
 const silentReason = 'it responds, but has not identified itself';
-const shutOutReason = 'it sent invalid messages and is temporarily banned';
+const shutOutReason =
+  'it is temporarily banned, because it sent invalid messages or exceeded its budget';
 
 function unknown(
   address: string,
@@ -332,6 +342,17 @@ function dial(dialler: Dialler, entry: Known): Promise<void> {
   return entry.dialling;
 }
 
+/** Strangers that have dialed us do not count, and no stranger counts against dialing a seat. */
+function hasEnoughPeers({ isPreferred }: Dialler, host: Libp2p, wanted: string): boolean {
+  const counted = host
+    .getConnections()
+    .filter(
+      ({ remotePeer, direction }) =>
+        isPreferred(`${remotePeer}`) || (direction === 'outbound' && !isPreferred(wanted)),
+    );
+  return new Set(counted.map(({ remotePeer }) => `${remotePeer}`)).size >= wantedPeerCountMax;
+}
+
 async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
   const { self, log, stopping } = dialler;
   const host = dialler.host();
@@ -340,7 +361,7 @@ async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
     if (entry.peer !== null && dialler.isHere(entry.peer)) entry.reason = null;
     return;
   }
-  if (entry.isFound && host.getPeers().length >= wantedPeerCountMax) {
+  if (entry.isFound && hasEnoughPeers(dialler, host, entry.peer!)) {
     entry.reason = `not needed, because ${wantedPeerCountMax} other peers are connected`;
     dialLater(dialler, entry);
     return;

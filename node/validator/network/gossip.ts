@@ -15,9 +15,11 @@ import { reject, type Verdict } from '../../../protocol/errors.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 import type { NetworkHandlers, Topic } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
+import { boundGossip, type GossipStores } from './gossip-bounds.ts';
 import { gossipDirectly } from './gossip-direct.ts';
 import { type GossipInternals, repairGossip } from './gossip-patches.ts';
 import {
+  controlCountMax,
   gossipFrameBytesMax,
   gossipQueueBytesMax,
   lazyHeartbeatCount,
@@ -31,6 +33,7 @@ import {
   topics,
   unwantedBytesMin,
 } from './limits.ts';
+import type { PeerBudgets } from './peer-budget.ts';
 
 /** Scores below which a peer gets no gossip, gets none of our own messages, or is ignored. */
 export const scoreThresholds = {
@@ -120,6 +123,19 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     ignoreDuplicatePublishError: true,
     maxInboundDataLength: gossipFrameBytesMax,
     maxOutboundBufferSize: gossipQueueBytesMax,
+    decodeRpcLimits: {
+      maxSubscriptions: controlCountMax,
+      maxControlMessages: controlCountMax,
+      maxMessages: 5_000,
+      maxIhaveMessageIDs: 5_000,
+      maxIwantMessageIDs: 5_000,
+      maxIdontwantMessageIDs: 512,
+      maxPeerInfos: 16,
+    },
+    // One message after the other, so that the rest of a frame is dropped once its sender is banned.
+    awaitRpcMessageHandler: true,
+    // Each change of the mesh would rewrite a record of the peer store.
+    tagMeshPeers: false,
     maxTopicBytesPerPeer: 64 * 1024,
     scoreThresholds,
     scoreParams: {
@@ -159,6 +175,7 @@ export function startGossip(
   handlers: Pick<NetworkHandlers, 'judge' | 'heard' | 'received'>,
   log: NetworkLog,
   ruined: (peer: string) => void,
+  budgets: Pick<PeerBudgets, 'spend' | 'accepted'>,
 ): Gossip {
   // Passes the payload from the validator to the listener below, so that it is copied and validated
   // once.
@@ -173,6 +190,7 @@ export function startGossip(
     // later.
     const sentMs = sentAt(detail.msg.data);
     const from = detail.propagationSource.toString();
+    budgets.accepted();
     queueMicrotask(() => handlers.heard(topic, payload, from, sentMs));
   };
   repairGossip(inside);
@@ -209,9 +227,11 @@ export function startGossip(
     // Otherwise the library's heartbeat runs once more after its host has stopped.
     return () => clearTimeout(status?.heartbeatTimeout);
   };
+  const send = directFrames(inside, directTopic(names), handlers, log, ruined, budgets.accepted);
+  boundGossip(pubsub as unknown as GossipStores, budgets);
   return {
     publish,
-    send: directFrames(inside, directTopic(names), handlers, log, ruined),
+    send,
     score: (peer) => inside.getScore(peer),
     gossips: (peer) => inside.streamsInbound.has(peer) && inside.streamsOutbound.has(peer),
     mesh: (topic) => inside.getMeshPeers(names.topic(topic)),
@@ -235,11 +255,13 @@ function directFrames(
   { received }: Pick<NetworkHandlers, 'received'>,
   log: NetworkLog,
   ruined: (peer: string) => void,
+  accepted: () => void,
 ): Gossip['send'] {
   const blame = blamer(ruined);
   const handle = inside.handleReceivedMessage.bind(inside);
   const take = (peer: string, data: Uint8Array): void => {
     const verdict = received?.(data, peer);
+    if (verdict?.verdict === 'accept') accepted();
     if (verdict === undefined || verdict.verdict === 'accept') return;
     log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
     if (verdict.verdict === 'reject') blame(peer, performance.now());

@@ -1,8 +1,8 @@
-/** Builds the libp2p host, with limits on every queue and count. */
+/** Builds the libp2p host, and connects it to the budgets of its peers. */
 
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
 import { identify } from '@libp2p/identify';
-import type { PeerId, PrivateKey } from '@libp2p/interface';
+import type { MultiaddrConnection, PeerId, PrivateKey } from '@libp2p/interface';
 import type { KadDHTComponents } from '@libp2p/kad-dht';
 import { noise } from '@libp2p/noise';
 import { ping } from '@libp2p/ping';
@@ -16,10 +16,8 @@ import { type Discovery, discovery } from './discovery.ts';
 import type { BanList } from './expiring-peer-list.ts';
 import { gossipOptions } from './gossip.ts';
 import {
-  connectionCountMax,
   dialMsMax,
   gossipQueueBytesMax,
-  handshakeCountMax,
   handshakesPerSecondMax,
   inboundStreamCountMax,
   loopbackHandshakesPerSecondMax,
@@ -28,6 +26,8 @@ import {
 } from './limits.ts';
 import { withSodiumCipher } from './noise-cipher.ts';
 import { batching, thrifty } from './packets.ts';
+import type { PeerBudgets } from './peer-budget.ts';
+import { boundPeerRecords } from './peer-records.ts';
 
 /**
  * Maximum number of streams on one connection: our protocols in both directions, gossip, identify,
@@ -48,19 +48,22 @@ export type HostParts = {
   readonly announce?: readonly string[];
   /** Set in a closed network. */
   readonly closed?: GateParts | undefined;
+  readonly budgets: PeerBudgets;
 };
 
 /**
  * @param listen - Multiaddrs to listen on; empty for a host that only dials.
- * @returns The host, and its peer discovery; null if it is disabled.
+ * @returns The host, its peer discovery (null if it is disabled), and the sweep of its peer store.
  */
 export async function createHost(
   privateKey: PrivateKey,
   listen: readonly string[],
-  { names, bans, discover, announce = [], closed }: HostParts,
+  { names, bans, discover, announce = [], closed, budgets }: HostParts,
 ) {
   const isLocal = listen.every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
   const isBanned = (peer: PeerId): boolean => bans.has(peer.toString());
+  const isDenied = (peer: PeerId, raw: MultiaddrConnection): boolean =>
+    isBanned(peer) || !budgets.admit(peer.toString(), raw);
   let found: Discovery | null = null;
   const services = { identify: identify(), pubsub: gossipsub(gossipOptions(names)) };
   // The search pings the peers that it asks.
@@ -77,7 +80,14 @@ export async function createHost(
     privateKey,
     nodeInfo: { name: protocolName, version: '1', userAgent: protocolName },
     addresses: { listen: [...listen], announce: [...announce] },
-    transports: [tcp({ maxConnections: connectionCountMax + handshakeCountMax })],
+    transports: [tcp()],
+    // The only hook that gets every socket before its handshake. It adds no encryption.
+    connectionProtector: () => ({
+      protect: async (raw) => {
+        budgets.addSocket(raw as MultiaddrConnection);
+        return raw;
+      },
+    }),
     connectionEncrypters: [closed === undefined ? encrypter : withGate(encrypter, closed)],
     streamMuxers: [
       thrifty(
@@ -92,8 +102,9 @@ export async function createHost(
       ),
     ],
     connectionManager: {
-      maxConnections: connectionCountMax,
-      maxIncomingPendingConnections: handshakeCountMax,
+      // The library would refuse a seat before it knows who calls. `connection-slots.ts` replaces these.
+      maxConnections: Infinity,
+      maxIncomingPendingConnections: Infinity,
       // Hosts on one machine share an address and start at the same time.
       inboundConnectionThreshold: isLocal ? loopbackHandshakesPerSecondMax : handshakesPerSecondMax,
       dialTimeout: dialMsMax,
@@ -106,12 +117,13 @@ export async function createHost(
       denyDialMultiaddr: () => false,
       denyDialPeer: isBanned,
       // If an address without a peer id was dialled, the id becomes known here.
-      denyOutboundEncryptedConnection: isBanned,
-      denyInboundEncryptedConnection: isBanned,
+      denyOutboundEncryptedConnection: isDenied,
+      denyInboundEncryptedConnection: isDenied,
     },
     services: (discover ? { ...services, ...finding } : services) as typeof services,
   });
-  return { host, discovery: found as Discovery | null };
+  host.addEventListener('connection:open', ({ detail }) => budgets.opened(detail));
+  return { host, discovery: found as Discovery | null, forgetPeers: boundPeerRecords(host) };
 }
 
 /** The addresses that a host actually listens on, with its peer id, regardless of what it announces. */

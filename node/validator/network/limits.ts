@@ -20,6 +20,13 @@ export const repeatHoldMs = 500;
 export const repeatCountMax = 65_536;
 /** Milliseconds for which a message id is remembered. */
 export const seenMs = 30_000;
+/** Maximum number of remembered message ids, and of remembered scores of peers that have left. */
+export const seenCountMax = 131_072;
+export const scoredPeerCountMax = 4_096;
+/** Maximum number of subscriptions in a gossip frame, and of its control entries of each kind. */
+export const controlCountMax = 64;
+/** The longest time for which a peer can ask to be left out of the mesh. */
+export const backoffSecondsMax = 60;
 
 /** Number of heartbeats (one second each) for which a message is announced to other peers. */
 export const lazyHeartbeatCount = 2;
@@ -73,12 +80,33 @@ export const unpacedBytesMax = 2_048;
 export const idleAskerMs = 30_000;
 export const idleAnswererMs = 60_000;
 
-/**
- * Maximum number of connections, of handshakes in progress, and of new ones per second from one
- * remote host.
- */
+// The budget of a peer. The table in spec/protocol/network.md gives the reasons for these values.
+
+/** Milliseconds of reading: for each preferred peer, for all strangers, and for handshakes at known addresses. */
+export const timeRates = {
+  preferred: { perSecond: 750, burst: 1_000 },
+  strangers: { perSecond: 400, burst: 1_000 },
+  knownHandshakes: { perSecond: 250, burst: 1_000 },
+} as const;
+/** The burst of messages allows for a full gossip queue, which arrives at once after a pause. */
+export const peerRates = {
+  messages: { perSecond: 5_000, burst: 100_000 },
+  streams: { perSecond: 500, burst: 4_000 },
+} as const;
+export const connectionCostInStreams = 100;
+/** Maximum number of bytes held for one peer, and for all strangers and handshakes together. */
+export const heldBytesMax = 32 * 1024 * 1024;
+export const strangersHeldBytesMax = 128 * 1024 * 1024;
+/** Maximum number of held bytes of a stream without a protocol. The answer of identify can be among them. */
+export const negotiationBytesMax = 24 * 1024;
+/** Maximum number of inbound connections: in total, and of the strangers at one address. */
 export const connectionCountMax = 256;
+export const addressConnectionCountMax = 128;
+/** Two peers that dial each other have two connections, and a restart can leave two dead ones. */
+export const peerConnectionCountMax = 4;
+/** Maximum number of inbound handshakes in progress. Known addresses have as many again for themselves. */
 export const handshakeCountMax = 100;
+/** Maximum number of new connections per second from one address. */
 export const handshakesPerSecondMax = 20;
 export const loopbackHandshakesPerSecondMax = 1_000;
 /** Maximum number of addresses that are redialled forever. */
@@ -97,6 +125,8 @@ export const politeMs = 400;
 /** Discovered peers: maximum number, and maximum number of addresses of each. */
 export const foundPeerCountMax = 128;
 export const foundAddressCountMax = 8;
+/** Maximum size of a stored address; a DNS name with a port and a peer id fits. */
+export const addressBytesMax = 320;
 /** Number of connections at which no more discovered peers are dialed. */
 export const wantedPeerCountMax = 32;
 /**
@@ -137,6 +167,10 @@ export const banCountMax = 4_096;
 assert(repeatHoldMs < repeatMs, 'what is published each tick is passed on each tick');
 assert(gossipFrameBytesMax > 16 * (gossipBytesMax + tickBytes), 'a frame holds several messages');
 assert(gossipQueueBytesMax > gossipFrameBytesMax, 'a whole frame may wait');
+assert(
+  heldBytesMax > gossipQueueBytesMax + 2 * responseBytesMax,
+  'a slow line is within the budget',
+);
 assert(gossipAnswerBytesMax <= gossipFrameBytesMax / 2, 'ids of messages have room beside them');
 assert(responseBytesMax > blobBlockBytes + 1_024, 'a response holds a block');
 assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request meets a closed door');
@@ -226,6 +260,9 @@ export const closedReason = 'it runs a closed network; members and guests must s
 
 // The events of a network.
 
+/** The parts of a peer's budget whose excess closes a connection. */
+export type BudgetLimit = 'bytes' | 'messages' | 'streams' | 'connections';
+
 /** Events for logs and metrics. Peers are peer ids as text. */
 export type NetworkEvent =
   | { readonly kind: 'listening'; readonly addresses: readonly string[] }
@@ -233,6 +270,14 @@ export type NetworkEvent =
   | { readonly kind: 'unreachable'; readonly address: string; readonly reason: string }
   | { readonly kind: 'stranger'; readonly peer: string; readonly reason: string }
   | { readonly kind: 'banned'; readonly peer: string; readonly score: number }
+  | {
+      readonly kind: 'over-budget';
+      /** Null during the handshake. */
+      readonly peer: string | null;
+      readonly address: string;
+      readonly limit: BudgetLimit;
+      readonly isBanned: boolean;
+    }
   | { readonly kind: 'zombie'; readonly peer: string }
   | {
       readonly kind: 'judged';

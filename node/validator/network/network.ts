@@ -12,6 +12,7 @@
  *   `silence.ts` times out a transfer. `compression.ts` shrinks the answers.
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score. `address-book.ts` remembers peers across restarts.
+ * - `peer-budget.ts` bounds what any peer can make this node hold or do, and keeps room for the seats.
  * - In a *closed* network, `closed.ts` refuses everyone but members and guests before any protocol starts.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
  * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
@@ -66,11 +67,14 @@ import {
 } from './limits.ts';
 import { lineOf } from './line.ts';
 import { type NameExchange, nameExchange } from './name-exchange.ts';
+import { type PeerBudgets, peerBudgets } from './peer-budget.ts';
 import { connectionTo, createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 
 /** Bytes of the seed of a peer id. */
 const seedBytes = 32;
+/** Number of a peer's own addresses that are considered. A host with containers has dozens. */
+const advertisedCountMax = 64;
 
 /** The options of a network. */
 export type Libp2pNetworkOptions = {
@@ -126,6 +130,7 @@ export type Libp2pNetwork = Network & {
   readonly known: () => readonly KnownPeer[];
   /** Score of a peer: 0 for an unknown one; below -400 it is ignored. */
   readonly score: (peer: string) => number;
+  readonly usage: PeerBudgets['usage'];
   /** Peers that get our messages on a topic directly. */
   readonly mesh: (topic: Topic) => readonly string[];
 };
@@ -140,6 +145,8 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   const self = peerIdFromPrivateKey(privateKey).toString();
   let running: RunningNetwork | null = null;
   const here = new Set<string>();
+  const bans = banList();
+  const budgets: PeerBudgets = peerBudgets(() => redial.configured(), bans, log);
   const redial = createRedial(
     () => running?.host ?? null,
     self,
@@ -147,6 +154,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     log,
     options.discover ? options.saved : undefined,
     gate !== null,
+    budgets.isPreferred,
   );
   const refused: GateParts['refused'] = (peer, address, reason, role) => {
     log({ kind: 'stranger', peer, reason });
@@ -155,7 +163,8 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   const setup: Setup = {
     privateKey,
     names: networkNames(options.network),
-    bans: banList(),
+    bans,
+    budgets,
     redial,
     strangers: strangers(),
     discover: options.discover ?? false,
@@ -224,6 +233,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     unreachable: redial.unreachable,
     known: () => knownPeers(setup, running),
     score: (peer) => running?.gossip.score(peer) ?? 0,
+    usage: budgets.usage,
     mesh: (topic) => running?.gossip.mesh(topic) ?? [],
   };
 }
@@ -302,6 +312,7 @@ export type Setup = {
   readonly privateKey: PrivateKey;
   readonly names: NetworkNames;
   readonly bans: BanList;
+  readonly budgets: PeerBudgets;
   readonly redial: Redial;
   readonly strangers: RefusedPeers;
   /** Whether to discover peers through connected ones. */
@@ -350,10 +361,11 @@ async function startOn(
   addresses: readonly string[],
   handlers: NetworkHandlers,
 ): Promise<RunningNetwork> {
-  const { names, bans, redial, here, log } = setup;
-  const { host, discovery } = await createHost(setup.privateKey, addresses, setup);
+  const { names, bans, budgets, redial, here, log } = setup;
+  budgets.review(new Map());
+  const { host, discovery, forgetPeers } = await createHost(setup.privateKey, addresses, setup);
   // Before the start, because the first peer may connect during it.
-  const endAnswers = await registerAnswers(host, names, handlers.answer);
+  const endAnswers = await registerAnswers(host, names, handlers.answer, budgets);
   let searches: Searches | null = null;
   const endPeers = followPeers(host, setup, () => searches?.soon());
   try {
@@ -365,11 +377,13 @@ async function startOn(
   }
   let watchdog: Watchdog | null = null;
   const ruined = (peer: string): void => watchdog?.ban(peer);
-  const gossip = startGossip(host.services.pubsub, names, handlers, log, ruined);
+  const gossip = startGossip(host.services.pubsub, names, handlers, log, ruined, budgets);
   const asker = createAsker(host, names);
   const { score, gossips } = gossip;
   const alsoDo = (): void => {
     asker.sweep();
+    forgetPeers();
+    void (handlers.seatPeers?.() ?? Promise.resolve(new Map())).then(budgets.review);
     for (const connection of host.getConnections()) {
       const role = setup.closed?.gate.roleOf(
         connection.remotePeer.toString(),
@@ -460,7 +474,11 @@ function found(host: Host, { redial }: Setup, { peer, addresses, from }: Reporte
 function ownAddresses({ peerId, connection, listenAddrs }: IdentifyResult): readonly Multiaddr[] {
   const { direction, remoteAddr } = connection;
   const reached = direction === 'outbound' ? [remoteAddr] : [];
-  return dialable(peerId.toString(), [...reached, ...listenAddrs], remoteAddr);
+  return dialable(
+    peerId.toString(),
+    [...reached, ...listenAddrs.slice(0, advertisedCountMax)],
+    remoteAddr,
+  );
 }
 
 /** @param source - The address of the peer that has reported the addresses. */

@@ -88,8 +88,8 @@ export function withRelays(inner: Network): Network {
     if (isStale || ++looks % redrawLookCount === 0) routes = drawRoutes(inner.self, neighbours);
     isStale = false;
   };
-  const answering = ({ answer, seatOf }: NetworkHandlers): NetworkHandlers['answer'] => {
-    const forward = forwarder(inner, seatOf);
+  const answering = ({ answer, seatPeers }: NetworkHandlers): NetworkHandlers['answer'] => {
+    const forward = forwarder(inner, seatPeers);
     return async (protocol, body, from, sent) => {
       if (!isForRelays(protocol, body)) return answer(protocol, body, from, sent);
       if (body[0] === forwardMark) return forward(body, from, sent);
@@ -149,7 +149,7 @@ function malformed(expected: string): CodecError {
 /** Forwards requests to connected peers; never dials. */
 function forwarder(
   network: Network,
-  seatOf: NetworkHandlers['seatOf'],
+  seatPeers: NetworkHandlers['seatPeers'],
 ): (body: Uint8Array, from: string, sent?: Promise<void>) => Promise<Uint8Array> {
   const reserve = relayQuota();
   return async (body, from, sent) => {
@@ -160,7 +160,7 @@ function forwarder(
     if (protocol === undefined || request.length === 0 || isForRelays(protocol, request))
       throw malformed('a request that relays forward');
     const bytes = answerBytesMax(protocol, request);
-    const free = reserve({ peer: from, seat: (await seatOf?.(from)) ?? null, bytes });
+    const free = reserve({ peer: from, seat: (await seatPeers?.())?.get(from) ?? null, bytes });
     try {
       const target = decoder.decode(body.subarray(3, end));
       const limits = {

@@ -17,6 +17,7 @@ import {
   waitingCountMax,
 } from './limits.ts';
 import { lineOf } from './line.ts';
+import { setHeldBytes } from './socket-meter.ts';
 
 /** First byte of a response: an answer, the reason for a refusal, or a compressed answer follows. */
 export const answered = 0;
@@ -197,8 +198,10 @@ async function converse(
   body: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
+  setHeldBytes(stream, -limit.bytes);
   await frames.write(body, { signal });
   const frame = await frames.read({ signal });
+  setHeldBytes(stream, 0);
   const bytesMax = limit.bytes - 1;
   limit.bytes = 0;
   const kind = frame.byteLength > 0 ? frame.get(0) : refused;

@@ -24,8 +24,10 @@ import {
   unpacedBytesMax,
 } from './limits.ts';
 import { type ConnectionLine, lineOf } from './line.ts';
+import type { PeerBudgets } from './peer-budget.ts';
 import { answered, compressed, type Frames, framesOf, refused, responseFrame } from './requests.ts';
 import { watchSilence } from './silence.ts';
+import { setHeldBytes } from './socket-meter.ts';
 
 type AnswerRequest = NetworkHandlers['answer'];
 
@@ -34,28 +36,26 @@ export async function registerAnswers(
   host: Libp2p,
   names: NetworkNames,
   answer: AnswerRequest,
+  budgets: Pick<PeerBudgets, 'spend' | 'isPreferred'>,
 ): Promise<() => void> {
   const served = new Set<Stream>();
-  // A peer may need a block in order to vote, so blocks never wait for bulk data.
-  // Attestations are unpaid and throttled, so nothing waits for them.
-  const ownSlots = new Map([
-    ['sync', answerSlots()],
-    ['attest', answerSlots(attestAnswerCountMax)],
-  ]);
-  const otherSlots = answerSlots();
+  // Strangers have slots of their own, so that they cannot keep a seat waiting.
+  const [ofPreferred, ofStrangers] = [slotsByProtocol(), slotsByProtocol()];
   const serveOne = async (
     protocol: StreamProtocol,
     stream: Stream,
     connection: Connection,
   ): Promise<void> => {
     const peer = connection.remotePeer.toString();
-    const slots = ownSlots.get(protocol) ?? otherSlots;
     served.add(stream);
     try {
       await serve({
         stream,
         peer,
-        slots,
+        admit: () => {
+          if (!budgets.spend(peer, 1)) throw new Error(`${peer} is banned`);
+          return (budgets.isPreferred(peer) ? ofPreferred : ofStrangers)(protocol);
+        },
         line: lineOf(connection),
         answer: (body, sent) => answer(protocol, body, peer, sent),
       });
@@ -81,10 +81,22 @@ export async function registerAnswers(
   };
 }
 
+function slotsByProtocol(): (protocol: StreamProtocol) => AnswerSlots {
+  // A peer may need a block in order to vote, so blocks never wait for bulk data.
+  // Attestations are unpaid and throttled, so nothing waits for them.
+  const own = new Map([
+    ['sync', answerSlots()],
+    ['attest', answerSlots(attestAnswerCountMax)],
+  ]);
+  const others = answerSlots();
+  return (protocol) => own.get(protocol) ?? others;
+}
+
 type ServedStream = {
   readonly stream: Stream;
   readonly peer: string;
-  readonly slots: AnswerSlots;
+  /** Charges a request to the peer's budget, and returns the slots in which it is answered. */
+  readonly admit: () => AnswerSlots;
   readonly line: ConnectionLine;
   readonly answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>;
 };
@@ -93,7 +105,7 @@ type PreparedResponse = { readonly kind: number; readonly content: Uint8Array };
 
 /** Serves one stream until the peer closes it, breaks the protocol, or is idle for too long. */
 async function serve(served: ServedStream): Promise<void> {
-  const { stream, peer, slots, answer } = served;
+  const { stream, peer, answer } = served;
   const frames = framesOf(stream, requestBytesMax);
   const timer = deadline();
   const abort = (): void => stream.abort(new Error(`${peer} took too long`));
@@ -105,6 +117,8 @@ async function serve(served: ServedStream): Promise<void> {
       const body = await readRequest(stream, frames, timer);
       if (body === null) break;
       timer.clear();
+      setHeldBytes(stream, body.length);
+      const slots = served.admit();
       const slot = await slots.take(peer, closed.signal);
       const sent = Promise.withResolvers<void>();
       try {
@@ -113,7 +127,7 @@ async function serve(served: ServedStream): Promise<void> {
         const prepared = prepare(served, () => answer(body, sent.promise));
         const { kind, content } = await abortable(prepared, timer.signal);
         timer.clear();
-        await send(served, slot, responseFrame(kind, content), closed.signal);
+        await send(served, slots, slot, responseFrame(kind, content), closed.signal);
         // The peer notices at the latest when it sends its next request.
         if (kind === refused) break;
       } finally {
@@ -131,7 +145,8 @@ async function serve(served: ServedStream): Promise<void> {
 
 /** Sends a response at the pace of the line. A slow peer keeps its slot unless others wait for one. */
 async function send(
-  { stream, peer, slots, line: { pacer } }: ServedStream,
+  { stream, peer, line: { pacer } }: ServedStream,
+  slots: AnswerSlots,
   { sending }: AnswerSlot,
   frame: Uint8Array,
   signal: AbortSignal,

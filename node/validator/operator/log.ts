@@ -131,6 +131,16 @@ export function networkLines(log: Log): (event: NetworkEvent) => void {
       case 'banned':
         log.warn({ module, peer: event.peer, score: event.score }, 'peer temporarily banned');
         return;
+      case 'over-budget': {
+        const { peer, address, limit, isBanned } = event;
+        // Every ban gets its line. Other sockets can be closed as fast as anybody opens them.
+        const due = isBanned ? {} : limiter(`over-budget ${limit}`);
+        const text = isBanned
+          ? 'peer temporarily banned'
+          : 'connection closed to stay within limits';
+        if (due !== null) log.warn({ module, peer, address, limit, ...due }, text);
+        return;
+      }
       case 'zombie':
         log.debug({ module, peer: event.peer }, 'connection closed, it had gone silent');
         return;

@@ -40,8 +40,14 @@ const apiServer: ServerStart = async (parts) => {
     help: 'Free space on the disk of the data directory.',
     read: () => freeBytes(paths.data),
   };
-  const measures = [disk, ...(fleet?.measures ?? [])];
-  const metrics = createMetrics({ node, software, peers, measures, process: true });
+  const held = {
+    name: 'anwansi_peer_held_bytes',
+    help: 'Bytes that wait to be sent to peers, or to become a whole message.',
+    read: () => network.usage().heldBytes,
+  };
+  const exceeded = () => network.usage().exceeded;
+  const measures = [disk, held, ...(fleet?.measures ?? [])];
+  const metrics = createMetrics({ node, software, peers, measures, exceeded, process: true });
   measuring.set(parts, { metrics, token });
   const app = createApi({
     node,

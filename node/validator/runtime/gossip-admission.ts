@@ -1,7 +1,9 @@
 /** Validates gossiped jobs and transactions: whether they can be paid for, and how many a peer sends. */
+
 import type { SignedTransaction, Transaction } from '../../../protocol/account/transaction.ts';
 import { mark } from '../../../protocol/assert.ts';
 import { accept, ignore, type Verdict } from '../../../protocol/errors.ts';
+import { recent } from '../../../protocol/lru.ts';
 import { blockBytesMax } from '../../../protocol/params.ts';
 import { paymentFault } from '../../../protocol/replica/block-content.ts';
 import type { Topic } from '../../../protocol/replica/input.ts';
@@ -16,6 +18,7 @@ import {
   tryTransaction,
 } from '../../../protocol/replica/transaction-pool.ts';
 import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
+import { type TokenBucket, tokenBucket } from '../../base/token-bucket.ts';
 import { type BatchGate, batchMissingCode } from './tables/batch-gate.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
@@ -151,17 +154,14 @@ export function budgetOfPeers(
   atOnce: number,
   now: () => number,
 ): (from: string, amount: number) => boolean {
-  const budgets = new Map<string, { left: number; at: number }>();
+  const buckets = recent<TokenBucket>(peerCountMax);
   return (from, amount) => {
-    const at = now();
-    const known = budgets.get(from) ?? { left: atOnce, at };
-    budgets.delete(from);
-    const had = Math.min(known.left + ((at - known.at) * perSecond) / 1_000, atOnce);
+    const bucket = buckets.get(from) ?? tokenBucket({ perSecond, burst: atOnce }, now);
+    buckets.set(from, bucket);
+    if (bucket.left() <= 0) return false;
     // An overdraft is kept as debt. Otherwise each millisecond of refill would pay for another message.
-    const left = had > 0 ? had - amount : had;
-    budgets.set(from, { left, at });
-    if (budgets.size > peerCountMax) budgets.delete(budgets.keys().next().value!);
-    return had > 0;
+    bucket.spend(amount);
+    return true;
   };
 }
 

@@ -205,13 +205,13 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
         if (protocol === 'forget') return answerForget(parts, body);
         if (protocol === 'attest')
-          return provedSeat(parts, driver, from).then(
-            (seat) => parts.attester?.answer(body, seat) ?? new Uint8Array(),
+          return seatPeers(parts, driver).then(
+            (seats) => parts.attester?.answer(body, seats.get(from) ?? null) ?? new Uint8Array(),
           );
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
-      seatOf: (peer) => provedSeat(parts, driver, peer),
+      seatPeers: () => seatPeers(parts, driver),
     });
     // Fail the start if the first writes cannot be persisted, and report that error first.
     resumeSubmissions(parts, driver, submissions);
@@ -336,9 +336,9 @@ function followFinal(
   tell(parts, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
 }
 
-/** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
-async function provedSeat(parts: Parts, driver: Driver, peer: string): Promise<string | null> {
-  return (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null;
+/** The peers that have proved a seat, each with the seat's key. Does not wait for any peer. */
+function seatPeers(parts: Parts, driver: Driver): Promise<ReadonlyMap<string, string>> {
+  return parts.peerSeats(knownSeats(driver.state()), 0);
 }
 
 /** Validates and takes in the messages of peers, whether gossiped or directed. */
@@ -369,8 +369,8 @@ function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
   return {
     lacks: batches.lacks,
     bring: async (signed, peer) => {
-      const seat = await provedSeat(parts, driver, peer).catch(() => null);
-      return batches.bring(signed, { peer, isSeat: seat !== null });
+      const seats = await seatPeers(parts, driver).catch(() => null);
+      return batches.bring(signed, { peer, isSeat: seats?.has(peer) === true });
     },
     arrived: (bytes, from) => {
       driver.take({ kind: 'heard', topic: 'jobs', bytes, from });

@@ -13,7 +13,6 @@ import {
   rememberedPeerCountMax,
 } from '../../../../node/validator/network/address-book.ts';
 import { createRedial, type Redial } from '../../../../node/validator/network/dial-peers.ts';
-import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
 import { createHost, type Host, stopHost } from '../../../../node/validator/network/libp2p-host.ts';
 import {
   foundMsMax,
@@ -25,7 +24,7 @@ import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { reachEveryLine, specLines } from '../../../support/spec/lines.ts';
 import { eventually } from '../interfaces/network.ts';
-import { logged, names, networkId, type Ours, ours, quiet } from './hosts.ts';
+import { hostParts, logged, names, networkId, type Ours, ours, quiet } from './hosts.ts';
 
 // This file covers peer discovery; test/node/validator/network/network.whole.test.ts lists where the other spec
 // lines are reached.
@@ -112,7 +111,7 @@ describe('peer discovery', () => {
 
 test('discovery does not tag peers for automatic redial, since they may be banned', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  const parts = { names, bans: banList(), discover: true };
+  const parts = hostParts(true);
   const hosts = await Promise.all(
     ['tagger', 'tagged'].map(async (word) => {
       const key = await generateKeyPairFromSeed('Ed25519', sha256(utf8(word)));
@@ -161,10 +160,15 @@ describe('peers advertised by strangers', () => {
   const self = '12D3KooWzzzz';
 
   /** A redial whose host fails every dial and is connected to the `present` peers. */
-  function alone(present: () => string[] = () => []): { redial: Redial; dials: number[] } {
+  function alone(
+    present: () => string[] = () => [],
+    direction = 'outbound',
+    seats: string[] = [],
+  ): { redial: Redial; dials: number[] } {
     const dials: number[] = [];
     const host = {
       getPeers: () => present(),
+      getConnections: () => present().map((remotePeer) => ({ remotePeer, direction })),
       dial: async () => {
         dials.push(performance.now());
         throw new Error('connect ECONNREFUSED');
@@ -177,6 +181,9 @@ describe('peers advertised by strangers', () => {
         self,
         isHere,
         () => undefined,
+        undefined,
+        false,
+        (peer) => seats.includes(peer),
       ),
       dials,
     };
@@ -268,5 +275,20 @@ describe('peers advertised by strangers', () => {
       expect(dials).toHaveLength(dialled);
       await redial.stop();
     }
+  });
+
+  const crowd = Array.from({ length: wantedPeerCountMax }, (_, place) => name(place));
+  test.each([
+    ['are dialed even if many strangers have dialed this node', 'inbound', [], 1],
+    ['are not dialed if many seats have dialed this node', 'inbound', crowd, 0],
+    ['are dialed if they are seats, and the others are not', 'outbound', [name(500)], 1],
+    ['are not dialed if they are seats, like all the others', 'outbound', [...crowd, name(500)], 0],
+  ])('%s', async (_, direction, seats, dialed) => {
+    vi.useFakeTimers();
+    const { redial, dials } = alone(() => crowd, direction, seats);
+    redial.found(name(500), [address]);
+    await vi.advanceTimersByTimeAsync(0);
+    expect(dials).toHaveLength(dialed);
+    await redial.stop();
   });
 });

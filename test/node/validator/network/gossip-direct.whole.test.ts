@@ -1,6 +1,7 @@
 // Goal: in a small network each node receives a message once. A missing link, a false peer list or a
 // node that does not support lists does not cut any node off.
 // Method: real hosts on loopback, which count received messages before duplicates are dropped.
+
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import { startGossip } from '../../../../node/validator/network/gossip.ts';
@@ -10,7 +11,7 @@ import { accept } from '../../../../protocol/errors.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { eventually } from '../interfaces/network.ts';
-import { bare, names } from './hosts.ts';
+import { bare, hostParts, names } from './hosts.ts';
 
 reachEveryLine('network', linesElsewhere('network', [[63, 64]]));
 
@@ -25,6 +26,7 @@ async function startOne() {
     handlers,
     () => {},
     () => {},
+    hostParts(false).budgets,
   );
   onTestFinished(async () => {
     const end = gossip.stop();

@@ -13,6 +13,8 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { afterEach } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
+import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
+import type { HostParts } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
 import { networkNames, topics } from '../../../../node/validator/network/limits.ts';
 import {
@@ -20,6 +22,7 @@ import {
   type Libp2pNetwork,
   type Libp2pNetworkOptions,
 } from '../../../../node/validator/network/network.ts';
+import { peerBudgets } from '../../../../node/validator/network/peer-budget.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { accept } from '../../../../protocol/errors.ts';
@@ -49,6 +52,21 @@ export async function ours(
   });
   endings.push(one.stop);
   return Object.assign(one, { events });
+}
+
+/** The parts of a host that is tested without a network around it. */
+export function hostParts(discover: boolean): HostParts {
+  const bans = banList();
+  return {
+    names,
+    bans,
+    discover,
+    budgets: peerBudgets(
+      () => [],
+      bans,
+      () => {},
+    ),
+  };
 }
 
 /** A bare libp2p peer, which speaks the protocols but follows none of their rules. */

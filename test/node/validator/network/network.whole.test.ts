@@ -52,6 +52,10 @@ const judgeLines = [
   ]),
   ...['W106', 'W107'].map((line) => [line, 'test/node/validator/network/closed.test.ts']),
   ...['W108', 'W109'].map((line) => [line, 'test/node/validator/runtime/members.test.ts']),
+  ...[111, 112, 113, 114, 115, 116, 117, 118].map((line) => [
+    `W${line}`,
+    'test/node/validator/network/peer-budget.test.ts',
+  ]),
   ['W110', 'test/node/validator/runtime/forget.test.ts'],
   ['W95', 'test/node/validator/network/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [
@@ -107,7 +111,8 @@ describe('gossip against hostile peers', () => {
     const [address] = junk.getMultiaddrs();
     for (const given of [`${address}`, `${address}`.replace(/\/p2p\/.*/, '')]) {
       await a.dial(given);
-      const reason = 'it sent invalid messages and is temporarily banned';
+      const reason =
+        'it is temporarily banned, because it sent invalid messages or exceeded its budget';
       expect(a.unreachable().find((one) => one.address === given)).toMatchObject({ reason });
     }
     a.publish('votes', good);

@@ -36,12 +36,17 @@ function star() {
     const store = openMemoryBlobs({ quotaBytes: 2 ** 24 });
     const answer: NetworkHandlers['answer'] = async (protocol, body) =>
       protocol === 'blob' ? answerBlob(store, body) : utf8(`${protocol} of ${name}`);
-    const seatOf = async (peer: string) => /^seat\d/.exec(peer)?.[0] ?? null;
+    const seatPeers = async () =>
+      new Map(
+        network
+          .peers()
+          .flatMap((peer) => /^seat\d/.exec(peer)?.map((key) => [peer, key] as const) ?? []),
+      );
     await network.start({
       judge: () => accept,
       heard: () => {},
       answer: options.answer ?? answer,
-      seatOf,
+      seatPeers,
     });
     return { network, store };
   };

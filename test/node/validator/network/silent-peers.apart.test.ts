@@ -8,11 +8,10 @@ import type { Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
 import { createRedial } from '../../../../node/validator/network/dial-peers.ts';
-import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
 import { createHost, stopHost } from '../../../../node/validator/network/libp2p-host.ts';
 import { dialMsMax } from '../../../../node/validator/network/limits.ts';
 import { eventually } from '../interfaces/network.ts';
-import { addressOf, bare, logged, names, ours, quiet } from './hosts.ts';
+import { addressOf, bare, hostParts, logged, names, ours, quiet } from './hosts.ts';
 
 vi.mock('../../../../node/validator/network/limits.ts', async (original) => ({
   ...(await original<typeof import('../../../../node/validator/network/limits.ts')>()),
@@ -28,7 +27,7 @@ test('a peer whose first address is silent is reached at its second address', as
   const good = await ours('good');
   await good.start(quiet);
   const key = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32));
-  const { host } = await createHost(key, [], { names, bans: banList(), discover: false });
+  const { host } = await createHost(key, [], hostParts(false));
   await host.handle(names.protocol('sync'), () => undefined);
   await host.start();
   const isHere = (peer: string): boolean => host.getPeers().some((id) => id.toString() === peer);
