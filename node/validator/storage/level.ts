@@ -29,6 +29,7 @@ import { type Bucket, buckets, type Store, type StoreChange } from '../../base/i
 import { systemCode } from '../../base/system-error.ts';
 import { commonMark, ownMarkBytes, type Seal, sealWith } from './checksum.ts';
 import { isFull, StorageError } from './error.ts';
+import { mayEndLog, withoutCache } from './level-log.ts';
 
 /** Schema version of the buckets; other versions are refused. */
 export const storeSchema = 3;
@@ -42,6 +43,8 @@ const ownerFile = 'owner.pid';
 
 /** Bytes of a range that LevelDB's thread reads before returning them. The default is 16 KiB. */
 const highWaterMarkBytes = 1024 * 1024;
+/** LevelDB's default. */
+const writeBufferSize = 4 * 1024 * 1024;
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 
@@ -136,17 +139,20 @@ function store(database: Database, directory: string, found: OpenedStore): Store
         );
       }),
     compact: (bucket, from, to) =>
-      reading(async () => {
-        // LevelDB frees space only when it merges tables. It chooses the levels to merge before it writes
-        // its memory to a table, so it can leave that table as it is. So first write the table, which
-        // compacting an empty range does. Then force a merge with a newer table that spans the range.
-        await database.compactRange(pastAllKeys, pastAllKeys);
-        const ends = [from, to].map((key) => ({ bucket, key: unusedKeyAfter(key), value: null }));
-        checkOpen();
-        await write.add(ends, true);
-        checkOpen();
-        await database.compactRange(fullKey(bucket, from), fullKey(bucket, to));
-      }),
+      reading(() =>
+        write.compacting(async () => {
+          checkOpen();
+          // LevelDB frees space only when it merges tables. It chooses the levels to merge before it writes
+          // its memory to a table, so it can leave that table as it is. So first write the table, which
+          // compacting an empty range does. Then force a merge with a newer table that spans the range.
+          await database.compactRange(pastAllKeys, pastAllKeys);
+          const ends = [from, to].map((key) => ({ bucket, key: unusedKeyAfter(key), value: null }));
+          checkOpen();
+          await write.add(ends, true);
+          checkOpen();
+          await database.compactRange(fullKey(bucket, from), fullKey(bucket, to));
+        }),
+      ),
     close: async () => {
       if (!open) return;
       open = false;
@@ -175,6 +181,7 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
   // After a failed write, the log on disk may end with a partial record, and everything after that
   // would be lost at the next start, even if flushed. So nothing more is written.
   let broken: StorageError | null = null;
+  let compactions = 0;
 
   const run = async (): Promise<void> => {
     while (waiting.length > 0) {
@@ -192,7 +199,9 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
         for (const one of operations)
           if (one.type === 'put') batch.put(one.key, one.value);
           else batch.del(one.key);
-        await batch.write({ sync: group.some(({ durable }) => durable) });
+        const sizes = operations.map((one) => one.key.length + (one.value?.length ?? 0));
+        const isDurable = compactions > 0 || group.some(({ durable }) => durable);
+        await batch.write({ sync: isDurable || mayEndLog(database, writeBufferSize, sizes) });
         for (const { done } of group) done();
       } catch (error) {
         broken ??= failure('write', directory, error);
@@ -219,7 +228,17 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
   const end = async (): Promise<void> => {
     await running;
   };
-  return { add, end };
+  /** A compaction starts a new log at a moment of its own, so every batch is flushed meanwhile. */
+  const compacting = async (compact: () => Promise<void>): Promise<void> => {
+    compactions += 1;
+    try {
+      await add([], true);
+      await compact();
+    } finally {
+      compactions -= 1;
+    }
+  };
+  return { add, end, compacting };
 }
 
 function operation({ bucket, key, value }: StoreChange, seal: Seal) {
@@ -282,6 +301,8 @@ async function openDatabase(directory: string): Promise<Database> {
   const database: Database = new ClassicLevel(directory, {
     keyEncoding: 'view',
     valueEncoding: 'view',
+    writeBufferSize,
+    ...withoutCache,
   });
   try {
     await database.open();

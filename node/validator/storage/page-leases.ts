@@ -1,4 +1,5 @@
 /** The leases of table pages and blobs, in memory and in LevelDB: why each is kept, and where. */
+
 import { existsSync } from 'node:fs';
 import { ClassicLevel } from 'classic-level';
 import { type Hex, unhex } from '../../../protocol/bytes.ts';
@@ -8,10 +9,14 @@ import { isCid } from '../../../protocol/merkle/blob.ts';
 import { digestBytes } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
 import type { Blobs } from './blobs.ts';
+import { mayEndLog, withoutCache } from './level-log.ts';
 import type { PageExtent } from './page-files.ts';
 
 /** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
 const countedBytesMin = 4_096;
+const writeBufferSize = 16 * 1024 * 1024;
+/** An upper bound on the key and the value of a lease. */
+const leaseBytesMax = 256;
 
 /** A page or blob is kept while any of these terms applies. */
 type LeaseTerms = {
@@ -149,7 +154,8 @@ export class PageLeases {
       keyEncoding: 'view',
       valueEncoding: 'view',
       compression: false,
-      writeBufferSize: 16 * 1024 * 1024,
+      writeBufferSize,
+      ...withoutCache,
     });
     await database.open();
     this.#database = database;
@@ -214,14 +220,17 @@ export class PageLeases {
   async #store(
     leases: readonly Lease[],
     removed: readonly Uint8Array[],
-    sync: boolean,
+    isDurable: boolean,
   ): Promise<void> {
-    if (leases.length + removed.length === 0 && !(sync && this.#isDirty)) return;
-    const batch = (await this.#open()).batch();
+    if (leases.length + removed.length === 0 && !(isDurable && this.#isDirty)) return;
+    const database = await this.#open();
+    const batch = database.batch();
     for (const lease of leases) batch.put(leaseKey(lease), encodeLease(lease));
     for (const key of removed) batch.del(key);
     // An empty batch would flush nothing.
     if (batch.length === 0) batch.del(Uint8Array.of(prefixes.legacyPage));
+    const sizes = new Array<number>(batch.length).fill(leaseBytesMax);
+    const sync = isDurable || mayEndLog(database, writeBufferSize, sizes);
     this.#isDirty = true;
     try {
       await batch.write({ sync });
