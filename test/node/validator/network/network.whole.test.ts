@@ -54,7 +54,7 @@ const judgeLines = [
   ...['W108', 'W109'].map((line) => [line, 'test/node/validator/runtime/members.test.ts']),
   ...[111, 112, 113, 114, 115, 116, 117, 118].map((line) => [
     `W${line}`,
-    'test/node/validator/network/peer-budget.test.ts',
+    'test/node/validator/network/peer-budget.apart.test.ts',
   ]),
   ['W110', 'test/node/validator/runtime/forget.test.ts'],
   ['W95', 'test/node/validator/network/page-delta.test.ts'],
