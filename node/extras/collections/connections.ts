@@ -13,6 +13,9 @@ import type { Dialer } from './transports.ts';
 /** Seconds without received bytes after which a connection is considered dead: four hello intervals. */
 const silentTicksMax = 120;
 
+/** Above this total of unsent bytes, each connection gets an equal share of it, even without a cap. */
+const crowdedBytes = 256 * 1024 * 1024;
+
 const redialMs = { min: 250, max: 5_000 };
 
 /** A connection to another peer. */
@@ -95,8 +98,15 @@ export function openConnections(
     for (const replicator of replicators.values()) replicator.tick();
   };
 
+  const unsentShare = (): number => {
+    let total = 0;
+    for (const link of links) total += link.queuedBytes;
+    const bytesMax = total > crowdedBytes ? crowdedBytes : Infinity;
+    return Math.min(bytesMax, host.memory.unsentBytesMax) / Math.max(1, links.size);
+  };
+
   const runConnection = async (duplex: ByteDuplex, signal: AbortSignal): Promise<void> => {
-    const link = new PeerLink(duplex, () => host.memory.unsentBytesMax / Math.max(1, links.size));
+    const link = new PeerLink(duplex, unsentShare);
     const close = (): void => link.close();
     if (signal.aborted) return close();
     signal.addEventListener('abort', close);

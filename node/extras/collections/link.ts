@@ -47,11 +47,15 @@ export class PeerLink {
     this.send(zeroDigest, { kind: 'find', name: compareOffer });
   }
 
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
   /** Never blocks, because two peers that both wait to write would never read. */
   send(collection: Uint8Array, message: PeerMessage, encoded?: Uint8Array): void {
     const isNews = message.kind === 'news';
     if (this.#queuedBytes > (isNews ? newsBytesMax : queuedBytesMax)) return;
-    if (this.#queuedBytes > this.#share() / (isNews ? 2 : 1)) return;
+    if (this.#queuedBytes > 0 && this.#queuedBytes > this.#share() / (isNews ? 2 : 1)) return;
     const frame = encoded ?? frameOf(collection, message);
     // Add the queue's memory overhead per frame, which matters for short frames.
     const bytes = frame.length + 512;

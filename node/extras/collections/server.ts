@@ -2,7 +2,7 @@
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { unescape as percentDecoded } from 'node:querystring';
 import type { Readable, Writable } from 'node:stream';
 import { createWebSocketStream, WebSocketServer } from 'ws';
@@ -10,13 +10,16 @@ import { CollectionError } from '../../../protocol/collections/error.ts';
 import { peerFrameCodec } from '../../../protocol/collections/message.ts';
 import { defaultHost, defaultPorts } from '../../base/defaults.ts';
 import { isLoopback } from '../../base/loopback.ts';
+import { socketSlots } from '../../base/socket-slots.ts';
 import { systemReason } from '../../base/system-error.ts';
 import type { ByteDuplex } from './link.ts';
 import type { LocalPeer } from './peer.ts';
 import { readableOf } from './transports.ts';
 
-/** Each connection can make the server buffer 36 MiB. */
+/** Handshakes have as many slots again, so that a client without the token displaces no peer. */
 const connectionCountMax = 256;
+/** A chunk costs memory however short it is. The largest frame fits into minimal TCP segments. */
+const chunkCountMax = 8_192;
 const handshakeMs = 10_000;
 
 /** Wraps a socket, or two streams such as standard input and output. */
@@ -75,6 +78,7 @@ export async function servePeer(
   const sockets = new WebSocketServer({
     noServer: true,
     maxPayload: 4 + peerFrameCodec.bytesMax,
+    maxBufferedChunks: chunkCountMax,
     autoPong: false,
   });
   const limits = { headersTimeout: handshakeMs, connectionsCheckingInterval: handshakeMs / 5 };
@@ -83,14 +87,17 @@ export async function servePeer(
       .writeHead(426, { connection: 'close' })
       .end('This port only accepts WebSocket connections from peers.\n');
   });
-  server.maxConnections = connectionCountMax;
-  server.on('upgrade', (request, socket, head) => {
+  const handshakes = socketSlots(connectionCountMax);
+  const admitted = socketSlots(connectionCountMax);
+  server.on('connection', handshakes.add);
+  server.on('upgrade', (request, socket: Socket, head) => {
     socket.on('error', () => {});
     const refusal = refusalOf(request, options.token, sites);
     if (refusal !== null)
       socket.end(`HTTP/1.1 403 Forbidden\r\n\r\n${refusal}\n`, () => socket.destroy());
-    else
+    else if (admitted.add(socket) !== socket)
       sockets.handleUpgrade(request, socket, head, (opened) => {
+        handshakes.remove(socket);
         // Send one pong at a time, or pongs would pile up without limit for a client that does not read.
         const answer = (bytes: Buffer): void =>
           opened.pong(bytes, false, () => opened.once('ping', answer));

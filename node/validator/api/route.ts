@@ -91,7 +91,7 @@ export function route<R extends RouteDeclaration>(
       );
       const response =
         body !== undefined ? await handled : await inTime(handled, deadlineMs, 'the answer');
-      if (context.req.method !== 'HEAD') return response;
+      if (context.req.method !== 'HEAD') return holdUntilSent(response, context);
       // A HEAD response has no body, so cancel the stream.
       await response.body?.cancel();
       return new Response(null, response);
@@ -176,14 +176,37 @@ function contentOf(content: Readonly<Record<string, z.ZodType>>) {
 
 /** A JSON answer. */
 export function json(value: unknown, status = 200, headers: Record<string, string> = {}): Response {
-  return new Response(`${JSON.stringify(value)}\n`, {
-    status,
-    headers: { 'content-type': 'application/json', ...headers },
-  });
+  const text = `${JSON.stringify(value)}\n`;
+  const init = { status, headers: { 'content-type': 'application/json', ...headers } };
+  return withContent(new Response(text, init), { length: text.length });
 }
 
-/** Chunk size of a response, so that a slow reader ties up only one chunk. */
+/** Chunk size of a response, so that only one chunk is copied for a slow reader. */
 const pieceBytes = 256 * 1024;
+/** While larger responses of this total size wait for their readers, further ones are refused. */
+export const unsentBytesMax = 512 * 1024 * 1024;
+
+type ResponseContent = { readonly length: number };
+const largeContents = new WeakMap<Response, ResponseContent>();
+const unsent = new Map<unknown, ResponseContent>();
+
+function withContent(response: Response, content: ResponseContent): Response {
+  if (content.length > pieceBytes) largeContents.set(response, content);
+  return response;
+}
+
+/** A cached result counts once. A write has had its effect, so it is not refused. @throws API_BUSY */
+function holdUntilSent(response: Response, { env, req }: Context<ApiEnv>): Response {
+  const content = largeContents.get(response);
+  if (content === undefined || env?.outgoing?.destroyed !== false) return response;
+  const held = new Set(unsent.values());
+  const bytes = [...held].reduce((sum, { length }) => sum + length, 0);
+  if (bytes >= unsentBytesMax && !held.has(content) && req.method === 'GET')
+    throw new ApiServerError({ code: 'API_BUSY', what: 'large responses', retrySeconds: 2 });
+  unsent.set(response, content);
+  env.outgoing.once('close', () => unsent.delete(response));
+  return response;
+}
 
 /** A response of bytes, sent in chunks on demand. */
 export function bytesResponse(
@@ -202,9 +225,8 @@ export function bytesResponse(
     },
     { highWaterMark: 0 },
   );
-  return new Response(stream, {
-    headers: { 'content-type': type, 'content-length': String(bytes.length), ...headers },
-  });
+  const all = { 'content-type': type, 'content-length': String(bytes.length), ...headers };
+  return withContent(new Response(stream, { headers: all }), bytes);
 }
 
 // Converts errors to responses: status, stable code, meaning, remedy.

@@ -1,9 +1,10 @@
 /** The HTTP server, with limits on connections, headers and time. */
 
-import { createServer, type Server } from 'node:http';
+import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import { isLoopback } from '../../base/loopback.ts';
+import { socketSlots } from '../../base/socket-slots.ts';
 import type { App } from './app.ts';
 import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -11,8 +12,9 @@ import { problemOf, problemResponse, problemType } from './route.ts';
 
 /** The limits of a listener; tests use smaller ones. */
 export type ServerLimits = {
-  /** Maximum number of connections; further ones are closed immediately. */
   readonly connectionCountMax: number;
+  /** Maximum number of pipelined requests that wait, apart from the first of each connection. */
+  readonly pipelinedCountMax: number;
   readonly requestsPerConnectionMax: number;
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
@@ -31,6 +33,7 @@ export type ServerLimits = {
 
 export const serverLimits: ServerLimits = {
   connectionCountMax: 4_096,
+  pipelinedCountMax: 4_096,
   requestsPerConnectionMax: 10_000,
   headerBytesMax: 16 * 1024,
   headerCountMax: 64,
@@ -118,25 +121,52 @@ function boundedServer(app: App, limits: ServerLimits, log: ApiLog): Server {
       requireHostHeader: false,
       noDelay: true,
     },
-    (request, response) => {
+    oneAtATime(limits.pipelinedCountMax, log, (request, response) => {
       response.on('timeout', (socket) => {
         log({ kind: 'connection-refused', reason: 'nothing moved' });
         socket.destroy();
       });
       void answer(request, response);
-    },
+    }),
   );
-  server.maxConnections = limits.connectionCountMax;
+  const slots = socketSlots(limits.connectionCountMax);
+  server.on('connection', (socket) => {
+    if (slots.add(socket)) log({ kind: 'connection-refused', reason: 'too many connections' });
+  });
   server.maxRequestsPerSocket = limits.requestsPerConnectionMax;
   server.maxHeadersCount = limits.headerCountMax;
   server.timeout = limits.idleMs;
-  server.on('drop', () => log({ kind: 'connection-refused', reason: 'too many connections' }));
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
     const reason = error.code ?? 'malformed';
     log({ kind: 'connection-refused', reason });
     refuseConnection(socket as Socket, reason);
   });
   return server;
+}
+
+/** Node would start thousands of pipelined requests of a connection at once, and keep their responses. */
+function oneAtATime(countMax: number, log: ApiLog, answer: RequestListener): RequestListener {
+  const queues = new WeakMap<Socket, Set<unknown>>();
+  let count = 0;
+  return (request, response) => {
+    const { socket } = request;
+    if (socket.destroyed) return;
+    // A response gets the socket when all earlier ones have been sent.
+    if (response.socket !== null) return answer(request, response);
+    const queue = queues.get(socket) ?? new Set();
+    if (!queues.has(socket)) socket.once('close', () => (count -= Math.max(0, queue.size - 1)));
+    queues.set(socket, queue.add(request));
+    if (queue.size > 1 && ++count > countMax) {
+      log({ kind: 'connection-refused', reason: 'too many pipelined requests' });
+      socket.destroy();
+    }
+    response.once('socket', () => {
+      if (socket.destroyed) return;
+      queue.delete(request);
+      if (queue.size > 0) count--;
+      answer(request, response);
+    });
+  };
 }
 
 /** Responds to bytes that are not valid HTTP, if the client still listens. */

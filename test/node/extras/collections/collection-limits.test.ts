@@ -2,12 +2,17 @@
 // knows.
 // Method: real peers in this process; the other side is a socket on loopback or a synthetic entry.
 import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
+import { immediate } from '../../../../node/base/async.ts';
+import { openConnections } from '../../../../node/extras/collections/connections.ts';
 import { caughtUp } from '../../../../node/extras/collections/host.ts';
 import { latest, memoryStore } from '../../../../node/extras/collections/index.ts';
 import { PeerLink } from '../../../../node/extras/collections/link.ts';
+import { MemoryCap } from '../../../../node/extras/collections/memory.ts';
 import { folderStore, servePeer } from '../../../../node/extras/collections/node.ts';
+import type { Replicator, ReplicatorHost } from '../../../../node/extras/collections/replicator.ts';
 import { link, testFolder, testPeer } from '../../../support/network/collection-peers.ts';
 
 test('a peer on the same store does not count as a copy', async () => {
@@ -78,4 +83,66 @@ test('calls that wait for a stuck lock on the folder time out together', async (
   expect(waitedMs).toBeLessThan(10 * 30_000);
   await stuck.close!();
   await peer.publicKey();
+});
+
+test('slow readers share a limit on unsent bytes, even without a memory cap', () => {
+  const links: PeerLink[] = [];
+  const replicator = { attach: (one: PeerLink) => links.push(one), detach: () => {} };
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const connections = openConnections(new Map([['', replicator as unknown as Replicator]]), {
+    closed: stop.signal,
+    memory: new MemoryCap(),
+  } as ReplicatorHost);
+  for (let count = 0; count < 64; count++)
+    connections.connect({
+      readable: new ReadableStream(),
+      writable: new WritableStream({ write: () => new Promise(() => {}) }),
+    });
+  const frame = new Uint8Array(2 ** 20);
+  const mebibytes = links.map((one) => {
+    for (let count = 0; count < 40; count++)
+      one.send(frame, { kind: 'entries', sealed: [] }, frame);
+    return Math.round(one.queuedBytes / frame.length);
+  });
+  expect(mebibytes[0], 'the twin').toBe(32);
+  expect(mebibytes.at(-1)).toBe(256 / 64);
+});
+
+/** Opens a raw WebSocket. Resolves to null if the server closes the connection instead. */
+function upgraded(url: string, localAddress: string): Promise<Socket | null> {
+  const socket = connect({ port: Number(new URL(url).port), host: '127.0.0.1', localAddress });
+  onTestFinished(() => void socket.destroy());
+  socket.setNoDelay().on('error', () => {});
+  socket.write(
+    'GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n' +
+      `Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${'A'.repeat(22)}==\r\n\r\n`,
+  );
+  return new Promise((resolve) =>
+    socket.once('data', () => resolve(socket)).once('close', () => resolve(null)),
+  );
+}
+
+test('an address that has all connections of a server loses one to another address', async () => {
+  const { url, close } = await servePeer(testPeer(), { port: 0 });
+  onTestFinished(close);
+  const crowd = await Promise.all(Array.from({ length: 256 }, () => upgraded(url, '127.0.0.1')));
+  expect(crowd).not.toContain(null);
+  expect(await upgraded(url, '127.0.0.1'), 'the twin').toBeNull();
+  expect(await upgraded(url, '127.0.0.2')).not.toBeNull();
+});
+
+test('a server closes a connection that sends a frame in too many chunks', async () => {
+  const { url, close } = await servePeer(testPeer(), { port: 0 });
+  onTestFinished(close);
+  const socket = (await upgraded(url, '127.0.0.1'))!;
+  const frameBytes = 0xffff;
+  socket.write(Uint8Array.of(0x82, 0xfe, 0xff, 0xff, 0, 0, 0, 0));
+  let sent = 0;
+  for (; socket.writable && sent < frameBytes - 1; sent++) {
+    socket.write('x');
+    await immediate();
+  }
+  expect(socket.writable).toBe(false);
+  expect(sent, 'the twin').toBeGreaterThan(8_000);
 });
