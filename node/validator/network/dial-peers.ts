@@ -257,7 +257,8 @@ function found(dialler: Dialler, peer: string, targets: readonly Multiaddr[]): v
   const others = all.filter((other) => other.isFound && !isRemembered(dialler, other));
   const fresh = unknown(address, targets, peer, true);
   if (others.length >= foundPeerCountMax && !isRemembered(dialler, fresh)) {
-    const idle = others.filter((other) => !dialler.isHere(other.peer!));
+    // A dial that is in progress would continue, and be repeated, outside the limit.
+    const idle = others.filter((other) => !dialler.isHere(other.peer!) && other.dialling === null);
     const worst = idle.sort((a, b) => a.goodMs - b.goodMs)[0];
     // A peer that was not dialled yet is not replaced by the next reported one.
     if (worst === undefined || worst.failureCount === 0) return;

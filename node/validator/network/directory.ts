@@ -117,7 +117,9 @@ export function addressDirectory(
     const path = async (): Promise<SignedAddress | null> => {
       for (let next = nearest.shift(); next && !signal.aborted; next = nearest.shift()) {
         // Nodes of earlier releases do not support this protocol.
-        const answer = await peers.request(next.peer, 'address', body, signal).catch(() => null);
+        const answer = await peers
+          .request(next.peer, 'address', body, signal, signedAddressCodec.bytesMax)
+          .catch(() => null);
         if (answer === null) continue;
         const found = tryDecode(signedAddressCodec, answer);
         if (found !== null && isNewer(address, found)) keep(address, found);

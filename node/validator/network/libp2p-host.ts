@@ -1,7 +1,7 @@
 /** Builds the libp2p host, and connects it to the budgets of its peers. */
 
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
-import { identify } from '@libp2p/identify';
+import { type IdentifyComponents, identify } from '@libp2p/identify';
 import type { MultiaddrConnection, PeerId, PrivateKey } from '@libp2p/interface';
 import type { KadDHTComponents } from '@libp2p/kad-dht';
 import { noise } from '@libp2p/noise';
@@ -65,7 +65,12 @@ export async function createHost(
   const isDenied = (peer: PeerId, raw: MultiaddrConnection): boolean =>
     isBanned(peer) || !budgets.admit(peer.toString(), raw);
   let found: Discovery | null = null;
-  const services = { identify: identify(), pubsub: gossipsub(gossipOptions(names)) };
+  const identifying = (components: IdentifyComponents) => {
+    // The library would remember, forever, every address at which a peer claims to see us.
+    components.addressManager.addObservedAddr = () => undefined;
+    return identify()(components);
+  };
+  const services = { identify: identifying, pubsub: gossipsub(gossipOptions(names)) };
   // The search pings the peers that it asks.
   const finding = {
     ping: ping({ protocolPrefix: names.ping }),
@@ -105,6 +110,10 @@ export async function createHost(
       // The library would refuse a seat before it knows who calls. `connection-slots.ts` replaces these.
       maxConnections: Infinity,
       maxIncomingPendingConnections: Infinity,
+      // Dials of silent addresses that strangers have reported must not delay a seat's. `dial-peers.ts`
+      // limits their number.
+      maxParallelDials: Infinity,
+      maxDialQueueLength: Infinity,
       // Hosts on one machine share an address and start at the same time.
       inboundConnectionThreshold: isLocal ? loopbackHandshakesPerSecondMax : handshakesPerSecondMax,
       dialTimeout: dialMsMax,

@@ -16,7 +16,7 @@ import { CodecError } from '../../../protocol/codec/error.ts';
 import { type Semaphore, semaphore } from '../../base/async.ts';
 import type { Network, NetworkHandlers, StreamProtocol } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
-import { answerMsMax, connectionCountMax } from './limits.ts';
+import { answerMsMax, connectionCountMax, requestBytesMax } from './limits.ts';
 import { answerBytesMax, forwardCountPerPeerMax, relayQuota } from './relay-quota.ts';
 import { isRoute, relayOf, targetOf } from './route.ts';
 import { transfer } from './silence.ts';
@@ -72,7 +72,8 @@ export function withRelays(inner: Network): Network {
     neighbour.told = list;
     try {
       const body = concatBytes(Uint8Array.of(listMark), utf8(list));
-      learn(peer, await inner.request(peer, 'blob', body, AbortSignal.timeout(listMsMax)));
+      const signal = AbortSignal.timeout(listMsMax);
+      learn(peer, await inner.request(peer, 'blob', body, signal, requestBytesMax));
     } catch (error) {
       if (error instanceof NetworkError && error.code !== 'NETWORK_REFUSED') neighbour.told = null;
     }

@@ -234,14 +234,14 @@ function asNetworkError(peer: string, cause: unknown, bytesMax: number): Network
 
 // Length-prefixed frames with a maximum size.
 
-export type Frames = LengthPrefixedStream<Stream>;
+export type Frames = Pick<LengthPrefixedStream<Stream>, 'read' | 'write'>;
 
 /** Maximum length of the prefix in bytes. Each byte holds seven bits, least significant first. */
 const prefixBytesMax = 4;
 
 /**
- * Frames of at most `bytesMax` bytes on a stream. The stream is closed if more than one frame is
- * waiting to be read.
+ * Frames of at most `bytesMax` bytes on a stream. The two sides take turns, so a read fails if bytes
+ * follow its frame. They would stay in memory without counting toward the peer's budget.
  * @param limit - A lower limit that can change from frame to frame.
  */
 export function framesOf(
@@ -249,15 +249,24 @@ export function framesOf(
   bytesMax: number,
   limit: { readonly bytes: number } = { bytes: bytesMax },
 ): Frames {
-  return lpStream(stream, {
+  let unreadBytes = 0;
+  stream.addEventListener('message', ({ data }) => (unreadBytes += data.byteLength));
+  const frames = lpStream(stream, {
     maxDataLength: bytesMax,
     maxBufferSize: bytesMax + prefixBytesMax,
     lengthDecoder: (prefix) => {
       const length = decodeLength(prefix);
       if (length > limit.bytes) throw new PrefixError(`a frame has at most ${limit.bytes} bytes`);
+      unreadBytes -= prefix.byteLength + length;
       return length;
     },
   });
+  const read: Frames['read'] = async (options) => {
+    const frame = await frames.read(options);
+    if (unreadBytes > 0) throw new Error('it sent bytes out of turn');
+    return frame;
+  };
+  return { read, write: frames.write };
 }
 
 /** A response with its length prefix, for a sender that writes it in chunks. */

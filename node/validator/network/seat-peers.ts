@@ -16,6 +16,7 @@ import { targetOf } from './route.ts';
 const answerMsMax = 5_000;
 const againMs = { answered: 60_000, silent: 2_000 };
 const peerCountMax = 1_024;
+const proofBytes = publicKeyBytes + signatureBytes;
 
 const messageOf = (network: Digest, peer: string) =>
   signedMessage('seat-peer', network, utf8(peer));
@@ -69,7 +70,7 @@ export function peerKeys(
   const known = recent<AskedPeer>(peerCountMax);
   const ask = async (peer: string, entry: AskedPeer): Promise<void> => {
     const proof = await network
-      .request(peer, 'blob', seatRequest, AbortSignal.timeout(answerMsMax))
+      .request(peer, 'blob', seatRequest, AbortSignal.timeout(answerMsMax), proofBytes)
       .catch(() => null);
     entry.againMs = performance.now() + againMs[proof === null ? 'silent' : 'answered'];
     entry.asking = null;

@@ -20,6 +20,8 @@ import { storeChanges } from '../storage/records.ts';
  */
 const heardCountMax = 65_536;
 const heardOfPeerCountMax = 8_192;
+/** A longer message counts as several. */
+const heardUnitBytes = 4_096;
 /** Milliseconds of stepping after which effects are performed without waiting for more inputs. */
 const groupMsMax = 20;
 
@@ -97,7 +99,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     // it must be performed with the state that it led to.
     for (let isUrgent = false; !isUrgent && queue.length > 0; ) {
       const next = queue.shift()!;
-      if (next.kind === 'heard') heard.taken(next.from);
+      if (next.kind === 'heard') heard.taken(next.from, next.bytes);
       const stepped = step(state, { ...next, now: clock.now() } as Input);
       state = stepped.state;
       for (const effect of stepped.effects) {
@@ -125,7 +127,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
 
   const take = (input: DriverInput): boolean => {
     if (stopped) return false;
-    if (input.kind === 'heard' && !heard.admits(input.from)) return false;
+    if (input.kind === 'heard' && !heard.admits(input.from, input.bytes)) return false;
     queue.push(input);
     running ??= run();
     return true;
@@ -180,19 +182,20 @@ function blockLoad(): (ms: number, effects: readonly Effect[]) => number | null 
 function heardCount() {
   const ofPeer = new Map<string, number>();
   let all = 0;
+  const countOf = ({ length }: Uint8Array): number => Math.ceil(length / heardUnitBytes) || 1;
   return {
-    admits: (peer: string): boolean => {
+    admits: (peer: string, bytes: Uint8Array): boolean => {
       const own = ofPeer.get(peer) ?? 0;
       if (all >= heardCountMax || own >= heardOfPeerCountMax) return false;
-      ofPeer.set(peer, own + 1);
-      all += 1;
+      ofPeer.set(peer, own + countOf(bytes));
+      all += countOf(bytes);
       return true;
     },
-    taken: (peer: string): void => {
-      const left = (ofPeer.get(peer) ?? 1) - 1;
+    taken: (peer: string, bytes: Uint8Array): void => {
+      const left = ofPeer.get(peer)! - countOf(bytes);
       if (left === 0) ofPeer.delete(peer);
       else ofPeer.set(peer, left);
-      all -= 1;
+      all -= countOf(bytes);
     },
   };
 }

@@ -73,6 +73,8 @@ const turnMs = 45_000;
 const introductionMs = 1_000;
 /** Maximum number of peers whose failures are remembered. */
 const failedCountMax = 256;
+/** All peers are asked at once, and an answer is only a content id. */
+const claimBytesMax = 1_024;
 
 export type NodeOutputs = {
   /** The value of a subtask of a settled job, from any node that has it; null if none provides it. */
@@ -103,7 +105,7 @@ export function nodeOutputs(
   const failed = recent<boolean>(failedCountMax);
   const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
     const body = blobRequestCodec.encode({ kind: 'manifest', cid: rawCid(key) });
-    const limits = shortAnswer(silenceMs, signal);
+    const limits = { ...shortAnswer(silenceMs, signal), bytesMax: claimBytesMax };
     return transfer(network, peer, 'blob', body, limits).then(decodeBlobAnswer, () => null);
   };
   /**

@@ -77,7 +77,7 @@ export function jobPlaces(
     };
   };
   const ask: JobPlaces['ask'] = (job, signal) => {
-    const limits = shortAnswer(silenceMs, signal);
+    const limits = { ...shortAnswer(silenceMs, signal), bytesMax: placesAnswerCodec.bytesMax };
     return network.peers().map((peer) =>
       transfer(network, peer, 'places', placesRequestCodec.encode({ job }), limits).then(
         (bytes) => tryDecode(placesAnswerCodec, bytes),

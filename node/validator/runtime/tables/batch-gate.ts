@@ -21,6 +21,8 @@ export const batchMissingCode = 'TABLE_BATCH_MISSING';
 /** Per source: how many transactions may fetch their inputs concurrently, and how many may wait. */
 const sourceFetchCountMax = 2;
 const sourceWaitingCountMax = 64;
+/** For all peers without a seat together, because their transactions wait even after they have left. */
+const othersWaitingCountMax = 256;
 /**
  * A fetch holds its blob in memory, so only a few fetches above this size run at once: this many for
  * seats and local clients, and as many for all other peers, whose identities are free.
@@ -71,6 +73,7 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
     string | null,
     { places: Semaphore; waiting: Map<string, Promise<void>> }
   >();
+  let othersWaiting = 0;
   const isMissing = ({ cid, bytesMax }: NamedInput): boolean =>
     (blobs.storedBytes(cid) ?? Number.POSITIVE_INFINITY) > bytesMax;
   const lacks: BatchGate['lacks'] = (signed) => inputsOf(signed).some(isMissing);
@@ -104,11 +107,15 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
         waiting: new Map(),
       };
       if (own.waiting.has(id) || own.waiting.size >= sourceWaitingCountMax) return false;
+      const isOther = source?.isSeat === false;
+      if (isOther && othersWaiting >= othersWaitingCountMax) return false;
+      if (isOther) othersWaiting += 1;
       // Fetch errors are ignored: all that matters is whether the inputs are available afterward.
       const work = fetchAll(signed, source, own.places).catch(() => undefined);
       sources.set(peer, own);
       own.waiting.set(id, work);
       await work;
+      if (isOther) othersWaiting -= 1;
       own.waiting.delete(id);
       if (own.waiting.size === 0) sources.delete(peer);
       return !stopped.signal.aborted && !lacks(signed);

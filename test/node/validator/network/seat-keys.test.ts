@@ -19,3 +19,15 @@ test('a recheck finds the key of a peer that has started to vote', async () => {
   expect((await keysOf(1_000)).get('peer')).toBeNull();
   expect((await keysOf(1_000, true)).get('peer')).toBe(hex(keys.publicKey));
 });
+
+test('the request for a proof, which goes to every peer, allows no longer answer', async () => {
+  const network = sha256(Uint8Array.of(1));
+  const proof = seatProof(network, 'peer', nativeKeys(new Uint8Array(32).fill(1)));
+  const limits: unknown[] = [];
+  const request = async (...args: unknown[]): Promise<Uint8Array> => {
+    limits.push(args[4]);
+    return proof;
+  };
+  await peerKeys({ peers: () => ['peer'], request }, { network, suite: nativeSuite })(1_000);
+  expect(limits).toEqual([proof.length]);
+});

@@ -140,3 +140,21 @@ test('a read for peers fails once the store has failed', async () => {
     await expect(driver.whenWritten(() => 'told')).rejects.toBe(full);
   await driver.stop();
 });
+
+test('long messages fill the queue of gossip sooner than short ones', async () => {
+  const { ledger, keys } = seatOne();
+  const booted = boot({ ledger, seat: 0, keys, ...paces }, nothingKept, 1_000_000);
+  const driver = drive(booted, {
+    store: openMemoryStore(),
+    keeper: { changes: () => [] },
+    clock: { now: () => 1_000_000, wake: () => undefined, stop: () => undefined },
+    perform: () => undefined,
+  });
+  const takenOf = (from: string, bytes: Uint8Array): number =>
+    Array.from({ length: 9_000 }).filter(() =>
+      driver.take({ kind: 'heard', topic: 'jobs', bytes, from }),
+    ).length;
+  expect(takenOf('a', new Uint8Array(4_096)), 'the twin').toBe(8_192);
+  expect(takenOf('b', new Uint8Array(65_536))).toBe(512);
+  await driver.stop();
+});

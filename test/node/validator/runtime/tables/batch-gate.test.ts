@@ -67,3 +67,18 @@ test('strangers who stall large batches delay those of strangers, but not of sea
   await gate.stop();
   expect(await Promise.all([...stalled, late])).not.toContain(true);
 });
+
+test('peers without a seat share 256 waiting transactions, however many ids they use', async () => {
+  const { gate, asked } = scene();
+  const bogus = apply({ batch: batchOf('bogus') });
+  const stall = (at: number) => gate.bring(bogus, stranger(`silent ${at}`));
+  const bring = (name: string, isSeat: boolean) =>
+    gate.bring(apply({ batch: batchOf(name) }), { peer: name, isSeat });
+  const stalled = Array.from({ length: 255 }, (_, at) => stall(at));
+  expect([await bring('a', false), await bring('b', false)], 'the twin').toEqual([true, true]);
+  stalled.push(stall(255));
+  expect([await bring('c', false), await bring('d', true)]).toEqual([false, true]);
+  expect(asked).not.toContain('c');
+  await gate.stop();
+  await Promise.all(stalled);
+});
