@@ -4,11 +4,12 @@ import { mark } from '../../../protocol/assert.ts';
 import { digestBytes } from '../../../protocol/params.ts';
 import { backoffSecondsMax, scoredPeerCountMax, seenCountMax } from './limits.ts';
 import type { PeerBudgets } from './peer-budget.ts';
-import { setHeldBytes } from './socket-meter.ts';
+import { releaseBytes } from './socket-meter.ts';
 
 /** This many announced ids count as one message. */
 const idsPerMessage = 16;
 
+type EncodedFrames = AsyncIterable<{ readonly byteLength: number }>;
 type IdList = { messageIDs: Uint8Array[] };
 type GossipFrame = {
   readonly subscriptions: readonly unknown[];
@@ -30,7 +31,7 @@ export type GossipStores = EventTarget & {
     };
     addIP: () => void;
   };
-  pipePeerReadStream: (peer: PeerId, frames: AsyncIterable<unknown>) => Promise<void>;
+  pipePeerReadStream: (peer: PeerId, frames: EncodedFrames) => Promise<void>;
   handleReceivedRpc: (from: PeerId, frame: GossipFrame) => Promise<void>;
   handleReceivedMessage: (from: PeerId, message: unknown) => Promise<void>;
 };
@@ -58,9 +59,11 @@ export function boundGossip(inside: GossipStores, { spend }: Pick<PeerBudgets, '
   inside.addEventListener('gossipsub:heartbeat', () => trimStores(inside));
 }
 
-async function* releasing(frames: AsyncIterable<unknown>, stream: object): AsyncIterable<unknown> {
+async function* releasing(frames: EncodedFrames, stream: object): EncodedFrames {
   for await (const frame of frames) {
-    setHeldBytes(stream, 0);
+    // The length prefix has seven bits in each byte.
+    const prefixBytes = Math.ceil(frame.byteLength.toString(2).length / 7);
+    releaseBytes(stream, prefixBytes + frame.byteLength);
     yield frame;
   }
 }

@@ -121,6 +121,8 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     idontwantMinDataSize: unwantedBytesMin,
     allowPublishToZeroTopicPeers: true,
     ignoreDuplicatePublishError: true,
+    // For each version of the protocol. A stream that a newer one has replaced is still read.
+    maxInboundStreams: 2,
     maxInboundDataLength: gossipFrameBytesMax,
     maxOutboundBufferSize: gossipQueueBytesMax,
     decodeRpcLimits: {

@@ -97,8 +97,8 @@ export const connectionCostInStreams = 100;
 /** Maximum number of bytes held for one peer, and for all strangers and handshakes together. */
 export const heldBytesMax = 32 * 1024 * 1024;
 export const strangersHeldBytesMax = 128 * 1024 * 1024;
-/** Maximum number of held bytes of a stream without a protocol. The answer of identify can be among them. */
-export const negotiationBytesMax = 24 * 1024;
+/** Maximum input of a stream that carries only short messages. An outbound one may be that of identify. */
+export const smallStreamBytesMax = { inbound: 4_096, outbound: 24 * 1024 } as const;
 /** Maximum number of inbound connections: in total, and of the strangers at one address. */
 export const connectionCountMax = 256;
 export const addressConnectionCountMax = 128;

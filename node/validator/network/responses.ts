@@ -40,7 +40,8 @@ export async function registerAnswers(
 ): Promise<() => void> {
   const served = new Set<Stream>();
   // Strangers have slots of their own, so that they cannot keep a seat waiting.
-  const [ofPreferred, ofStrangers] = [slotsByProtocol(), slotsByProtocol()];
+  const ofPreferred = slotsByProtocol();
+  const ofStrangers = slotsByProtocol();
   const serveOne = async (
     protocol: StreamProtocol,
     stream: Stream,

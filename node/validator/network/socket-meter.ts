@@ -1,11 +1,12 @@
 /** Paces the reading of a socket, and measures the bytes that all layers above it hold for its peer. */
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
-import { negotiationBytesMax } from './limits.ts';
+import { smallStreamBytesMax, streamProtocols } from './limits.ts';
 import type { TimeShare } from './time-share.ts';
 
-/** What it costs to keep a piece of data, apart from its bytes. */
+/** What it costs to keep a piece of data or a stream, apart from their bytes. */
 const pieceOverheadBytes = 256;
+const streamOverheadBytes = 20 * 1024;
 /** A handshake is read in pieces of this size, because libp2p takes microseconds for each byte of it. */
 const handshakePieceBytes = 1_024;
 
@@ -15,14 +16,14 @@ type ByteList = {
   readonly bufs: readonly Uint8Array[];
   readonly subarray: () => Uint8Array;
 };
-type Decoding = { readonly decoder: { readonly buffer: ByteList } };
+type WithDecoder = { readonly decoder: { readonly buffer: ByteList } };
 type TcpConnection = MultiaddrConnection & {
   readonly socket: import('node:net').Socket;
   onData: (chunk: Uint8Array) => void;
 };
 type MuxedStream = Stream & { onData: (data: ByteList | Uint8Array) => void };
-type Muxer = Decoding & {
-  readonly maConn: Decoding & { readonly writeBufferLength: number };
+type Muxer = WithDecoder & {
+  readonly maConn: WithDecoder & { readonly writeBufferLength: number };
   readonly streams: readonly MuxedStream[];
   _newStream: (...args: unknown[]) => MuxedStream;
 };
@@ -86,17 +87,30 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
 }
 
 /**
- * What each stream has delivered. Its reader may still hold all of that, unless it has called
- * {@link setHeldBytes}. So a protocol of a library is bounded without our knowing how it buffers.
+ * What each stream has delivered. Its reader may still hold all of that, unless it has said otherwise.
+ * So a protocol of a library is bounded without our knowing how it buffers.
  */
-const delivered = new WeakMap<object, number>();
+const delivered = new WeakMap<object, { bytes: number; pieces: number }>();
 
 /**
  * Tells the meter how much a stream's reader holds now.
  * @param bytes - Negative for an answer that we have requested, so that it is not held against the peer.
  */
 export function setHeldBytes(stream: object, bytes: number): void {
-  delivered.set(stream, bytes);
+  delivered.set(stream, { bytes, pieces: 0 });
+}
+
+/** Tells the meter that a stream's reader has passed on some bytes, and holds the rest. */
+export function releaseBytes(stream: object, count: number): void {
+  const held = delivered.get(stream);
+  if (held === undefined) return;
+  held.bytes -= count;
+  held.pieces = Math.min(held.pieces, held.bytes);
+}
+
+function heldByReader(stream: object): number {
+  const { bytes = 0, pieces = 0 } = delivered.get(stream) ?? {};
+  return Math.max(0, bytes + pieceOverheadBytes * pieces);
 }
 
 function heldByMuxer({ decoder, maConn: secured, streams }: Muxer): number {
@@ -104,19 +118,29 @@ function heldByMuxer({ decoder, maConn: secured, streams }: Muxer): number {
   for (const { buffer } of [decoder, secured.decoder])
     bytes += buffer.byteLength + pieceOverheadBytes * buffer.bufs.length;
   for (const stream of streams)
-    bytes += stream.writeBufferLength + Math.max(0, delivered.get(stream) ?? 0);
+    bytes += streamOverheadBytes + stream.writeBufferLength + heldByReader(stream);
   return bytes;
 }
 
 function meterStream(stream: MuxedStream): void {
   const deliver = stream.onData.bind(stream);
   stream.onData = (data) => {
-    const bytes = (delivered.get(stream) ?? 0) + data.byteLength + pieceOverheadBytes;
-    delivered.set(stream, bytes);
-    if (stream.protocol === '' && bytes > negotiationBytesMax)
-      stream.abort(new Error('it names no protocol'));
+    const { bytes = 0, pieces = 0 } = delivered.get(stream) ?? {};
+    delivered.set(stream, { bytes: bytes + data.byteLength, pieces: pieces + 1 });
+    if (heldByReader(stream) > smallStreamBytesMax[stream.direction] && isSmall(stream))
+      stream.abort(new Error('it sends more than its protocol needs'));
     else deliver(compact(data as ByteList));
   };
+}
+
+/**
+ * Whether only short messages are expected. Negotiation is slow for each byte, and the handlers of
+ * libraries keep their input for seconds after a stream has closed, where the meter cannot see it.
+ */
+function isSmall({ protocol, direction }: Stream): boolean {
+  if (direction === 'outbound') return protocol === '';
+  const [, family, , , suffix] = protocol.split('/');
+  return family !== 'meshsub' && !streamProtocols.some((name) => name === suffix);
 }
 
 /** Copies data that is a small part of its packets, because it would keep all of them in memory. */

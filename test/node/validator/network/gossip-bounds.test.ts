@@ -31,7 +31,8 @@ const libraryOf = (host: { services: { pubsub: unknown } }) => host.services.pub
 const votes = names.topic('votes');
 
 test('a record keeps few addresses and no invented protocol, and goes when its peer does', async () => {
-  const [node, plain] = [await victim(), await bare()];
+  const node = await victim();
+  const plain = await bare();
   const peer = await attacker(node, async (host) => {
     const { addressManager } = (host as unknown as { components: { addressManager: object } })
       .components;
@@ -51,7 +52,8 @@ test('a record keeps few addresses and no invented protocol, and goes when its p
     );
     return (await read())!;
   };
-  const [ours, theirs] = [await recordIn(node.host), await recordIn(plain)];
+  const ours = await recordIn(node.host);
+  const theirs = await recordIn(plain);
   expect(theirs.addresses.length).toBeGreaterThan(foundAddressCountMax);
   expect(theirs.protocols).toContain('/invented');
   expect(ours.addresses).toHaveLength(foundAddressCountMax);

@@ -10,7 +10,6 @@ import {
   answerCountMax,
   answerCountPerPeerMax,
   connectionCostInStreams,
-  gossipFrameBytesMax,
   handshakeCountMax,
   heldBytesMax,
   peerConnectionCountMax,
@@ -84,36 +83,6 @@ describe('held bytes', () => {
     }
     expect(node.excesses()).toMatchObject([{ peer: peers[1]!.id, isBanned: false }]);
   });
-
-  test('the input that ping queues while its echo is blocked counts', async () => {
-    const node = await victim();
-    const peer = await attacker(node);
-    const stream = await peer.connection.newStream(`/${names.ping}/ping/1.0.0`);
-    stream.pause();
-    stream.send(Buffer.alloc(heldBytesMax));
-    await until('it is gone', () => !peer.isConnected());
-    expect(node.excesses()).toEqual(banFor(peer.id, 'bytes'));
-  });
-
-  test('unfinished frames on replaced gossip streams count, but finished frames do not', async () => {
-    const node = await victim();
-    const peer = await attacker(node);
-    const count = heldBytesMax / gossipFrameBytesMax + 1;
-    const frame = Buffer.concat([
-      Uint8Array.of(0x80, 0x80, 0x80, 1),
-      Buffer.alloc(gossipFrameBytesMax, 0xff),
-    ]);
-    const send = async (version: string, bytes: Uint8Array): Promise<void> => {
-      const stream = await peer.connection.newStream(`/meshsub/${version}`);
-      stream.send(bytes);
-      await until('it is sent', () => stream.writeBufferLength === 0);
-    };
-    for (let at = 0; at < count; at++) await send('1.2.0', frame);
-    expect(node.excesses()).toEqual([]);
-    for (let at = 0; at < count; at++) await send('1.1.0', frame.subarray(0, -1)).catch(() => {});
-    await until('it is gone', () => !peer.isConnected());
-    expect(node.excesses()).toEqual(banFor(peer.id, 'bytes'));
-  });
 });
 
 describe('messages', () => {
@@ -147,7 +116,8 @@ describe('messages', () => {
   test('as much valid gossip does not, even if the stranger only repeats it', async () => {
     let heard = 0;
     const node = await victim({ heard: () => void heard++ });
-    const [first, second] = [await attacker(node), await attacker(node)];
+    const first = await attacker(node);
+    const second = await attacker(node);
     burn(second, 5_000);
     for (const start of [0, 4_000]) {
       first.sendFrame(gossip('votes', 4_000, start));
@@ -225,7 +195,8 @@ describe('streams and connections', () => {
   });
 
   test('strangers that take all answer slots keep a stranger waiting, but not a seat', async () => {
-    const [asked, never] = [[] as string[], Promise.withResolvers<Uint8Array>()];
+    const asked: string[] = [];
+    const never = Promise.withResolvers<Uint8Array>();
     onTestFinished(() => never.resolve(new Uint8Array()));
     const node = await victim({
       answer: (_protocol, body, from) => {
@@ -243,7 +214,8 @@ describe('streams and connections', () => {
       for (let at = 0; at < answerCountPerPeerMax; at++) await ask(peer, new Uint8Array());
     }
     await until('all slots are taken', () => asked.length === answerCountMax);
-    const [stranger, seat] = [await attacker(node), await attacker(node)];
+    const stranger = await attacker(node);
+    const seat = await attacker(node);
     seat.proveSeat();
     await ask(stranger, utf8('a'));
     await (await ask(seat, utf8('b'))).read();

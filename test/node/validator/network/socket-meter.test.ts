@@ -1,9 +1,13 @@
 // Goal: the meter sees the bytes that each layer of libp2p holds, and nothing holds more than it sees.
 // Method: a hostile peer on loopback fills one layer at a time. These tests fail if an update of libp2p
 // renames a private member that the meter reads.
+import { once } from 'node:events';
 import type { Stream } from '@libp2p/interface';
 import { expect, test } from 'vitest';
-import { negotiationBytesMax } from '../../../../node/validator/network/limits.ts';
+import {
+  gossipFrameBytesMax,
+  smallStreamBytesMax,
+} from '../../../../node/validator/network/limits.ts';
 import { createAsker, responseFrame } from '../../../../node/validator/network/requests.ts';
 import { until } from '../../../support/until.ts';
 import { attacker, layersOf, mebibyte, type Victim, victim, yamuxHeader } from './budget-rig.ts';
@@ -14,14 +18,15 @@ function held({ budgets }: Victim): number {
   return budgets.usage().heldBytes;
 }
 /** More than a quiet connection holds. */
-const slackBytes = 20_000;
+const slackBytes = 200_000;
 
 test('an unfinished Noise packet counts', async () => {
   const node = await victim();
   const peer = await attacker(node);
-  expect(held(node)).toBeLessThan(slackBytes);
+  await until('identify has ended', () => node.host.getConnections()[0]!.streams.length === 2);
+  const before = held(node);
   peer.socket.write(Buffer.concat([Uint8Array.of(0xff, 0xff), Buffer.alloc(60_000)]));
-  await until('it counts', () => held(node) >= 60_000);
+  await until('it counts', () => held(node) >= before + 60_000);
 });
 
 test('unsent bytes count in the socket, in the layers above it, and in a stream', async () => {
@@ -43,20 +48,20 @@ test('unsent bytes count in the socket, in the layers above it, and in a stream'
 test('a byte that arrives alone counts as a piece, and does not keep its packet in memory', async () => {
   const node = await victim();
   const pieces: Uint8Array[] = [];
-  await node.host.handle('/keep', (stream: Stream) =>
-    stream.addEventListener('message', ({ data }) => void pieces.push(data.subarray())),
-  );
+  const keep = (stream: Stream): void =>
+    stream.addEventListener('message', ({ data }) => void pieces.push(data.subarray()));
+  await node.host.handle(names.protocol('blob'), keep, { force: true });
   const peer = await attacker(node);
-  const { id } = await peer.connection.newStream('/keep');
+  const { id } = await peer.connection.newStream(names.protocol('blob'));
   const frames = [yamuxHeader(0, 0, Number(id), 1), Uint8Array.of(7)];
-  const padding = [yamuxHeader(0, 0, 2 ** 31, 10_000), Buffer.alloc(10_000)];
-  for (let count = 0; count < 400; count++)
+  const padding = [yamuxHeader(0, 0, 2 ** 31, 2_000), Buffer.alloc(2_000)];
+  for (let count = 0; count < 1_000; count++)
     peer.secured.send(Buffer.concat([...frames, ...padding]));
   await until(
     'all have arrived',
-    () => pieces.reduce((sum, { length }) => sum + length, 0) === 400,
+    () => pieces.reduce((sum, { length }) => sum + length, 0) === 1_000,
   );
-  expect(held(node)).toBeGreaterThan(400 * 200);
+  expect(held(node)).toBeGreaterThan(1_000 * 256);
   expect(pieces.reduce((sum, { buffer }) => sum + buffer.byteLength, 0)).toBeLessThan(100_000);
 });
 
@@ -93,8 +98,46 @@ test('a stream that never names its protocol is reset at the limit', async () =>
   const open = (id: number, bytes: number) =>
     peer.secured.send(Buffer.concat([yamuxHeader(0, 1, id, bytes), Buffer.alloc(bytes, 0xff)]));
   const ids = () => node.host.getConnections()[0]!.streams.map(({ id }) => id);
-  open(1_001, negotiationBytesMax);
+  open(1_001, smallStreamBytesMax.inbound);
   open(1_003, 10);
   await until('the second is open', () => ids().includes('1003'));
   expect(ids()).not.toContain('1001');
+});
+
+test('open streams count, even without data', async () => {
+  const node = await victim();
+  const peer = await attacker(node);
+  for (let at = 0; at < 100; at++) peer.secured.send(yamuxHeader(1, 1, 1_001 + 2 * at, 0));
+  await until('they count', () => held(node) > 2_000_000);
+});
+
+test('ping echoes a short message, and is reset instead of queuing a long one', async () => {
+  const peer = await attacker(await victim());
+  const stream = await peer.connection.newStream(`/${names.ping}/ping/1.0.0`);
+  stream.send(new Uint8Array(32));
+  await once(stream, 'message');
+  stream.pause();
+  stream.send(new Uint8Array(smallStreamBytesMax.inbound));
+  await until('it is reset', () => stream.status === 'reset');
+});
+
+test('an unfinished gossip frame counts, also on a replaced stream, and only two streams are read', async () => {
+  const node = await victim();
+  const peer = await attacker(node);
+  const whole = Buffer.concat([
+    Uint8Array.of(0x80, 0x80, 0x80, 1),
+    Buffer.alloc(gossipFrameBytesMax, 0xff),
+  ]);
+  const open = () => peer.connection.newStream('/meshsub/1.1.0');
+  for (const count of [1, 2]) {
+    const stream = await open();
+    for (const bytes of [whole, whole.subarray(0, -1)]) stream.send(bytes);
+    await until('it is sent', () => stream.writeBufferLength === 0);
+    // The answer to this follows all earlier data.
+    await (await peer.connection.newStream(names.protocol('sync'))).close();
+    expect(held(node)).toBeGreaterThan(count * gossipFrameBytesMax);
+    expect(held(node)).toBeLessThan(count * gossipFrameBytesMax + mebibyte);
+  }
+  const third = await open().catch(() => null);
+  await until('the third is reset', () => third?.status !== 'open');
 });
