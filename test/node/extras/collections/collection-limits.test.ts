@@ -17,7 +17,8 @@ import { link, testFolder, testPeer } from '../../../support/network/collection-
 
 test('a peer on the same store does not count as a copy', async () => {
   const store = memoryStore();
-  const [peer, server] = [testPeer({ store }), testPeer({ store })];
+  const peer = testPeer({ store });
+  const server = testPeer({ store });
   const here = peer.collection('c', latest);
   await here.put('k', 1);
   server.collection('c', latest);
@@ -67,7 +68,8 @@ test('a reply that is dropped for a slow reader is not encoded', () => {
 test('calls that wait for a stuck lock on the folder time out together', async () => {
   const folder = testFolder();
   const stuck = folderStore(folder);
-  const [taken, freed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const taken = Promise.withResolvers<void>();
+  const freed = Promise.withResolvers<void>();
   void stuck.exclusive(() => {
     taken.resolve();
     return freed.promise;

@@ -77,6 +77,7 @@ beforeAll(async () => {
     software: 'anwansi test',
     peers: () => [],
     measures: [{ name: 'anwansi_disk_free_bytes', help: 'Free.', read: () => 5 }],
+    exceeded: () => ({ bytes: 2 }),
     process: true,
   });
   const lent = { node, executor: network.executor, scratch: network.scratch };
@@ -391,6 +392,7 @@ test('metrics count requests, jobs and receipts without exposing job ids', async
   expect(value('anwansi_events_clients')).toBe(0);
   expect(value('anwansi_receipts_issued_total')).toBe(1);
   expect(value('anwansi_disk_free_bytes')).toBe(5);
+  expect(value('anwansi_peer_budget_exceeded_total{limit="bytes"}')).toBe(2);
   expect(value('anwansi_api_requests_total{route="/v1/jobs",method="POST",code="422"}')).toBe(1);
   expect(value('process_open_fds')).toBeGreaterThan(0);
   expect(text).not.toContain(id);

@@ -74,6 +74,19 @@ test('a repeated event is logged once per interval, with the number of suppresse
   expect(often('flood 1999')).toBeNull();
 });
 
+test('every ban for a budget gets a line, and other closed connections share one', () => {
+  const { log, read } = recording();
+  const tell = networkLines(log);
+  for (const isBanned of [true, false])
+    for (const peer of ['p', 'q'])
+      tell({ kind: 'over-budget', peer, address: '192.0.2.1', limit: 'bytes', isBanned });
+  expect(read()).toMatchObject([
+    { level: 'warn', msg: 'peer temporarily banned', peer: 'p', limit: 'bytes' },
+    { msg: 'peer temporarily banned', peer: 'q', address: '192.0.2.1' },
+    { msg: 'connection closed to stay within limits', peer: 'p' },
+  ]);
+});
+
 test('network events are logged by severity, and repeats are suppressed', () => {
   const { log, read } = recording();
   const tell = networkLines(log);

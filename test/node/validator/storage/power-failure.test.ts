@@ -52,7 +52,8 @@ function watchWrites(written: (sync: boolean) => void): void {
 
 /** Writes non-durable batches until there is a new log. Returns the folder after a power failure. */
 async function failAfterNewLog(write: (store: Store, at: number) => Promise<unknown>) {
-  const [directory, image] = [join(scratch(), 'store'), join(scratch(), 'store')];
+  const directory = join(scratch(), 'store');
+  const image = join(scratch(), 'store');
   const store = await openLevelStore({ directory, network });
   mkdirSync(image);
   const [oldLog] = logsIn(directory) as [string];
