@@ -1,6 +1,7 @@
 /** Paces the reading of a socket, and measures the bytes that all layers above it hold for its peer. */
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
+import { repairByteLists } from './byte-lists.ts';
 import { smallStreamBytesMax, streamProtocols } from './limits.ts';
 import type { TimeShare } from './time-share.ts';
 
@@ -19,6 +20,7 @@ type ByteList = {
 type WithDecoder = { readonly decoder: { readonly buffer: ByteList } };
 type TcpConnection = MultiaddrConnection & {
   readonly socket: import('node:net').Socket;
+  readonly readBuffer: ByteList;
   onData: (chunk: Uint8Array) => void;
 };
 type MuxedStream = Stream & { onData: (data: ByteList | Uint8Array) => void };
@@ -47,6 +49,7 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
   const unread: Uint8Array[] = [];
   let muxer: Muxer | null = null;
   let handshakeBytes = 0;
+  repairByteLists(tcp.readBuffer);
 
   const read = (): void => {
     const chunk = unread.shift()!;
