@@ -2,6 +2,7 @@
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
 import { repairByteLists } from './byte-lists.ts';
+import { type FramePortions, framePortions, type PortionedMuxer } from './frame-portions.ts';
 import { smallStreamBytesMax, streamProtocols } from './limits.ts';
 import type { TimeShare } from './time-share.ts';
 
@@ -48,23 +49,33 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
   const deliver = tcp.onData.bind(tcp);
   const unread: Uint8Array[] = [];
   let muxer: Muxer | null = null;
+  let portions: FramePortions | null = null;
   let handshakeBytes = 0;
   repairByteLists(tcp.readBuffer);
 
-  const read = (): void => {
-    const chunk = unread.shift()!;
-    if (raw.status !== 'open' && raw.status !== 'closing') return;
+  const hasMore = (): boolean => unread.length > 0 || portions?.hasMore() === true;
+  const readChunk = (chunk: Uint8Array): void => {
     const length = muxer === null ? Math.min(chunk.length, handshakePieceBytes) : chunk.length;
     if (length < chunk.length) unread.unshift(chunk.subarray(length));
     if (muxer === null) handshakeBytes += length + pieceOverheadBytes;
-    deliver(chunk.subarray(0, length));
+    if (portions === null) deliver(chunk.subarray(0, length));
+    else portions.limit(() => deliver(chunk));
+  };
+  const read = (): void => {
+    if (raw.status !== 'open' && raw.status !== 'closing') return;
+    try {
+      if (portions?.hasMore()) portions.next();
+      else if (unread.length > 0) readChunk(unread.shift()!);
+    } catch (cause) {
+      raw.abort(cause as Error);
+    }
     hooks.afterRead();
-    if (unread.length > 0) hooks.share().schedule(read);
+    if (hasMore()) hooks.share().schedule(read);
     else tcp.socket.resume();
   };
   tcp.onData = (chunk) => {
     if (unread.push(chunk) === 1) hooks.share().schedule(read);
-    if (unread.length === 0) return;
+    if (!hasMore()) return;
     // TCP then slows the sender down, and nothing is lost.
     mark('W112');
     tcp.socket.pause();
@@ -73,10 +84,13 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
   return {
     heldBytes: () => {
       const unsent = tcp.socket.writableLength + raw.writeBufferLength;
-      return unsent + (muxer === null ? handshakeBytes : heldByMuxer(muxer));
+      return (
+        unsent + (muxer === null ? handshakeBytes : heldByMuxer(muxer) + portions!.heldBytes())
+      );
     },
     follow: (connection) => {
       muxer = (connection as unknown as { readonly muxer: Muxer }).muxer;
+      portions = framePortions(muxer as unknown as PortionedMuxer);
       const create = muxer._newStream.bind(muxer);
       muxer.streams.forEach(meterStream);
       muxer._newStream = (...args) => {
