@@ -12,8 +12,10 @@ import {
 import type { PeerId } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
 import { reject, type Verdict } from '../../../protocol/errors.ts';
+import { recent } from '../../../protocol/lru.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 import type { NetworkHandlers, Topic } from '../../base/interfaces.ts';
+import { tokenBucket } from '../../base/token-bucket.ts';
 import { NetworkError } from './error.ts';
 import { boundGossip, type GossipStores } from './gossip-bounds.ts';
 import { gossipDirectly } from './gossip-direct.ts';
@@ -28,6 +30,7 @@ import {
   repeatCountMax,
   repeatHoldMs,
   repeatMs,
+  replayRate,
   seenMs,
   tickBytes,
   topics,
@@ -177,7 +180,7 @@ export function startGossip(
   handlers: Pick<NetworkHandlers, 'judge' | 'heard' | 'received'>,
   log: NetworkLog,
   ruined: (peer: string) => void,
-  budgets: Pick<PeerBudgets, 'spend' | 'accepted'>,
+  budgets: Pick<PeerBudgets, 'spend' | 'accepted' | 'isPreferred'>,
 ): Gossip {
   // Passes the payload from the validator to the listener below, so that it is copied and validated
   // once.
@@ -193,9 +196,11 @@ export function startGossip(
     const sentMs = sentAt(detail.msg.data);
     const from = detail.propagationSource.toString();
     budgets.accepted();
+    countReplay(detail.msg.topic, payload, from);
     queueMicrotask(() => handlers.heard(topic, payload, from, sentMs));
   };
   repairGossip(inside);
+  const countReplay = limitReplays(inside, budgets.isPreferred);
   pubsub.addEventListener('gossipsub:message', listen);
   for (const topic of topics) {
     pubsub.topicValidators.set(names.topic(topic), (peer: PeerId, message: Message) => {
@@ -281,6 +286,32 @@ function directFrames(
   return (peer, data) =>
     inside.topics.get(topic)?.has(peer) === true &&
     inside.sendRpc(peer, { subscriptions: [], messages: [{ topic, data }] });
+}
+
+/**
+ * A recorded message stays valid, and its relayed copies use the time of the seats' shares.
+ * @returns A function to call for each accepted message.
+ * @see spec/protocol/network.md W8
+ */
+function limitReplays(
+  inside: GossipInternals,
+  isPreferred: PeerBudgets['isPreferred'],
+): (topic: string, payload: Uint8Array, from: string) => void {
+  const known = recent<true>(repeatCountMax);
+  const allowance = tokenBucket(replayRate);
+  const handle = inside.handleReceivedMessage.bind(inside);
+  // The library must not see a dropped message, or it would take a seat's copy for a duplicate.
+  inside.handleReceivedMessage = async (from, message) => {
+    const { topic, data = new Uint8Array(0) } = message;
+    const isLimited = allowance.left() < 1 && !isPreferred(from.toString());
+    if (!isLimited || !known.get(messageKey(topic, data.subarray(tickBytes))))
+      await handle(from, message);
+  };
+  return (topic, payload, from) => {
+    const key = messageKey(topic, payload);
+    if (known.get(key) && !isPreferred(from)) allowance.spend(1);
+    known.set(key, true);
+  };
 }
 
 /** Converts our verdicts to those of the library. */

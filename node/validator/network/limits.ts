@@ -18,6 +18,8 @@ export const repeatMs = 1_000;
 export const repeatHoldMs = 500;
 /** Maximum number of relayed payloads that are remembered; the oldest are dropped first. */
 export const repeatCountMax = 65_536;
+/** The rate at which all strangers together can repeat payloads that a node has already accepted. */
+export const replayRate = { perSecond: 32, burst: 1_024 } as const;
 /** Milliseconds for which a message id is remembered. */
 export const seenMs = 30_000;
 /** Maximum number of remembered message ids, and of remembered scores of peers that have left. */
