@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { lpStream } from '@libp2p/utils';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { wrapMessage } from '../../../../node/validator/network/gossip.ts';
+import { unwrapMessage, wrapMessage } from '../../../../node/validator/network/gossip.ts';
 import {
   answerCountMax,
   answerCountPerPeerMax,
@@ -14,6 +14,8 @@ import {
   heldBytesMax,
   peerConnectionCountMax,
   peerRates,
+  repeatMs,
+  replayRate,
   strangersHeldBytesMax,
 } from '../../../../node/validator/network/limits.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
@@ -127,6 +129,29 @@ describe('messages', () => {
     second.sendFrame(gossip('votes', 1, 8_000));
     await until('the last is heard', () => heard === 8_001);
     expect(node.excesses()).toEqual([]);
+  });
+
+  test('strangers can replay only so many accepted messages, which hides no copy of a seat', async () => {
+    const heard: string[] = [];
+    const node = await victim({ heard: (_topic, _bytes, from) => void heard.push(from) });
+    const stranger = await attacker(node);
+    const seat = await attacker(node);
+    seat.proveSeat();
+    const count = replayRate.burst + 100;
+    const { messages } = gossip('votes', count);
+    const replays = messages.map((one) => ({
+      ...one,
+      data: wrapMessage(repeatMs, unwrapMessage(one.data)!),
+    }));
+    stranger.sendFrame({ messages });
+    await until('all are heard', () => heard.length === count);
+    vi.advanceTimersByTime(repeatMs);
+    // The last message is new, so it shows that the replays before it have been handled.
+    stranger.sendFrame({ messages: [...replays, ...gossip('jobs', 1).messages] });
+    await until('the allowance is used', () => heard.length > count + replayRate.burst);
+    seat.sendFrame({ messages: replays });
+    await until('the rest is heard', () => heard.length === 2 * count + 1);
+    expect(heard.filter((from) => from === seat.id)).toHaveLength(100);
   });
 
   test('a seat that exceeds its rate is paused, and loses no message', async () => {

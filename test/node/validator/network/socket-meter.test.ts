@@ -1,6 +1,7 @@
 // Goal: the meter sees the bytes that each layer of libp2p holds, and nothing holds more than it sees.
 // Method: a hostile peer on loopback fills one layer at a time. These tests fail if an update of libp2p
 // renames a private member that the meter reads.
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Stream } from '@libp2p/interface';
 import { expect, test } from 'vitest';
@@ -140,4 +141,23 @@ test('an unfinished gossip frame counts, also on a replaced stream, and only two
   }
   const third = await open().catch(() => null);
   await until('the third is reset', () => third?.status !== 'open');
+});
+
+test('a long frame reaches its reader in portions, whole and in order, and then ends the stream', async () => {
+  const node = await victim();
+  const read = Promise.withResolvers<Uint8Array[]>();
+  const readAll = async (stream: Stream): Promise<void> => {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of stream) pieces.push(piece.subarray());
+    read.resolve(pieces);
+  };
+  await node.host.handle(names.protocol('blob'), readAll, { force: true });
+  const peer = await attacker(node);
+  const { id } = await peer.connection.newStream(names.protocol('blob'));
+  const bytes = randomBytes(100_000);
+  const end = yamuxHeader(1, 4, Number(id), 0);
+  peer.secured.send(Buffer.concat([yamuxHeader(0, 0, Number(id), bytes.length), bytes, end]));
+  const pieces = await read.promise;
+  expect(Buffer.concat(pieces).equals(bytes)).toBe(true);
+  expect(Math.max(...pieces.map(({ length }) => length))).toBe(16 * 1024);
 });
