@@ -20,6 +20,7 @@ jobs:
           - model
           - large
           - internet
+          - hostile
           - windows
           - tpch
           - tpcds

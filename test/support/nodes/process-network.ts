@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { operatorPaths } from '../../../node/base/paths.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
@@ -77,6 +78,12 @@ export type FleetSetup = {
   readonly readyMsMax?: number;
   /** The seats to start. Default: all. */
   readonly started?: readonly number[];
+  /** The API token that the clients send. */
+  readonly token?: string;
+  /** Options for Node in every process. */
+  readonly nodeOptions?: readonly string[];
+  /** Gets every line of every log, whereas `log` keeps only the end. */
+  readonly onLog?: (seat: number, line: string) => void;
 };
 
 /** Creates the files for a network with `seats` seats, and starts its processes. */
@@ -87,6 +94,9 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
     rules = defaultRules,
     epochMs,
     readyMsMax = 60_000,
+    token,
+    nodeOptions = [],
+    onLog,
   } = options;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
@@ -120,15 +130,20 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
     const { directory } = machines[seat]!;
     const first = ['node', 'start', '--validator', '--genesis', layout.genesisFile];
     const words = given ?? added.get(seat) ?? first;
-    const child = spawn(process.execPath, [script, ...words, '--data-dir', directory], {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    });
+    const child = spawn(
+      process.execPath,
+      [...nodeOptions, script, ...words, '--data-dir', directory],
+      {
+        cwd: root,
+        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      },
+    );
     children.set(seat, child);
     const keep = (text: string): void => {
       logs[seat] = (logs[seat]! + text).slice(-200_000);
     };
     child.stderr!.setEncoding('utf8').on('data', keep);
+    if (onLog) createInterface(child.stderr!).on('line', (line) => onLog(seat, line));
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`seat ${seat} is not ready:\n${logs[seat]}`)),
@@ -155,7 +170,7 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
     return gone;
   };
   const client = (seat: number): Client =>
-    createClient({ url: `http://127.0.0.1:${machines[seat]!.ports.api}` });
+    createClient({ url: `http://127.0.0.1:${machines[seat]!.ports.api}`, ...(token && { token }) });
   const add: Fleet['add'] = async (init, words) => {
     const seat = machines.length;
     const directory = join(root, `added-${seat}`);
