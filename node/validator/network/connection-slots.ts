@@ -50,7 +50,8 @@ export function surplusSocket<S extends SocketSlot>(
     return undefined;
   mark('W116');
   // Old connections stay, and a new one gets the time to prove a seat.
-  return crowd.findLast(({ openedMs }) => nowMs - openedMs > watchGraceMs) ?? crowd[0] ?? added;
+  const newer = crowd.slice(crowd.length >> 1);
+  return newer.findLast(({ openedMs }) => nowMs - openedMs > watchGraceMs) ?? newer[0] ?? added;
 }
 
 function ofFullestAddress<S extends SocketSlot>(sockets: readonly S[]): readonly S[] {

@@ -4,17 +4,20 @@ import { banCountMax, banMs } from './limits.ts';
 export type BanList = {
   readonly has: (peer: string) => boolean;
   readonly add: (peer: string) => void;
+  readonly isEmpty: () => boolean;
 };
 
 export function banList(): BanList {
   const until = new Map<string, number>();
+  let lastEndMs = 0;
   const has = (peer: string): boolean => (until.get(peer) ?? 0) > performance.now();
   const add = (peer: string): void => {
     for (const [other, end] of until) {
       if (end > performance.now() && until.size < banCountMax) break;
       until.delete(other);
     }
-    until.set(peer, performance.now() + banMs);
+    lastEndMs = performance.now() + banMs;
+    until.set(peer, lastEndMs);
   };
-  return { has, add };
+  return { has, add, isEmpty: () => lastEndMs <= performance.now() };
 }

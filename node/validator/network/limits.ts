@@ -90,6 +90,8 @@ export const timeRates = {
   strangers: { perSecond: 400, burst: 1_000 },
   knownHandshakes: { perSecond: 250, burst: 1_000 },
 } as const;
+/** While any peer is banned, the node is under attack, and the two common shares are divided by this. */
+export const attackCostFactor = 4;
 /** The burst of messages allows for a full gossip queue, which arrives at once after a pause. */
 export const peerRates = {
   messages: { perSecond: 5_000, burst: 100_000 },

@@ -22,6 +22,7 @@ import { type TokenBucket, tokenBucket } from '../../base/token-bucket.ts';
 import { type SocketSlot, surplusSocket } from './connection-slots.ts';
 import type { BanList } from './expiring-peer-list.ts';
 import {
+  attackCostFactor,
   type BudgetLimit,
   banCountMax,
   connectionCostInStreams,
@@ -43,6 +44,8 @@ export type PeerBudgets = {
   readonly opened: (connection: Connection) => void;
   /** Counts messages of a peer. Returns false if they must be dropped, because it is banned. */
   readonly spend: (peer: string, count: number) => boolean;
+  /** Charges a stranger for work that goes on after its read, and so was not measured. */
+  readonly chargeStranger: (peer: string, ms: number) => void;
   /** Counts a message that this node has accepted. Every peer may send one more copy of it for free. */
   readonly accepted: () => void;
   readonly isPreferred: (peer: string) => boolean;
@@ -76,8 +79,9 @@ export function peerBudgets(
   const sockets = new Map<MultiaddrConnection, PeerSocket>();
   const accounts = recent<PeerAccount>(banCountMax);
   const shares = recent<TimeShare>(banCountMax);
-  const strangersShare = timeShare(timeRates.strangers);
-  const knownHandshakesShare = timeShare(timeRates.knownHandshakes);
+  const costFactor = (): number => (bans.isEmpty() ? 1 : attackCostFactor);
+  const strangersShare = timeShare(timeRates.strangers, costFactor);
+  const knownHandshakesShare = timeShare(timeRates.knownHandshakes, costFactor);
   const exceeded = { bytes: 0, messages: 0, streams: 0, connections: 0 };
   let acceptedCount = 0;
   let heldBytes = 0;
@@ -189,6 +193,9 @@ export function peerBudgets(
       sockets.get(maConn)?.meter.follow(connection);
     },
     spend: (peer, count) => spend(peer, 'messages', count),
+    chargeStranger: (peer, ms) => {
+      if (!isPreferred(peer)) strangersShare.charge(ms);
+    },
     accepted: () => {
       acceptedCount += 1;
     },

@@ -29,6 +29,9 @@ import { answered, compressed, type Frames, framesOf, refused, responseFrame } f
 import { watchSilence } from './silence.ts';
 import { setHeldBytes } from './socket-meter.ts';
 
+/** A longer answer has waited for the disk, which is not the peer's doing. */
+const syncChargeMsMax = 50;
+
 type AnswerRequest = NetworkHandlers['answer'];
 
 /** Registers a network's request handlers on a host before it starts. Returns a function to stop them. */
@@ -36,7 +39,7 @@ export async function registerAnswers(
   host: Libp2p,
   names: NetworkNames,
   answer: AnswerRequest,
-  budgets: Pick<PeerBudgets, 'spend' | 'isPreferred'>,
+  budgets: Pick<PeerBudgets, 'spend' | 'chargeStranger' | 'isPreferred'>,
 ): Promise<() => void> {
   const served = new Set<Stream>();
   // Strangers have slots of their own, so that they cannot keep a seat waiting.
@@ -58,7 +61,14 @@ export async function registerAnswers(
           return (budgets.isPreferred(peer) ? ofPreferred : ofStrangers)(protocol);
         },
         line: lineOf(connection),
-        answer: (body, sent) => answer(protocol, body, peer, sent),
+        answer: (body, sent) => {
+          const startMs = performance.now();
+          return answer(protocol, body, peer, sent).finally(() => {
+            // Reading blocks is all work, while other answers may mostly wait.
+            if (protocol === 'sync')
+              budgets.chargeStranger(peer, Math.min(performance.now() - startMs, syncChargeMsMax));
+          });
+        },
       });
     } catch (cause) {
       stream.abort(cause as Error);

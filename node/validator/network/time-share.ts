@@ -18,9 +18,11 @@ export type TimeShare = {
  * A read is charged for all that happens until the microtask queue is empty, which includes decrypting,
  * decoding and validating. Among waiting sockets, the one that has had the least time goes first.
  * @param rate - In milliseconds.
+ * @param costFactor - The multiple at which time is charged now.
  */
-export function timeShare(rate: Rate): TimeShare {
+export function timeShare(rate: Rate, costFactor: () => number = () => 1): TimeShare {
   const credit = tokenBucket(rate);
+  const charge = (ms: number): void => credit.spend(ms * costFactor());
   const waiting = new Set<SocketRead>();
   const servedMs = new WeakMap<SocketRead, number>();
   // What a socket would have had if it had always waited. Being new or idle earns no credit beyond it.
@@ -44,7 +46,7 @@ export function timeShare(rate: Rate): TimeShare {
     const startMs = performance.now();
     const settle = (): void => {
       const ms = performance.now() - startMs;
-      credit.spend(ms);
+      charge(ms);
       servedMs.set(read, servedMs.get(read)! + ms);
       fairMs += ms / count;
       serve(turnMs + ms);
@@ -59,6 +61,6 @@ export function timeShare(rate: Rate): TimeShare {
       waiting.add(read);
       if (!isServing) serve();
     },
-    charge: credit.spend,
+    charge,
   };
 }

@@ -87,6 +87,15 @@ test('at a full address, a newcomer displaces the newest stranger that has had t
   expect(all).toContain(add({}));
 });
 
+test('a burst of new connections does not displace an old one at the same address', () => {
+  const { all, add, addMany, wait } = slots();
+  const old = add({});
+  wait(watchGraceMs + 1);
+  addMany(2 * addressConnectionCountMax);
+  expect(all).toContain(old);
+  expect(all).toHaveLength(addressConnectionCountMax);
+});
+
 test('a connection is refused only if all others are preferred', () => {
   const { all, add, addMany } = slots();
   const seats = addMany(connectionCountMax, { isPreferred: true });

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { lpStream } from '@libp2p/utils';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { immediate } from '../../../../node/base/async.ts';
 import { unwrapMessage, wrapMessage } from '../../../../node/validator/network/gossip.ts';
 import {
   answerCountMax,
@@ -173,6 +174,34 @@ describe('messages', () => {
     expect(node.excesses()).toEqual([]);
   });
 });
+
+test.each([false, true])(
+  'slow answers on sync use up the time of strangers sooner after a ban (%s)',
+  async (hasBan) => {
+    const node = await victim({
+      answer: async (_protocol, body) => {
+        await immediate();
+        vi.advanceTimersByTime(50);
+        return body;
+      },
+    });
+    const peer = await attacker(node);
+    const { socket } = layersOf(node.host.getConnections()[0]!);
+    if (hasBan) node.bans.add('somebody else');
+    const frames = lpStream(await peer.connection.newStream(names.protocol('sync')));
+    let answers = 0;
+    const askAll = async (): Promise<void> => {
+      for (; answers < 100; answers++) {
+        await frames.write(utf8('a'));
+        await frames.read();
+      }
+    };
+    askAll().catch(() => {});
+    await until('it is paused', () => socket.isPaused());
+    // Each answer costs 50 ms, or 200 ms after a ban, and 20 ms come back meanwhile.
+    expect(Math.abs(answers - (hasBan ? 6 : 33))).toBeLessThanOrEqual(1);
+  },
+);
 
 describe('streams and connections', () => {
   test('a stranger is banned for opening too many streams', async () => {
