@@ -80,3 +80,23 @@ export function gossipDirectly(
   };
   return review;
 }
+
+/**
+ * Strangers can fill the mesh, and a vote would then reach the other seats only a heartbeat later. So a
+ * node with few preferred peers sends its own messages to all of them.
+ * @see spec/protocol/network.md W35
+ */
+export function publishToPreferred(
+  inside: GossipInternals,
+  mayHear: (peer: string) => boolean,
+  isPreferred: (peer: string) => boolean,
+): void {
+  const select = inside.selectPeersToPublish.bind(inside);
+  inside.selectPeersToPublish = (topic, ...more) => {
+    const selected = select(topic, ...more);
+    const preferred = [...(inside.topics.get(topic) ?? [])].filter(isPreferred);
+    if (preferred.length <= directPeerCountMax)
+      for (const peer of preferred.filter(mayHear)) selected.tosend.add(peer);
+    return selected;
+  };
+}

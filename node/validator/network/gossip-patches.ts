@@ -56,6 +56,7 @@ export type GossipInternals = Omit<GossipSub, 'score' | 'publish'> & {
   /** The peers that subscribe to each topic. */
   readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
   selectPeersToForward: (topic: string, source?: string, excluded?: Set<string>) => Set<string>;
+  selectPeersToPublish: (topic: string, ...more: unknown[]) => { readonly tosend: Set<string> };
   emitGossip: (candidates: Map<string, Set<string>>) => void;
   sendRpc: (peer: string, frame: Frame) => boolean;
   handleReceivedMessage: (from: PeerId, message: RawMessage) => Promise<void>;

@@ -18,7 +18,7 @@ import type { NetworkHandlers, Topic } from '../../base/interfaces.ts';
 import { tokenBucket } from '../../base/token-bucket.ts';
 import { NetworkError } from './error.ts';
 import { boundGossip, type GossipStores } from './gossip-bounds.ts';
-import { gossipDirectly } from './gossip-direct.ts';
+import { gossipDirectly, publishToPreferred } from './gossip-direct.ts';
 import { type GossipInternals, repairGossip } from './gossip-patches.ts';
 import {
   controlCountMax,
@@ -215,6 +215,7 @@ export function startGossip(
   }
   const mayHear = (peer: string) => inside.getScore(peer) >= scoreThresholds.publishThreshold;
   const reviewPeers = gossipDirectly(inside, listTopic(names), mayHear);
+  publishToPreferred(inside, mayHear, budgets.isPreferred);
   const publish = (topic: Topic, payload: Uint8Array): void => {
     if (payload.length > gossipBytesMax || payload.length === 0) {
       mark('W6');

@@ -4,6 +4,7 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
 import type { GossipStores } from '../../../../node/validator/network/gossip-bounds.ts';
+import type { GossipInternals } from '../../../../node/validator/network/gossip-patches.ts';
 import {
   backoffSecondsMax,
   controlCountMax,
@@ -121,4 +122,21 @@ test('a heartbeat forgets the oldest message ids and scores beyond their limits'
     [false, false, false],
     [true, true, true],
   ]);
+});
+
+test('a seat outside the mesh is sent what the node publishes, and a stranger is not', async () => {
+  const node = await victim();
+  const seat = await attacker(node);
+  const stranger = await attacker(node);
+  seat.proveSeat();
+  const inside = node.host.services.pubsub as unknown as GossipInternals;
+  for (const peer of [seat, stranger])
+    peer.sendFrame(control({ prune: [{ topicID: votes, peers: [] }] }));
+  await until('both have left the mesh', () => libraryOf(node.host).backoff.get(votes)?.size === 2);
+  const inMesh = await attacker(node);
+  await until('another is in it', () => inside.getMeshPeers(votes).includes(inMesh.id));
+  // With a mesh of one, the library adds no peers of its own choice.
+  Object.assign(inside.opts, { D: 1 });
+  const published = await inside.publish(votes, new Uint8Array(9), { floodPublish: false });
+  expect(JSON.parse(JSON.stringify(published))).toEqual({ recipients: [inMesh.id, seat.id] });
 });
