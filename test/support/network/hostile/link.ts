@@ -231,8 +231,10 @@ export function multiplex(
   socket.secured.addEventListener('message', ({ data }) => {
     buffer = Buffer.concat([buffer, data.subarray()]);
     while (buffer.length >= headerBytes) {
-      const [type, flags] = [buffer[1], buffer.readUInt16BE(2)];
-      const [id, length] = [buffer.readUInt32BE(4), buffer.readUInt32BE(8)];
+      const type = buffer[1];
+      const flags = buffer.readUInt16BE(2);
+      const id = buffer.readUInt32BE(4);
+      const length = buffer.readUInt32BE(8);
       const end = headerBytes + (type === frameType.data ? length : 0);
       if (buffer.length < end) return;
       const body = buffer.subarray(headerBytes, end);
