@@ -18,6 +18,8 @@ import { bare, names } from './hosts.ts';
 
 type Library = GossipStores & {
   readonly idontwants: Map<string, Map<string, number>>;
+  readonly iasked: Map<string, number>;
+  readonly gossipTracer: { readonly size: number };
   readonly backoff: Map<string, Map<string, number>>;
   readonly seenCache: { put: (id: string) => void; has: (id: string) => boolean };
   readonly score: {
@@ -139,4 +141,16 @@ test('a seat outside the mesh is sent what the node publishes, and a stranger is
   Object.assign(inside.opts, { D: 1 });
   const published = await inside.publish(votes, new Uint8Array(9), { floodPublish: false });
   expect(JSON.parse(JSON.stringify(published))).toEqual({ recipients: [inMesh.id, seat.id] });
+});
+
+test('an offered message is requested, but its delay is not held against the peer', async () => {
+  const node = await victim();
+  const peer = await attacker(node);
+  const library = libraryOf(node.host);
+  const inside = library as unknown as GossipInternals;
+  await until('the node can answer', () => inside.streamsOutbound.has(peer.id));
+  const asked = vi.spyOn(library.iasked, 'set');
+  peer.sendFrame(control({ ihave: [{ topicID: votes, messageIDs: [new Uint8Array(32)] }] }));
+  await until('it is requested', () => asked.mock.calls.length > 0);
+  expect(library.gossipTracer.size).toBe(0);
 });
