@@ -13,8 +13,8 @@ import { unhex } from '../protocol/bytes.ts';
 import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules } from '../protocol/versions.ts';
-import { descendants, packageRoot } from '../test/support/cli/anwansi-process.ts';
+import { descendants } from '../test/support/cli/anwansi-process.ts';
+import { importFrom } from './import-from.ts';
 import { childrenCpu } from './measure.ts';
 
 const seats = [0, 1, 2, 3];
@@ -73,13 +73,11 @@ export async function startValidators(root: string, rules?: number): Promise<Val
   }
 }
 
-/** @param root - A folder in which `npm ci` has run. Another checkout gets the last rules of 4a8ff12. */
+/** @param root - A folder in which `npm ci` has run. */
 export async function startCheckout(root: string): Promise<Checkout> {
-  const {
-    urls,
-    pid: parent,
-    stop,
-  } = await startValidators(root, root === packageRoot ? defaultRules : 3);
+  // Machines need rules 3, which 4a8ff12 knows but does not choose.
+  const { defaultRules = 0 } = await importFrom(root, 'protocol/versions.ts');
+  const { urls, pid: parent, stop } = await startValidators(root, Math.max(3, defaultRules));
   try {
     const entry = await clientEntryOf(root);
     const nodes = urls.map((url) => entry.createClient({ url }));
