@@ -1,5 +1,5 @@
 /** Limits the sockets of a server, so that one address cannot keep all others out. */
-import type { Socket } from 'node:net';
+import { isIPv6, type Socket, SocketAddress } from 'node:net';
 
 export type SocketSlots = {
   /** Returns the socket that was destroyed to make room, which may be the new one. */
@@ -35,8 +35,10 @@ export function socketSlots(countMax: number): SocketSlots {
 }
 
 /** An IPv4 address, or the first 64 bits of an IPv6 address, since one host has all of those. */
-function hostPrefix(address: string): string {
-  if (address.includes('.')) return address;
+export function hostPrefix(text: string): string {
+  if (!isIPv6(text)) return text;
+  const { address } = new SocketAddress({ address: text, family: 'ipv6' });
+  if (address.includes('.')) return address.slice(address.lastIndexOf(':') + 1);
   const zeros = ':0'.repeat(9 - address.split(':').length);
   return address.replace('::', `${zeros}:`).split(':', 4).join(':');
 }

@@ -1,6 +1,7 @@
 /** Knows the preferred peers, which are the seats and the configured peers, and their addresses. */
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { seatCountMax } from '../../../protocol/params.ts';
+import { hostPrefix } from '../../base/socket-slots.ts';
 import { knownPeerCountMax } from './limits.ts';
 
 /** Reviews after which a connected peer that no longer proves a seat becomes a stranger. */
@@ -59,13 +60,6 @@ export function preferredPeers(configured: () => readonly ConfiguredPeer[]): Pre
   };
 }
 
-/** The IPv4 address of a host, or the first 64 bits of its IPv6 address, since one host has all of those. */
 export function addressOf(multiaddr: Multiaddr): string {
-  const { name, value = '' } = multiaddr.getComponents().find(({ name }) => name !== 'ip6zone')!;
-  if (name !== 'ip6') return value;
-  const bytes = Buffer.from(multiaddr.decapsulateCode(tcpCode).bytes.subarray(-16));
-  const isMapped = bytes.toString('hex', 0, 12) === `${'0'.repeat(20)}ffff`;
-  return isMapped ? bytes.subarray(12).join('.') : bytes.toString('hex', 0, 8);
+  return hostPrefix(multiaddr.getComponents().find(({ name }) => name !== 'ip6zone')!.value ?? '');
 }
-
-const tcpCode = 6;

@@ -144,7 +144,7 @@ test('a configured peer and its address are preferred before it has ever connect
 test.each([
   ['/ip4/192.0.2.7/tcp/1', '192.0.2.7'],
   ['/ip6/::ffff:c000:207/tcp/1', '192.0.2.7'],
-  ['/ip6/2001:db8:0:1::5/tcp/1', '20010db800000001'],
-  ['/ip6zone/eth0/ip6/fe80::1/tcp/1', 'fe80000000000000'],
+  ['/ip6/2001:db8:0:1::5/tcp/1', '2001:db8:0:1'],
+  ['/ip6zone/eth0/ip6/fe80::1/tcp/1', 'fe80:0:0:0'],
   ['/dns4/node.example/tcp/1', 'node.example'],
 ])('the address of %s is %s', (text, address) => expect(addressOf(multiaddr(text))).toBe(address));
