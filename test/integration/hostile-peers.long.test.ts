@@ -156,8 +156,8 @@ test.each(['open', 'closed'])('validators withstand hostile peers: %s network', 
   }
   expect.soft(unsent).toEqual([]);
   expect.soft(bans.length).toBeGreaterThan(0);
-  // The strangers' time runs out long before their bytes, messages or streams, which have quick tests.
-  expect.soft(exceeded.connections).toBeGreaterThan(0);
+  for (const [limit, count] of Object.entries(exceeded))
+    expect.soft(count, limit).toBeGreaterThan(0);
 });
 
 function writeReport(name: string, text: string): void {

@@ -18,6 +18,7 @@ import {
 /** The time for getting through to a validator, and the most calls of an attack in one turn. */
 const connectMsMax = 10_000;
 const callCountMax = 400;
+const openingMs = 8_000;
 
 const plan = JSON.parse(process.argv[2]!) as AttackPlan;
 const endMs = performance.now() + plan.durationMs;
@@ -98,4 +99,14 @@ setInterval(() => process.send!(counts), 1_000);
 // The trap keeps its port until the validators, which dial it, have been stopped.
 setTimeout(() => process.exit(), plan.durationMs + 600_000);
 const dealers = new Map(attacks.map(({ group }) => [group, dealer(group)]));
+// Among 16 peers, none gets enough time to reach its own limits. So each excess first has a validator to itself.
+await Promise.all(
+  attacks
+    .filter(({ group, name }) => group === 'excess' && new RegExp(plan.only).test(name))
+    .map((attack, at) => {
+      const peer = hostilePeer(gang, at);
+      peer.target = at % plan.ports.length;
+      return takeTurn(peer, { ...attack, durationMs: openingMs });
+    }),
+);
 await Promise.all(Array.from({ length: hostilePeerCount }, (_, index) => runPeer(index)));
