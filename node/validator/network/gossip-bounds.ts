@@ -22,7 +22,6 @@ type GossipFrame = {
 /** The private members of the library that we use. gossip-bounds.test.ts checks each of them. */
 export type GossipStores = EventTarget & {
   readonly streamsInbound: ReadonlyMap<string, { readonly rawStream: object }>;
-  readonly gossipTracer: { addPromise: () => void };
   readonly seenCache: { readonly entries: Map<string, unknown> };
   readonly score: {
     readonly peerStats: ReadonlyMap<string, { readonly connected: boolean; expire: number }>;
@@ -55,8 +54,6 @@ export function boundGossip(inside: GossipStores, { spend }: Pick<PeerBudgets, '
     if (spend(from.toString(), 1)) await handleMessage(from, message);
   };
 
-  // The library penalizes a peer whose offered message is late, even if we have paused or dropped it.
-  inside.gossipTracer.addPromise = () => undefined;
   // Scores do not depend on addresses here, and a peer could collect any number of them.
   inside.score.addIP = () => undefined;
   inside.addEventListener('gossipsub:heartbeat', () => trimStores(inside));

@@ -145,8 +145,8 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     scoreThresholds,
     scoreParams: {
       IPColocationFactorWeight: 0,
-      behaviourPenaltyThreshold: 6,
-      behaviourPenaltyDecay: 0.9,
+      // It punishes late messages and late changes of the mesh, which our own pauses can cause.
+      behaviourPenaltyWeight: 0,
       topics: scored as unknown as NonNullable<GossipsubOpts['scoreParams']['topics']>,
     },
   };

@@ -18,11 +18,12 @@ import { bare, names } from './hosts.ts';
 
 type Library = GossipStores & {
   readonly idontwants: Map<string, Map<string, number>>;
-  readonly iasked: Map<string, number>;
-  readonly gossipTracer: { readonly size: number };
   readonly backoff: Map<string, Map<string, number>>;
   readonly seenCache: { put: (id: string) => void; has: (id: string) => boolean };
   readonly score: {
+    readonly peerStats: ReadonlyMap<string, { readonly behaviourPenalty: number }>;
+    readonly score: (peer: string) => number;
+    readonly scoreCache: Map<string, unknown>;
     readonly peerIPs: Map<string, unknown>;
     validateMessage: (id: string) => void;
     addPeer: (peer: string) => void;
@@ -143,14 +144,17 @@ test('a seat outside the mesh is sent what the node publishes, and a stranger is
   expect(JSON.parse(JSON.stringify(published))).toEqual({ recipients: [inMesh.id, seat.id] });
 });
 
-test('an offered message is requested, but its delay is not held against the peer', async () => {
+test('what the library takes for bad behavior does not lower a score', async () => {
   const node = await victim();
   const peer = await attacker(node);
   const library = libraryOf(node.host);
   const inside = library as unknown as GossipInternals;
   await until('the node can answer', () => inside.streamsOutbound.has(peer.id));
-  const asked = vi.spyOn(library.iasked, 'set');
-  peer.sendFrame(control({ ihave: [{ topicID: votes, messageIDs: [new Uint8Array(32)] }] }));
-  await until('it is requested', () => asked.mock.calls.length > 0);
-  expect(library.gossipTracer.size).toBe(0);
+  peer.sendFrame(control({ prune: [{ topicID: votes, peers: [], backoff: 60 }] }));
+  await until('the backoff has begun', () => library.backoff.get(votes)?.has(peer.id) === true);
+  peer.sendFrame(control({ graft: Array.from({ length: 64 }, () => ({ topicID: votes })) }));
+  const { score } = library;
+  await until('it is counted', () => score.peerStats.get(peer.id)!.behaviourPenalty > 50);
+  score.scoreCache.clear();
+  expect(score.score(peer.id)).toBeGreaterThanOrEqual(0);
 });
