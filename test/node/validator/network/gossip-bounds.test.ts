@@ -21,7 +21,6 @@ type Library = GossipStores & {
   readonly backoff: Map<string, Map<string, number>>;
   readonly seenCache: { put: (id: string) => void; has: (id: string) => boolean };
   readonly score: {
-    readonly peerStats: ReadonlyMap<string, { readonly behaviourPenalty: number }>;
     readonly score: (peer: string) => number;
     readonly scoreCache: Map<string, unknown>;
     readonly peerIPs: Map<string, unknown>;
@@ -154,7 +153,7 @@ test('what the library takes for bad behavior does not lower a score', async () 
   await until('the backoff has begun', () => library.backoff.get(votes)?.has(peer.id) === true);
   peer.sendFrame(control({ graft: Array.from({ length: 64 }, () => ({ topicID: votes })) }));
   const { score } = library;
-  await until('it is counted', () => score.peerStats.get(peer.id)!.behaviourPenalty > 50);
+  await until('it is counted', () => Object(score.peerStats.get(peer.id)).behaviourPenalty > 50);
   score.scoreCache.clear();
   expect(score.score(peer.id)).toBeGreaterThanOrEqual(0);
 });
