@@ -22,6 +22,8 @@ export type TableRequest =
       readonly kind: 'write';
       readonly of: Exclude<TableBlobKind, 'list'>;
       readonly blobs: readonly Uint8Array[];
+      /** For pages only: the prefixes, by which a host can find their earlier versions. */
+      readonly prefixes?: readonly string[];
     }
   /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }

@@ -157,8 +157,10 @@ export function* splitPage(
 }
 
 export function* writePages(drafts: readonly DraftPage[]): TableWork<readonly TablePage[]> {
-  const blobs = drafts.filter(({ rows }) => rows > 0).map(({ blob }) => blob);
-  const cids = yield* blobsOf({ kind: 'write', of: 'page', blobs });
+  const filled = drafts.filter(({ rows }) => rows > 0);
+  const blobs = filled.map(({ blob }) => blob);
+  const prefixes = filled.map(({ prefix }) => prefix);
+  const cids = yield* blobsOf({ kind: 'write', of: 'page', blobs, prefixes });
   let at = 0;
   return drafts.map(({ prefix, rows, blob }) => ({
     prefix,

@@ -31,9 +31,13 @@ function matchLength(a: DataView, aAt: number, b: DataView, bAt: number, max: nu
 
 /**
  * Merges the lines of both pages in linear time. Lines that are not in byte order only make the delta
- * longer. Returns null unless the delta is shorter than the page.
+ * longer. Returns null unless the delta is shorter than `bytesLimit`.
  */
-export function pageDelta(base: Uint8Array, page: Uint8Array): Uint8Array | null {
+export function pageDelta(
+  base: Uint8Array,
+  page: Uint8Array,
+  bytesLimit: number = page.length,
+): Uint8Array | null {
   if (page.length === 0 || Math.max(base.length, page.length) > pageLimits.bytes) return null;
   const baseView = viewOf(base);
   const pageView = viewOf(page);
@@ -48,7 +52,7 @@ export function pageDelta(base: Uint8Array, page: Uint8Array): Uint8Array | null
     if (copied > 0 || length === 0) {
       header = length;
       length += headerBytes;
-      if (length >= page.length) return null;
+      if (length >= bytesLimit) return null;
       scratchView.setUint16(header, from);
       scratchView.setUint16(header + 2, copied);
       from += copied;
@@ -57,7 +61,7 @@ export function pageDelta(base: Uint8Array, page: Uint8Array): Uint8Array | null
     if (isRemoved) from = lineEnd(base, from);
     else {
       const end = lineEnd(page, at);
-      if (length + end - at >= page.length) return null;
+      if (length + end - at >= bytesLimit) return null;
       while (at < end) scratch[length++] = page[at++]!;
     }
     scratchView.setUint16(header + 4, length - header - headerBytes);

@@ -220,6 +220,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const tables = await openTables({
     directory: join(directory, 'tables'),
     retiredBytesMax: quotaBytes * retiredShare,
+    requireDifferences: database.requireDifferences,
     scrubIntervalMs: options.scrubIntervalMs,
     peerProof: options.peerProof,
     rules,

@@ -33,6 +33,8 @@ import { mayEndLog, withoutCache } from './level-log.ts';
 
 /** Schema version of the buckets; other versions are refused. */
 export const storeSchema = 3;
+/** The same buckets, in a data directory that has page differences. Release 0.4 would delete those. */
+const differencesSchema = 4;
 /**
  * The previous schema version, without checksums: such a store is upgraded, and new values get
  * them.
@@ -89,6 +91,7 @@ type OpenedStore = {
 function store(database: Database, directory: string, found: OpenedStore): Store {
   const write = writer(database, directory, found);
   let open = true;
+  let raised: Promise<void> | undefined;
   const checkOpen = (): void => {
     if (!open) throw new StorageError({ code: 'STORE_CLOSED' });
   };
@@ -125,6 +128,13 @@ function store(database: Database, directory: string, found: OpenedStore): Store
       checkChanges(changes);
       await write.add(changes, durable);
     },
+    requireDifferences: () =>
+      (raised ??= write
+        .compacting(() => raiseSchema(database))
+        .catch((error: unknown) => {
+          raised = undefined;
+          throw failure('write', directory, error);
+        })),
     range: (bucket, { from, to, limit, reverse = false }) =>
       reading(async () => {
         // Keys are never empty, so the first byte alone is below all keys of its bucket.
@@ -228,7 +238,7 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
   const end = async (): Promise<void> => {
     await running;
   };
-  /** A compaction starts a new log at a moment of its own, so every batch is flushed meanwhile. */
+  /** Other work on the database can start a new log at any moment, so every batch is flushed meanwhile. */
   const compacting = async (compact: () => Promise<void>): Promise<void> => {
     compactions += 1;
     try {
@@ -359,7 +369,7 @@ async function bind(
   if (bytes === 'damaged' || bytes.length < 4)
     throw new StorageError({ code: 'STORE_CORRUPT', directory, bucket: 'meta' });
   const found = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
-  if (found !== (isBare ? bareSchema : storeSchema))
+  if (!(isBare ? [bareSchema] : [storeSchema, differencesSchema]).includes(found))
     throw new StorageError({ code: 'STORE_OTHER_SCHEMA', directory, found, expected: storeSchema });
   const owner = bytes.subarray(4, bareIdentityBytes);
   if (compareBytes(owner, network) !== 0)
@@ -382,6 +392,13 @@ async function bind(
   const ownMark = new Uint8Array(randomBytes(ownMarkBytes));
   await write(true, ownMark);
   return { batches, mixed: true, seal: sealWith(ownMark) };
+}
+
+async function raiseSchema(database: Database): Promise<void> {
+  const identity = identitySeal.open(identityKey, (await database.get(identityKey))!);
+  assert(typeof identity !== 'string', 'the identity was checked when the store was opened');
+  new DataView(identity.buffer, identity.byteOffset).setUint32(0, differencesSchema);
+  await database.put(identityKey, identitySeal.close(identityKey, identity), { sync: true });
 }
 
 function failure(

@@ -6,7 +6,7 @@ import { type Hex, unhex } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import { bool, nullable, struct, uint } from '../../../protocol/codec/schema.ts';
 import { isCid } from '../../../protocol/merkle/blob.ts';
-import { digestBytes } from '../../../protocol/params.ts';
+import { cidBytes, digestBytes } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
 import type { Blobs } from './blobs.ts';
 import { mayEndLog, withoutCache } from './level-log.ts';
@@ -14,6 +14,8 @@ import type { PageExtent } from './page-files.ts';
 
 /** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
 const countedBytesMin = 4_096;
+/** Milliseconds for which a base outlasts its lease, so that most of its differences expire first. */
+export const baseGraceMs = 3_600_000;
 const writeBufferSize = 16 * 1024 * 1024;
 /** An upper bound on the key and the value of a lease. */
 const leaseBytesMax = 256;
@@ -30,13 +32,24 @@ type LeaseTerms = {
   untilMs: number;
 };
 
+/** How to rebuild a page that is stored as a difference. `checksum` covers the stored bytes. */
+export type PageDifference = {
+  readonly base: Hex;
+  readonly pageBytes: number;
+  readonly checksum: number;
+};
+
 /** `file` is 0 for a blob of the blob store, and for a page that is not migrated yet. */
 export type Lease = LeaseTerms &
   PageExtent & {
     readonly table: Hex;
     readonly name: Hex;
     readonly isPage: boolean;
+    readonly difference: PageDifference | null;
   };
+
+/** Where, and possibly in which other form, a page is stored from now on. */
+type PagePlace = PageExtent & { readonly difference?: null };
 
 /** The first byte of a key; the table and the content id follow. */
 const prefixes = { lease: 0, legacyPage: 1 } as const;
@@ -59,6 +72,7 @@ export function newLease(table: Hex, name: Hex, extent: PageExtent): Lease {
     file: extent.file,
     offset: extent.offset,
     bytes: extent.bytes,
+    difference: null,
     isHeld: false,
     leftEpoch: null,
     runMs: null,
@@ -80,14 +94,17 @@ const leaseCodec = codec(
   }),
 );
 
-/** The lease of a page in a file. Its first byte is not valid CBOR, so older releases skip it. */
-const pageLease = { mark: 0xff, bytes: 38 } as const;
+/**
+ * The lease of a page in a file. Its first byte is not valid CBOR, so older releases skip it. For a
+ * difference, the page's length, the checksum and the id of the base follow.
+ */
+const pageLease = { mark: 0xff, bytes: 38, differenceBytes: 46 + cidBytes } as const;
 
 function encodeLease(lease: Lease): Uint8Array {
-  const { isPage, bytes, isHeld, leftEpoch, runMs, untilMs } = lease;
+  const { isPage, bytes, isHeld, leftEpoch, runMs, untilMs, difference } = lease;
   if (lease.file === 0)
     return leaseCodec.encode({ isPage, bytes, isHeld, leftEpoch, runMs, untilMs });
-  const value = Buffer.allocUnsafe(pageLease.bytes);
+  const value = Buffer.allocUnsafe(difference ? pageLease.differenceBytes : pageLease.bytes);
   value[0] = pageLease.mark;
   value[1] = Number(isHeld);
   value.writeUInt32BE(lease.file, 2);
@@ -96,6 +113,10 @@ function encodeLease(lease: Lease): Uint8Array {
   value.writeDoubleBE(leftEpoch ?? -1, 14);
   value.writeDoubleBE(runMs ?? -1, 22);
   value.writeDoubleBE(untilMs, 30);
+  if (difference === null) return value;
+  value.writeUInt32BE(difference.pageBytes, 38);
+  value.writeUInt32BE(difference.checksum, 42);
+  value.write(difference.base, 46, 'hex');
   return value;
 }
 
@@ -103,7 +124,8 @@ function decodeLease(key: Uint8Array, stored: Uint8Array): Lease | null {
   const table = leaseName(key.subarray(1, cidOffset));
   const cid = key.subarray(cidOffset);
   if (!isCid(cid)) return null;
-  if (stored[0] !== pageLease.mark || stored.length !== pageLease.bytes) {
+  const isDifference = stored.length === pageLease.differenceBytes;
+  if (stored[0] !== pageLease.mark || (stored.length !== pageLease.bytes && !isDifference)) {
     const terms = tryDecode(leaseCodec, stored);
     return (
       terms && { ...newLease(table, leaseName(cid), { file: 0, offset: 0, bytes: 0 }), ...terms }
@@ -123,19 +145,35 @@ function decodeLease(key: Uint8Array, stored: Uint8Array): Lease | null {
     leftEpoch: optional(14),
     runMs: optional(22),
     untilMs: optional(30) ?? 0,
+    difference: isDifference
+      ? {
+          pageBytes: value.getUint32(38),
+          checksum: value.getUint32(42),
+          base: leaseName(stored.subarray(46)),
+        }
+      : null,
   };
 }
+
+type TableLeases = {
+  readonly all: Map<Hex, Lease>;
+  /** Those that are held, or needed by a run. */
+  readonly active: Set<Lease>;
+  /** For the name of each base: its differences, and how many of them are active. */
+  readonly bases: Map<Hex, { readonly differences: Set<Lease>; activeCount: number }>;
+};
+
+const isActive = ({ isHeld, runMs }: Lease): boolean => isHeld || runMs !== null;
 
 type LeaseDatabase = ClassicLevel<Uint8Array, Uint8Array>;
 
 /** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
 export class PageLeases {
-  /** For each table: all its leases, and the active ones (held, or needed by a run). */
-  readonly tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
+  readonly tables = new Map<Hex, TableLeases>();
   /** For each file: the leases of its pages, and their total size. */
   readonly files = new Map<number, { readonly all: Set<Lease>; bytes: number }>();
-  /** The leases that are not active, roughly in order of expiry. */
-  readonly #retired = new Set<Lease>();
+  /** The leases that are not active, roughly in order of expiry, with the bytes that each counts as. */
+  readonly #retired = new Map<Lease, number>();
   #retiredBytes = 0;
   readonly #directory: string;
   readonly #blobs: Pick<Blobs, 'claim' | 'release'>;
@@ -178,11 +216,47 @@ export class PageLeases {
     return [...(this.files.get(file)?.all ?? [])];
   }
 
+  differencesFrom({ table, name }: Lease): readonly Lease[] {
+    return [...(this.tables.get(table)?.bases.get(name)?.differences ?? [])];
+  }
+
+  /** The differences from the bases that `select` chooses. A missing base is undefined. */
+  differences(select: (base: Lease | undefined) => boolean): readonly Lease[] {
+    return [...this.tables.values()].flatMap(({ all, bases }) =>
+      [...bases].flatMap(([name, { differences }]) =>
+        select(all.get(name)) ? [...differences] : [],
+      ),
+    );
+  }
+
+  /** The base of an active page cannot be evicted, so it must not displace other data. */
+  #count(lease: Lease): void {
+    const isNeeded = this.tables.get(lease.table)!.bases.get(lease.name)?.activeCount;
+    const bytes = isNeeded ? 0 : Math.max(lease.bytes, countedBytesMin);
+    this.#retiredBytes += bytes - (this.#retired.get(lease) ?? 0);
+    this.#retired.set(lease, bytes);
+  }
+
+  /** Adds a difference to those of its base, or removes it. */
+  #link(lease: Lease, change: 1 | -1): void {
+    if (lease.difference === null) return;
+    const { all, bases } = this.tables.get(lease.table)!;
+    const { base: name } = lease.difference;
+    const uses = bases.get(name) ?? { differences: new Set(), activeCount: 0 };
+    if (change > 0) bases.set(name, uses).get(name)!.differences.add(lease);
+    else if (uses.differences.delete(lease) && uses.differences.size === 0) bases.delete(name);
+    if (isActive(lease)) uses.activeCount += change;
+    const base = all.get(name);
+    if (base !== undefined && this.#retired.has(base)) this.#count(base);
+  }
+
   #unlist(lease: Lease): void {
     const own = this.tables.get(lease.table)!;
+    this.#link(lease, -1);
     own.all.delete(lease.name);
     own.active.delete(lease);
-    if (this.#retired.delete(lease)) this.#retiredBytes -= Math.max(lease.bytes, countedBytesMin);
+    this.#retiredBytes -= this.#retired.get(lease) ?? 0;
+    this.#retired.delete(lease);
     if (own.all.size === 0) this.tables.delete(lease.table);
     if (lease.isPage) this.#leaveFile(lease);
     else this.#blobs.release(leasedCid(lease));
@@ -193,14 +267,16 @@ export class PageLeases {
     const before = this.find(lease.table, lease.name);
     if (before !== undefined) this.#unlist(before);
     if (lease.isPage) this.#enterFile(lease);
-    const own = this.tables.get(lease.table) ?? { all: new Map(), active: new Set() };
+    const own = this.tables.get(lease.table) ?? {
+      all: new Map(),
+      active: new Set(),
+      bases: new Map(),
+    };
     this.tables.set(lease.table, own);
     own.all.set(lease.name, lease);
-    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
-    else {
-      this.#retired.add(lease);
-      this.#retiredBytes += Math.max(lease.bytes, countedBytesMin);
-    }
+    this.#link(lease, 1);
+    if (isActive(lease)) own.active.add(lease);
+    else this.#count(lease);
   }
 
   #enterFile(lease: Lease): void {
@@ -261,23 +337,28 @@ export class PageLeases {
   }
 
   /** Durably points leases at copies of their pages. The leases keep their order of expiry. */
-  async relocate(leases: readonly Lease[], extents: readonly PageExtent[]): Promise<void> {
-    const moved = leases.map((lease, at) => ({ ...lease, ...extents[at]! }));
+  async relocate(leases: readonly Lease[], places: readonly PagePlace[]): Promise<void> {
+    const moved = leases.map((lease, at) => ({ ...lease, ...places[at]! }));
     await this.#store(moved, leases.filter(({ file }) => file === 0).map(legacyKey), true);
     for (const [at, lease] of leases.entries()) {
       this.#leaveFile(lease);
-      this.#enterFile(Object.assign(lease, extents[at]));
+      this.#link(lease, -1);
+      this.#enterFile(Object.assign(lease, places[at]));
+      this.#link(lease, 1);
+      if (this.#retired.has(lease)) this.#count(lease);
     }
   }
 
-  /** The retired leases that have expired, and the oldest ones beyond the size limit. */
+  /** The retired leases that have expired, and the oldest ones beyond the size limit that are no bases. */
   expired(timeMs: number, retiredBytesMax: number): readonly Lease[] {
     const ended: Lease[] = [];
     let left = this.#retiredBytes;
-    for (const lease of this.#retired) {
+    for (const [lease, bytes] of this.#retired) {
       if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
+      const isBase = this.tables.get(lease.table)!.bases.has(lease.name);
+      if (isBase && lease.untilMs + baseGraceMs > timeMs) continue;
       ended.push(lease);
-      left -= Math.max(lease.bytes, countedBytesMin);
+      left -= bytes;
     }
     return ended;
   }

@@ -5,7 +5,8 @@
  * Pages are in append-only files (`page-files.ts`), and leases in their own database (`page-leases.ts`).
  * A thousand pages take one write to each, no quota evicts them, and the node's votes do not queue up
  * behind them. The small blobs of a round are stored like pages. Lists and large blobs are in the blob
- * store, where their lease pins them.
+ * store, where their lease pins them. Most versions of a large table's pages are stored as differences
+ * (`page-differences.ts`), which nothing outside this store can see.
  */
 
 import { join } from 'node:path';
@@ -14,15 +15,10 @@ import { type Hex, unhex } from '../../../protocol/bytes.ts';
 import { turns } from '../../base/async.ts';
 import type { Blobs } from './blobs.ts';
 import { isFull, StorageError } from './error.ts';
+import { type PageDisk, readLeasedPages, removeLeases, storedForms } from './page-differences.ts';
 import { PageFiles } from './page-files.ts';
 import { type Lease, leaseName, newLease, PageLeases } from './page-leases.ts';
-import {
-  collectFile,
-  isLeasedPage,
-  migratePages,
-  type PageDisk,
-  recoverPages,
-} from './page-upkeep.ts';
+import { collectFile, migratePages, recoverPages } from './page-upkeep.ts';
 
 /** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
 export const retiredMs = 24 * 3_600_000;
@@ -36,7 +32,12 @@ export type LeaseReason =
   | { readonly runMs: number; readonly isVote?: boolean }
   | { readonly untilMs: number };
 
-export type NamedPage = { readonly cid: Uint8Array; readonly bytes: Uint8Array };
+export type NamedPage = {
+  readonly cid: Uint8Array;
+  readonly bytes: Uint8Array;
+  /** Lets the store find an earlier version of the page. */
+  readonly prefix?: string | null | undefined;
+};
 
 /** What a node currently needs of a table. Pages and lists are identified by their content ids. */
 export type TableNeeds = {
@@ -86,7 +87,7 @@ export type TableShelf = {
   readonly expire: (timeMs: number) => Promise<void>;
   /** When the newest data was retired that a table has lost to the size limit since the start; else 0. */
   readonly evictedMs: (table: Uint8Array) => number;
-  /** The size of a table's held pages, and of all its stored pages. */
+  /** The size of a table's held pages, and that size plus the stored bytes of its other pages. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
   readonly close: () => Promise<void>;
 };
@@ -99,6 +100,8 @@ export type TableShelfOptions = {
   readonly retiredBytesMax: number;
   /** Called for each page that a table has lost. */
   readonly damaged: (table: Uint8Array) => void;
+  /** Durably locks out the releases that would delete differences. Awaited before one is written. */
+  readonly requireDifferences?: (() => Promise<void>) | undefined;
 };
 
 /** @throws StorageError STORE_FAILED or STORE_NO_SPACE */
@@ -108,6 +111,7 @@ export async function openTableShelf(
 ): Promise<TableShelf> {
   const { disk, inTurn, remove, collect, close } = await openPageDisk(options, fileBytes);
   const { files, leases } = disk;
+  const writer = pageWriter(disk, options);
   const leasesOf = (table: Uint8Array) => leases.tables.get(leaseName(table));
   const evicted = new Map<Hex, number>();
   return {
@@ -121,11 +125,11 @@ export async function openTableShelf(
       const wanted = cids.map((cid) => all?.get(leaseName(cid)));
       const stored = wanted.filter((lease): lease is Lease => lease?.isPage === true);
       // Copied, because a collection may relocate the leases during the read.
-      const extents = stored.map(({ file, offset, bytes }) => ({ file, offset, bytes }));
-      const values = await files.read(extents).catch(storeFailure(options, 'read'));
+      const extents = stored.map(({ file, offset }) => ({ file, offset }));
+      const values = await readLeasedPages(disk, stored).catch(storeFailure(options, 'read'));
       const pages = new Map<Lease | undefined, Uint8Array>();
       for (const [at, lease] of stored.entries()) {
-        if (isLeasedPage(lease, values[at])) pages.set(lease, values[at]!);
+        if (values[at]) pages.set(lease, values[at]!);
         else
           await inTurn(async () => {
             const current = leases.find(lease.table, lease.name);
@@ -136,7 +140,7 @@ export async function openTableShelf(
       }
       return wanted.map((lease) => pages.get(lease) ?? null);
     },
-    put: (table, pages, why) => inTurn(() => putPages(disk, leaseName(table), pages, why)),
+    put: (table, pages, why) => inTurn(() => writer.put(leaseName(table), pages, why)),
     pin: (table, cid, bytes, why) =>
       inTurn(async () => {
         const before = leasesOf(table)?.all.get(leaseName(cid));
@@ -187,6 +191,7 @@ export async function openTableShelf(
     drop: (table, timeMs = Infinity) =>
       inTurn(() => {
         evicted.delete(leaseName(table));
+        writer.forget(leaseName(table));
         return remove(
           [...(leasesOf(table)?.all.values() ?? [])].filter(({ runMs }) => (runMs ?? 0) <= timeMs),
         );
@@ -202,9 +207,9 @@ export async function openTableShelf(
     evictedMs: (table) => evicted.get(leaseName(table)) ?? 0,
     bytes: (table) => {
       const sums = { held: 0, all: 0 };
-      for (const { isPage, isHeld, bytes } of leasesOf(table)?.all.values() ?? []) {
-        if (isPage) sums.all += bytes;
-        if (isPage && isHeld) sums.held += bytes;
+      for (const { isPage, isHeld, bytes, difference } of leasesOf(table)?.all.values() ?? []) {
+        if (isPage) sums.all += isHeld ? (difference?.pageBytes ?? bytes) : bytes;
+        if (isPage && isHeld) sums.held += difference?.pageBytes ?? bytes;
       }
       return sums;
     },
@@ -238,9 +243,12 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
           mayHaveGarbage ||= !isCollecting;
           return storeFailure(options, 'write')(cause);
         });
-  const remove = (ended: readonly Lease[]): Promise<void> => {
+  const report = (lost: readonly Lease[]): void => {
+    for (const { table } of lost) options.damaged(unhex(table)!);
+  };
+  const remove = async (ended: readonly Lease[]): Promise<void> => {
     mayHaveGarbage ||= ended.length > 0;
-    return leases.remove(ended);
+    report(await removeLeases(disk, ended));
   };
   /** Takes a turn for each file, so that other writes do not wait for the whole collection. */
   const collect = async (): Promise<void> => {
@@ -251,7 +259,7 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
       while (!isClosed) {
         const lost = await inTurn(() => collectFile(disk));
         if (lost === null) return;
-        for (const { table } of lost) options.damaged(unhex(table)!);
+        report(lost);
       }
     } finally {
       isCollecting = false;
@@ -268,6 +276,8 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
     await files.load();
     await recoverPages(disk);
     await migratePages(disk);
+    // The node's other data may have been replaced, as by `node restore`.
+    if (leases.differences(() => true).length > 0) await options.requireDifferences?.();
   } catch (cause) {
     await close().catch(() => {});
     storeFailure(options, 'open')(cause);
@@ -275,23 +285,29 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
   return { disk, inTurn, remove, collect, close };
 }
 
-async function putPages(
-  { files, leases }: PageDisk,
-  table: Hex,
-  pages: readonly NamedPage[],
-  why: LeaseReason,
-): Promise<void> {
-  const all = leases.tables.get(table)?.all;
-  const named = [...new Map(pages.map((page) => [leaseName(page.cid), page]))];
-  const added = named.filter(([name]) => !all?.get(name)?.isPage);
-  const extents = await files.append(added.map(([, { bytes }]) => bytes));
-  let at = 0;
-  const next = named.map(([name]): Lease => {
-    const before = all?.get(name);
-    if (before === undefined) return newLease(table, name, extents[at++]!);
-    return before.isPage ? before : { ...before, ...extents[at++]!, isPage: true };
-  });
-  await leases.write(next.map((lease) => extended(lease, why)));
+/** Appends pages, and remembers the last full copy of each, by table and prefix. */
+function pageWriter(disk: PageDisk, { requireDifferences }: TableShelfOptions) {
+  const { files, leases } = disk;
+  const copies = new Map<Hex, Map<string, Hex>>();
+  const put = async (table: Hex, pages: readonly NamedPage[], why: LeaseReason): Promise<void> => {
+    const named = new Map(pages.map((page) => [leaseName(page.cid), page]));
+    const added = [...named]
+      .filter(([name]) => !leases.find(table, name)?.isPage)
+      .map(([name, page]) => ({ ...page, name }));
+    if (!copies.has(table)) copies.set(table, new Map());
+    const forms = await storedForms(disk, table, copies.get(table)!, added);
+    if (forms.some(({ difference }) => difference !== null)) await requireDifferences?.();
+    const extents = await files.append(forms.map(({ bytes }) => bytes));
+    let at = 0;
+    const next = [...named.keys()].map((name): Lease => {
+      const before = leases.find(table, name);
+      if (before?.isPage) return before;
+      const place = { ...extents[at]!, difference: forms[at++]!.difference };
+      return { ...(before ?? newLease(table, name, place)), ...place, isPage: true };
+    });
+    await leases.write(next.map((lease) => extended(lease, why)));
+  };
+  return { put, forget: (table: Hex) => copies.delete(table) };
 }
 
 function extended(lease: Lease, why: LeaseReason): Lease {

@@ -1,23 +1,13 @@
 /** Keeps page files and their leases consistent: recovery, migration and garbage collection. */
-import { hash } from 'node:crypto';
 import { mark } from '../../../protocol/assert.ts';
-import { extentEnd, type PageFiles } from './page-files.ts';
-import type { Lease, PageLeases } from './page-leases.ts';
-
-export type PageDisk = {
-  readonly files: PageFiles;
-  readonly leases: PageLeases;
-  /** The size at which a file is full. */
-  readonly fileBytes: number;
-};
+import { isIntact, type PageDisk, removeLeases } from './page-differences.ts';
+import { extentEnd } from './page-files.ts';
+import type { Lease } from './page-leases.ts';
 
 /** Files may contain this much garbage: a share of the leased bytes, plus a number of full files. */
 const garbageMax = { share: 0.5, fileCount: 2 };
 /** The number of files that a migration fills before it frees their pages in the database. */
 const migratedFileCount = 4;
-
-export const isLeasedPage = (lease: Lease, bytes: Uint8Array | null | undefined): boolean =>
-  bytes != null && lease.name.endsWith(hash('sha256', bytes));
 
 /**
  * Removes the leases of pages that a crash has torn, and the bytes after the last leased page.
@@ -34,7 +24,11 @@ export async function recoverPages({ files, leases }: PageDisk): Promise<void> {
   const pages = await files.read(newest);
   // Flushed, because new pages are about to reuse the offsets of the lost ones.
   await leases.remove(
-    newest.filter((lease, at) => !isLeasedPage(lease, pages[at])),
+    newest.filter((lease, at) => !isIntact(lease, pages[at])),
+    true,
+  );
+  await leases.remove(
+    leases.differences((base) => !base?.isPage),
     true,
   );
   if (files.last === 0) return;
@@ -45,20 +39,20 @@ export async function recoverPages({ files, leases }: PageDisk): Promise<void> {
 
 /** Durably copies pages to the last file. Returns the leases of damaged pages, which it removes. */
 async function movePages(
-  { files, leases }: PageDisk,
+  disk: PageDisk,
   moved: readonly Lease[],
   pages: readonly (Uint8Array | null | undefined)[],
 ): Promise<readonly Lease[]> {
-  const isIntact = moved.map((lease, at) => isLeasedPage(lease, pages[at]));
-  const extents = await files.append(pages.filter((_, at): _ is Uint8Array => isIntact[at]!));
+  const { files, leases } = disk;
+  const isGood = moved.map((lease, at) => isIntact(lease, pages[at]));
+  const extents = await files.append(pages.filter((_, at): _ is Uint8Array => isGood[at]!));
   if (extents.length > 0) await files.flush();
   await leases.relocate(
-    moved.filter((_, at) => isIntact[at]),
+    moved.filter((_, at) => isGood[at]),
     extents,
   );
-  const lost = moved.filter((_, at) => !isIntact[at]);
-  await leases.remove(lost);
-  return lost;
+  const lost = moved.filter((_, at) => !isGood[at]);
+  return [...lost, ...(await removeLeases(disk, lost))];
 }
 
 /**

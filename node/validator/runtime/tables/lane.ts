@@ -229,10 +229,10 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     hasPages ||= request.of === 'page';
     const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
-    for (const { cid, bytes, manifest } of named) {
+    for (const [at, { cid, bytes, manifest }] of named.entries()) {
       if (manifest !== null) await store(cid, bytes, manifest);
       else {
-        unwritten.push({ cid, bytes });
+        unwritten.push({ cid, bytes, prefix: request.prefixes?.[at] });
         unwrittenBytes += bytes.length;
         if (unwrittenBytes < writeBytes) continue;
         tuneHeapForStreaming();

@@ -121,7 +121,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
             fetchTimeoutMs: isLacking ? 0 : limits.fetchTimeoutMs,
           });
           isLacking ||= found.includes(null);
-          await take(found.flatMap((bytes, at) => (bytes ? [{ cid: cids[at]!, bytes }] : [])));
+          await take(found.flatMap((bytes, at) => (bytes ? [{ ...asked[at]!, bytes }] : [])));
         });
       }
     }

@@ -108,6 +108,7 @@ export type TableKeeping = {
 export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
+  readonly requireDifferences?: (() => Promise<void>) | undefined;
   readonly scrubIntervalMs?: number | undefined;
   /** The genesis rules. */
   readonly rules: LedgerRules;

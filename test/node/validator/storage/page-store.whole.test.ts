@@ -9,11 +9,14 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { systemError } from '../../../../node/base/system-error.ts';
+import { differencePageCountMin } from '../../../../node/validator/storage/page-differences.ts';
+import { baseGraceMs } from '../../../../node/validator/storage/page-leases.ts';
 import {
   type NamedPage,
   openTableShelf,
   retiredMs,
   type TableShelf,
+  type TableShelfOptions,
 } from '../../../../node/validator/storage/page-store.ts';
 import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
@@ -45,9 +48,10 @@ function shelfAt(
   directory: string,
   damaged = (): void => {},
   size = fileBytes,
+  more: Partial<TableShelfOptions> = {},
 ): Promise<TableShelf> {
   const blobs = { claim: () => {}, release: () => {} };
-  return openTableShelf({ directory, blobs, retiredBytesMax: 2 ** 30, damaged }, size);
+  return openTableShelf({ directory, blobs, retiredBytesMax: 2 ** 30, damaged, ...more }, size);
 }
 
 const filesIn = (directory: string): string[] => fs.globSync(join(directory, 'pages/*')).sort();
@@ -59,10 +63,14 @@ async function countLost(shelf: TableShelf, pages: readonly StoredPage[]): Promi
   return found.filter(([bytes], at) => !bytes || !sameBytes(bytes, pages[at]!.bytes)).length;
 }
 
-async function keepOnly(shelf: TableShelf, pages: readonly NamedPage[]): Promise<void> {
+async function keepOnly(
+  shelf: TableShelf,
+  pages: readonly NamedPage[],
+  timeMs = retiredMs,
+): Promise<void> {
   const own = names(pages);
   await shelf.settle(table, { runMs: 1, epoch: 0, timeMs: 0, versions: { own, all: own } });
-  await shelf.expire(retiredMs);
+  await shelf.expire(timeMs);
 }
 
 function copyDatabase(from: string): string {
@@ -345,3 +353,116 @@ test.each([true, false])(
     await shelf.close();
   },
 );
+
+/** A table that is large enough for differences. Each change gives a row of a page a new value. */
+function changingTable(rowCount = 60) {
+  const values = Array.from({ length: differencePageCountMin }, () =>
+    new Array(rowCount).fill('first'),
+  );
+  const pageAt = (at: number): StoredPage => {
+    const bytes = utf8(
+      values[at]!.map((value, row) => `["${at}/${100 + row}","${value}"]\n`).join(''),
+    );
+    return { table, cid: blobCid(bytes), bytes, prefix: `${at}` };
+  };
+  const pages = values.map((_, at) => pageAt(at));
+  const change = (at: number, row: number, value: string): StoredPage => {
+    values[at]![row] = value;
+    pages[at] = pageAt(at);
+    return pages[at];
+  };
+  return { pages, change };
+}
+
+const isOnDisk = (directory: string, text: string): boolean =>
+  filesIn(directory).some((path) => fs.readFileSync(path).includes(text));
+const basesExpiredMs = retiredMs + baseGraceMs;
+
+test.each([
+  [undefined, null],
+  ['files', expect.stringContaining('page lost')],
+] as const)(
+  'crashes lose no difference, also while its base goes: %s',
+  async (ignored, expected) => {
+    const directory = newFolder();
+    const { pages, change } = changingTable();
+    const all = [...pages];
+    const shelf = await shelfAt(directory, undefined, 8_192);
+    await shelf.put(table, pages, { isHeld: true });
+    let confirmed: readonly StoredPage[] = [];
+    const finish = recordCrashPoints(directory, () => confirmed, ignored);
+    for (const timeMs of [0, 0, basesExpiredMs]) {
+      const changed = [0, 15, 31].map((at) => change(at, all.length, 'other'));
+      all.push(...changed);
+      await shelf.put(table, changed, { runMs: 0, isVote: true });
+      await shelf.hold(table, []);
+      confirmed = changed;
+      await keepOnly(shelf, changed, timeMs);
+    }
+    await shelf.close();
+    const points = finish().filter((point) => point.confirmed.length > 0);
+    // The files from before the recording were flushed when the next one began.
+    const older = new Set(points[0]!.files.slice(0, -1).map(({ name }) => name));
+    for (const file of points.flatMap(({ files }) => files))
+      if (older.has(file.name)) file.flushed = file.bytes.length;
+    expect(await firstViolation(points, all)).toEqual(expected);
+  },
+);
+
+test.each([1, 2])(
+  'seed %i: differences are small, and every kept version stays whole',
+  async (seed) => {
+    const random = chance(seed, 'differences');
+    const directory = newFolder();
+    const requireDifferences = vi.fn(async () => {});
+    const retiredBytesMax = seed === 1 ? 2 ** 30 : 400_000;
+    const reopen = () =>
+      shelfAt(directory, undefined, 65_536, { requireDifferences, retiredBytesMax });
+    const { pages, change } = changingTable(600);
+    const versions: (readonly StoredPage[])[] = [];
+    let shelf = await reopen();
+    await shelf.put(table, pages, { isHeld: true });
+    expect(requireDifferences).not.toHaveBeenCalled();
+    const before = diskBytes(directory);
+    for (let turn = 0; turn < 80; turn++) {
+      versions.push([...pages]);
+      const changed = [0, 1, 2, 3].map((at) => change(at, random.below(600), `v${turn}`));
+      await shelf.put(table, changed, { isHeld: true });
+      await keepOnly(shelf, pages, 0);
+    }
+    expect(diskBytes(directory) - before).toBeLessThan((80 * 4 * pages[0]!.bytes.length) / 10);
+    await shelf.close();
+    requireDifferences.mockClear();
+    shelf = await reopen();
+    expect(requireDifferences).toHaveBeenCalled();
+    expect(shelf.bytes(table).held).toBe(pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
+    const whole = versions.map((version) => version.every(({ cid }) => shelf.has(table, cid)));
+    const keptCount = whole.length - 1 - whole.lastIndexOf(false);
+    // Full copies would have room for 8 versions.
+    expect(keptCount).toBeGreaterThan(seed === 1 ? 79 : 18);
+    expect(keptCount).toBeLessThan(seed === 1 ? 81 : 26);
+    expect(
+      await countLost(shelf, [...new Set([...versions.slice(-keptCount).flat(), ...pages])]),
+    ).toBe(0);
+    await shelf.close();
+  },
+);
+
+test('an old value expires with its base, and a damaged base costs only its own pages', async () => {
+  const directory = newFolder();
+  const damaged = vi.fn();
+  const shelf = await shelfAt(directory, damaged);
+  const { pages, change } = changingTable();
+  change(0, 0, 'secret');
+  await shelf.put(table, pages, { isHeld: true });
+  await shelf.put(table, [change(0, 0, 'public'), change(1, 0, 'other')], { isHeld: true });
+  fs.writeFileSync(filesIn(directory)[1]!, '?'.repeat(100), { flag: 'r+' });
+  await keepOnly(shelf, pages, basesExpiredMs - 1);
+  expect([isOnDisk(directory, 'secret'), damaged.mock.calls.length]).toEqual([true, 0]);
+  await shelf.expire(basesExpiredMs);
+  expect([isOnDisk(directory, 'secret'), damaged.mock.calls.length]).toEqual([false, 1]);
+  expect([await countLost(shelf, pages), shelf.has(table, pages[1]!.cid)]).toEqual([1, false]);
+  await shelf.put(table, pages, { isHeld: true });
+  expect(await countLost(shelf, pages)).toBe(0);
+  await shelf.close();
+});
