@@ -48,6 +48,7 @@ export const programNew = defineCommand({
     ),
     ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
     ['anwansi program new shop --for-table', 'A step function for `anwansi table`.'],
+    ['anwansi program new payments --ledger', 'A step function for accounts and transfers.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
@@ -63,8 +64,13 @@ export const programNew = defineCommand({
     table: { kind: 'flag', describe: 'A program over the rows of a table, in ts, js or python.' },
     machine: { kind: 'flag', describe: 'Create a program for a machine (ts only).' },
     forTable: { kind: 'flag', describe: 'Create a step function for `anwansi table` (ts only).' },
+    ledger: { kind: 'flag', describe: 'Like --for-table, but copy the ledger example.' },
   },
-  run: async ({ output, resolvePath }, { name: folder, machine, table, forTable, lang: given }) => {
+  run: async (
+    { output, resolvePath },
+    { name: folder, machine, table, ledger, lang: given, ...values },
+  ) => {
+    const forTable = values.forTable || ledger;
     if (forTable && (machine || table))
       throw usageError('--for-table excludes --machine and --table', 'Use one.');
     if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
@@ -80,7 +86,8 @@ export const programNew = defineCommand({
         `there is no --table template for --lang ${lang}`,
         'Use --lang ts, js or python.',
       );
-    const kind = forTable ? 'step' : machine ? 'machine' : table ? 'table' : 'lines';
+    const step = ledger ? 'ledger' : 'step';
+    const kind = forTable ? step : machine ? 'machine' : table ? 'table' : 'lines';
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;

@@ -29,7 +29,8 @@ export async function loadProgram(
   options: BuildOptions = {},
 ): Promise<Program> {
   // A user's own `bank` takes precedence over the example.
-  if (program === 'bank' && !existsSync(resolvePath(program))) return loadBank();
+  if (tableExamples.includes(program) && !existsSync(resolvePath(program)))
+    return loadTableExample(program);
   const file = await programFile(program, resolvePath);
   if (/[^/]\.py$/.test(file) && (await isFile(file))) return loadPython(program, file, options);
   const name = basename(file, '.wasm');
@@ -79,16 +80,17 @@ export async function buildExample(name: string): Promise<Uint8Array> {
   return buildProgram((await openProject(join(programsFolder, name))).recipe);
 }
 
-let bank: Promise<Program> | undefined;
+/** The example table programs. They ship as source because their modules contain a JavaScript engine. */
+const tableExamples: readonly string[] = ['bank', 'ledger'];
+const builtExamples = new Map<string, Promise<Program>>();
 
-/** The example table program. It ships as source because its module contains a JavaScript engine. */
-function loadBank(): Promise<Program> {
-  bank ??= (async () => {
-    const bytes = await buildExample('bank');
-    const parts = admittedParts(bytes, (detail) => rejected('bank', detail));
-    return { name: 'bank', bundled: true, ...parts };
-  })();
-  return bank;
+function loadTableExample(name: string): Promise<Program> {
+  const build = async (): Promise<Program> => {
+    const parts = admittedParts(await buildExample(name), (detail) => rejected(name, detail));
+    return { name, bundled: true, ...parts };
+  };
+  if (!builtExamples.has(name)) builtExamples.set(name, build());
+  return builtExamples.get(name)!;
 }
 
 /** Checks a module that is too large to load, as WASI commands with debug information are. */

@@ -164,6 +164,7 @@ const reads = {
   table: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
   step: { table: true },
+  ledger: { table: true },
 } as const;
 
 /**
@@ -191,8 +192,11 @@ export async function beginProject(
       table: `table-${language}`,
       machine: 'machine',
       step: 'step',
+      ledger: 'step',
     }[kind];
     await cp(join(programsFolder, `template-${template}`), draft, { recursive: true });
+    // The example replaces the template's program and test, and keeps its types and README.
+    if (kind === 'ledger') await cp(join(programsFolder, kind), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
     // The template's files take precedence. Some languages have no shared files.
     for (const file of await readdir(shared).catch(() => []))

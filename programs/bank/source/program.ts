@@ -9,6 +9,9 @@ type Order =
 
 export function step(row: Account | null, order: Order, context: Step): Account | null {
   const account = row ?? { cents: 0 };
+  // An imported balance may be a string, to which `+` would append.
+  if (!Number.isInteger(account.cents))
+    return context.refuse('the cents of this row are not a whole number');
   switch (order?.kind) {
     case undefined:
       // Only this step sends, and only what it has debited.
