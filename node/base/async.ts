@@ -52,6 +52,13 @@ export function wait(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
+/** A signal for any number of concurrent calls. Node warns of a leak if more than ten listen to one. */
+export function sharedSignal(signal: AbortSignal | undefined): AbortSignal {
+  const shared = AbortSignal.any(signal === undefined ? [] : [signal]);
+  globalThis.process?.getBuiltinModule?.('node:events').setMaxListeners(Infinity, shared);
+  return shared;
+}
+
 /** Resolves when a signal is aborted, or immediately if it already is. */
 export function fired(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {

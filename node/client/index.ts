@@ -90,4 +90,6 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
+export type { WriteError } from './tables/write-error.ts';
+export type { TableWriter, WriteOutcome } from './tables/writer.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

@@ -268,6 +268,7 @@ test.each([
   await expect(broken.apply(bank, { messages, tickets })).rejects.toBe(lost);
   expect(await tables.apply(bank, { messages, tickets })).toMatchObject({ resumed });
   expect(await cents(messages[0]!.message.to)).toBe(messages.length);
+  await tickets.unlock();
 });
 
 test.each([
@@ -278,14 +279,18 @@ test.each([
   async (jumpMs, answer) => {
     const submitTransaction = vi.fn(node.submitTransaction);
     const status = vi.fn(node.status);
+    // With the jump, the node also hides the order.
+    let isHiding = false;
+    const own = rewriting((url) => (isHiding ? url.replace(/\d+\?waitMs=\d+/, '1?waitMs=0') : url));
     const apply = await steadyWriter(
-      { node: { ...node, submitTransaction, status } },
+      { node: { ...own, submitTransaction, status } },
       `forwarded${jumpMs}`,
     );
     const messages = [pay(`forwarded${jumpMs}`)];
     await apply();
     submitTransaction.mockImplementationOnce(async (signed) => {
       await node.submitTransaction(signed);
+      isHiding = jumpMs > 0;
       const now = await node.status();
       status.mockResolvedValueOnce({
         ...now,

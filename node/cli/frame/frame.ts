@@ -227,7 +227,9 @@ function report(output: OutputFrame, thrown: unknown, verbose: boolean): number 
   if (verbose) output.note(stackOf(error));
   const retryable = exitCode === exitCodes.inconclusive || exitCode === exitCodes.network;
   const blame = error instanceof MachineError ? error.detail : {};
-  output.end({ code, message, hint: hintOf(error), retryable, ...blame }, false);
+  const { mayBeApplied } = Object(thrown) as { readonly mayBeApplied?: boolean };
+  const fate = mayBeApplied === undefined ? {} : { mayBeApplied };
+  output.end({ code, message, hint: hintOf(error), retryable, ...blame, ...fate }, false);
   return exitCode;
 }
 

@@ -56,6 +56,8 @@ export type OutputError = Partial<Blame> & {
   readonly message: string;
   readonly hint: string;
   readonly retryable: boolean;
+  /** Set for a write to a table. */
+  readonly mayBeApplied?: boolean;
 };
 
 /** The output, with the functions that the frame calls at the end. */

@@ -6,8 +6,9 @@ import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.
 import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { total } from '../../../protocol/machine/value.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
-import { isTag } from '../../api-schema/table-views.ts';
+import { cidView, isTag } from '../../api-schema/table-views.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import { plainText, shellWord, withoutControls } from '../../base/text.ts';
@@ -177,6 +178,16 @@ function parseEach(text: string | undefined): unknown {
   }
 }
 
+function parseFirstSent(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const ms = /^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
+  if (!Number.isNaN(ms)) return ms;
+  throw usageError(
+    `--first-sent ${plainText(text, 80)} is not a time with a time zone`,
+    'Write it like 2026-12-31T09:00:00Z.',
+  );
+}
+
 function appliedLines(
   applied: AppliedBatch | DryRunResult,
   file: string | undefined,
@@ -223,6 +234,7 @@ const apply = defineCommand({
   examples: [
     ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
+    ['anwansi table apply bank pay.jsonl --id invoice-4711', 'Safe to repeat, from any computer.'],
     ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
     ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
   ],
@@ -251,6 +263,18 @@ const apply = defineCommand({
       kind: 'flag',
       describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
     },
+    id: textOption(
+      'ID',
+      'Idempotency key: repeats within five minutes apply the batch once. For longer, keep a row for each id, as the ledger example does.',
+    ),
+    firstSent: textOption(
+      'TIME',
+      'When this --id was first used, such as 2026-12-31T09:00:00Z. A late repeat then fails instead of applying again.',
+    ),
+    program: textOption(
+      'PROGRAM',
+      'Fail if the table has another program. Default: follow a change.',
+    ),
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
@@ -276,6 +300,8 @@ const apply = defineCommand({
     const requested = {
       each: parseEach(values.each),
       isEdit: values.edit,
+      id: values.id,
+      firstSentMs: parseFirstSent(values.firstSent),
       expected: values.expect,
       rounds: values.rounds,
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
@@ -293,9 +319,11 @@ const apply = defineCommand({
           `${plainText(values.file!, 200)} has no messages, so the table is unchanged`,
           'Skip this file, or add messages to it.',
         );
+      const pinned = values.program === undefined ? null : await programOf(values.program, context);
+      const program = pinned === null ? undefined : cidView(blobCid(pinned));
       if (values.dryRun) {
         const tried = await tables
-          .dryRun(table, { ...requested, messages: messages ?? undefined })
+          .dryRun(table, { ...requested, program, messages: messages ?? undefined })
           .catch((error: unknown) => {
             if (output.json && error instanceof TableError)
               output.result({ dryRun: true, key: error.detail.key, line: error.detail.line }, '');
@@ -309,8 +337,9 @@ const apply = defineCommand({
         ]);
       }
       const { ticketFolder } = await import('./tickets.ts');
-      const tickets = await ticketFolder(dataDirectory(context, values.dataDir));
+      const tickets = await ticketFolder(dataDirectory(context, values.dataDir), values.expect);
       let isReported = false;
+      context.onExit(tickets.unlock);
       context.onExit(() => {
         if (isReported || tickets.file() === '') return;
         output.warn(
@@ -327,7 +356,8 @@ const apply = defineCommand({
       const applied = await tables
         .apply(table, {
           ...requested,
-          tickets,
+          program,
+          ...(values.id === undefined && { tickets }),
           messages: messages ?? undefined,
           onProgress: display.report,
         })
@@ -353,6 +383,8 @@ const apply = defineCommand({
         output.warn(
           'an earlier attempt already applied this batch; running the command again will apply it a second time',
         );
+      if (outcome.repeated)
+        output.note('this id was already applied, so this is its earlier outcome');
       if (outcome.refusals === null)
         output.warn('the batch was applied, but its refused messages could not be fetched');
       else await writeRefusals(refusalsFile, outcome.refusals);

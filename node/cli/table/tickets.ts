@@ -1,7 +1,8 @@
 /** Stores batch tickets in the data directory, so that an interrupted command can be safely rerun. */
-import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { type FileLock, tryLockFile } from '../../base/file-lock.ts';
 import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
@@ -18,16 +19,35 @@ const ticketSchema = z.object({
   earliestMs: z.number().int().optional(),
 });
 
-/** Opens the ticket store. Call `forget` once the user has been told the outcome of the batch. */
+type TicketFolder = TicketKeeper & {
+  /** Call this once the user has been told the outcome of the batch. */
+  readonly forget: () => Promise<void>;
+  /** The ticket's path, or '' if there is none. */
+  readonly file: () => string;
+  /** Lets another process take the ticket over, as the end of this process does. */
+  readonly unlock: () => Promise<void>;
+};
+
+/** @param expected - A request for another version is a different request, even with the same batch. */
 export async function ticketFolder(
   directory: string | null,
-): Promise<TicketKeeper & { readonly forget: () => Promise<void>; readonly file: () => string }> {
+  expected?: number,
+): Promise<TicketFolder> {
   const folder = join((await operatorPaths(directory)).data, 'table-batches');
+  const pathOf = (name: string, extension: string): string =>
+    join(folder, `${name}${expected === undefined ? '' : `-${expected}`}.${extension}`);
   let file = '';
+  let lock: FileLock | undefined;
   return {
     file: () => file,
+    unlock: async () => {
+      await lock?.release();
+      lock = undefined;
+    },
     get: async (name) => {
-      const path = join(folder, `${name}.json`);
+      await makeFolder(folder, 0o700);
+      lock ??= await lockTicket(pathOf(name, 'lock'));
+      const path = pathOf(name, 'json');
       const bytes = await readFile(path).catch((error: unknown) => {
         if (systemCode(error) !== 'ENOENT') throw error;
       });
@@ -38,8 +58,7 @@ export async function ticketFolder(
       throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket of an earlier try is damaged');
     },
     set: async (name, ticket) => {
-      await makeFolder(folder, 0o700);
-      const path = join(folder, `${name}.json`);
+      const path = pathOf(name, 'json');
       await writeFile(`${path}.${ticket.tag}`, JSON.stringify(ticket), { flush: true });
       await rename(`${path}.${ticket.tag}`, path);
       await flushFolder(folder);
@@ -48,5 +67,30 @@ export async function ticketFolder(
     forget: async () => {
       if (file !== '') await rm(file, { force: true });
     },
+  };
+}
+
+/** The holder deletes the file at the end, so the lock counts only if its file is still the one at the path. */
+async function lockTicket(path: string): Promise<FileLock> {
+  const inode = async (): Promise<bigint | undefined> =>
+    (await stat(path, { bigint: true }).catch(() => null))?.ino;
+  await writeFile(path, '', { flag: 'wx' }).catch((error: unknown) => {
+    if (systemCode(error) !== 'EEXIST') throw error;
+  });
+  const before = await inode();
+  const lock = tryLockFile(path);
+  if (lock === null || before !== (await inode())) {
+    await lock?.release();
+    throw new TableError(
+      'TABLE_BATCH_UNDER_WAY',
+      'another process is applying an equal batch, so this one was not sent',
+    );
+  }
+  // Windows cannot delete an open file, which then simply stays.
+  return {
+    release: () =>
+      rm(path, { force: true })
+        .catch(() => undefined)
+        .then(lock.release),
   };
 }

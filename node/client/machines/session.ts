@@ -15,7 +15,7 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
-import { awakeTimer } from '../../base/async.ts';
+import { awakeTimer, sharedSignal } from '../../base/async.ts';
 import { MachineError, publicAddress, unpacking } from '../../program/machine.ts';
 import { retryPolicyOf, type TransactionRequest } from '../accounts/transaction.ts';
 import { rulesOf } from '../http/catch-up.ts';
@@ -37,7 +37,7 @@ export type AccountSession = Awaited<ReturnType<typeof openSession>>;
 /** @throws MachineError MACHINES_UNSUPPORTED */
 export async function openSession(request: AccountRequest) {
   const { node } = request;
-  const signal: AbortSignal = request.signal ?? new AbortController().signal;
+  const signal = sharedSignal(request.signal);
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).machines)

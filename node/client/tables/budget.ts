@@ -43,6 +43,7 @@ const transactionPrices = 256n;
 export function affordableBudget(
   { genesis, account }: TableSession,
   { tokens, fee, least, ample }: Readonly<Record<'tokens' | 'fee' | 'least' | 'ample', bigint>>,
+  concurrentCount = 1,
 ): bigint {
   const needed = least + fee + transactionPrices * machinePrice({ genesis });
   if (tokens < needed)
@@ -51,7 +52,9 @@ export function affordableBudget(
       `account ${hex(account)} has ${tokens} tokens and needs ${needed}; unused tokens are refunded`,
     );
   // Leave half of the spare tokens for the account's other work.
-  return ample > least ? minBigInt(ample, least + (tokens - needed) / 2n) : least;
+  return ample > least
+    ? minBigInt(ample, least + (tokens - needed) / BigInt(2 * concurrentCount))
+    : least;
 }
 
 /** By default, enough for the most expensive order. @throws TableError TRANSACTION_TOKENS */
@@ -59,6 +62,7 @@ export function orderBudget(
   session: TableSession,
   { head, status, tokens }: OrderBasis,
   given: bigint | undefined,
+  concurrentCount?: number,
 ): bigint {
   const price = machinePrice({ genesis: session.genesis });
   // A lane needs at most one seat more than consensus tolerates as faulty.
@@ -68,12 +72,16 @@ export function orderBudget(
     const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
     return work + deposit;
   };
-  return affordableBudget(session, {
-    tokens,
-    fee: orderFeePrices * price,
-    least: given ?? charge(2n * callBaseFuel, 0),
-    ample: given ?? charge(orderFuelMax, orderGrowthMax),
-  });
+  return affordableBudget(
+    session,
+    {
+      tokens,
+      fee: orderFeePrices * price,
+      least: given ?? charge(2n * callBaseFuel, 0),
+      ample: given ?? charge(orderFuelMax, orderGrowthMax),
+    },
+    concurrentCount,
+  );
 }
 
 export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {

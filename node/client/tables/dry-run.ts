@@ -19,7 +19,10 @@ import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';
 
 /** The options for trying a batch without changing the table. */
-export type DryRunOptions = Omit<TransitionOptions, 'budget' | 'tickets' | 'onProgress'>;
+export type DryRunOptions = Omit<
+  TransitionOptions,
+  'budget' | 'tickets' | 'id' | 'firstSentMs' | 'onProgress'
+>;
 
 /** The version that a batch would make if it were applied now. */
 export type DryRunResult = Omit<

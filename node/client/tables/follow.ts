@@ -22,6 +22,7 @@ import { isNotFound } from '../http/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import {
   type AuditedOrder,
+  nullIfUnavailable,
   type ProvedRecord,
   provedOutcome,
   provedRecord,
@@ -123,6 +124,20 @@ export async function awaitOrder(
   // A node with too many waiting requests responds at once.
   await wait(Math.max(0, askedAt + pauseMs.most - performance.now()), signal);
   return null;
+}
+
+/** Returns the outcome of an order that the node knows, once it has ended. Null proves nothing. */
+export async function findOrder(
+  session: TableSession,
+  table: Uint8Array,
+  tag: string,
+): Promise<AuditedOrder | null> {
+  const receipt = await session.ask
+    .order(table, session.account, tag, orderWaitMs)
+    .catch(nullIfUnavailable);
+  if (receipt === null) return null;
+  if (receipt.length > 0) return provedOutcome(session, table, tag, receipt);
+  return followOrder(session, { table: hex(table), tag, since: 0, earliestMs: 0, latestMs: 0 });
 }
 
 /** Reports the progress that the table's status shows, until `look` finds the end. */

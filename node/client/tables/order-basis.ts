@@ -1,19 +1,40 @@
 /** What a client must know to sign an order. A writer that sends one order after another reuses it. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import type { Status } from '../http/http.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+import { rulesOf } from '../http/catch-up.ts';
 import { type AuditedOrder, latestHead } from './read.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 
 /** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
 const reuseMs = { idle: 2_000, all: 60_000 };
 
-export async function readBasis(
+/**
+ * Concurrent calls share one read. The basis is null if the network has no orders.
+ * @returns `isFresh` if the basis was read after this call began.
+ */
+export async function basisFor(
   session: TableSession,
   table: Uint8Array,
-  status: Status,
-): Promise<OrderBasis> {
-  const { node, account, signal } = session;
+  needsFresh: boolean,
+): Promise<{ readonly basis: OrderBasis | null; readonly isFresh: boolean }> {
+  const { basisReads } = session;
+  const name = hex(table);
+  const known = needsFresh ? null : (recentBasis(session, table) ?? basisReads.get(name));
+  if (known) return { basis: await known, isFresh: false };
+  const read = readBasis(session, table);
+  basisReads.set(name, read);
+  try {
+    return { basis: await read, isFresh: true };
+  } finally {
+    if (basisReads.get(name) === read) basisReads.delete(name);
+  }
+}
+
+async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {
+  const { node, account, signal, genesis } = session;
+  const status = await node.status({ signal });
+  if (!featuresOf(rulesOf(status, genesis)).orders) return null;
   const [head, { tokens }] = await Promise.all([
     latestHead(session, table),
     node.account(account, { signal }),
@@ -21,7 +42,7 @@ export async function readBasis(
   return { head, status, tokens: BigInt(tokens), readMs: Date.now(), usedMs: Date.now() };
 }
 
-export function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {
+function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {
   const basis = orderBases.get(hex(table));
   if (basis === undefined || basis.status.catchUp !== undefined) return null;
   const isWithin = (sinceMs: number, ms: number): boolean => Math.abs(Date.now() - sinceMs) < ms;
@@ -35,6 +56,8 @@ export function keepBasis(
   basis: OrderBasis,
   { blockTimeMs }: AuditedOrder,
 ): void {
-  const status = { ...basis.status, final: { ...basis.status.final, timeMs: blockTimeMs } };
-  orderBases.set(hex(table), { ...basis, status, usedMs: Date.now() });
+  const kept = orderBases.get(hex(table));
+  const newer = kept !== undefined && kept.readMs > basis.readMs ? kept : basis;
+  const status = { ...newer.status, final: { ...newer.status.final, timeMs: blockTimeMs } };
+  orderBases.set(hex(table), { ...newer, status, usedMs: Date.now() });
 }

@@ -76,6 +76,17 @@ export type ProvedRecord = {
 };
 export type AuditedOrder = Required<ProvedRecord> & { readonly blockTimeMs: number };
 
+/** Reads a receipt that this client has already accepted. */
+export function provedReceipt(
+  session: TableSession,
+  table: Uint8Array,
+  receipt: Uint8Array,
+): ProvedRecord {
+  const proved = audited(session, table, receipt);
+  if (proved.kind !== 'transition') throw wrongAnswer('a proof that is not a receipt');
+  return { ...proved, receipt };
+}
+
 /** Checks the receipt of one of this account's orders. */
 export function provedOutcome(
   session: TableSession,

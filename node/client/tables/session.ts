@@ -1,4 +1,5 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
+import type { Action } from '../../../protocol/account/transaction.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
@@ -38,19 +39,28 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly signal: AbortSignal;
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;
+  readonly basisReads: Map<string, Promise<OrderBasis | null>>;
   readonly executor: () => Promise<FiledExecutor>;
 };
 
-/** Signs a change, and waits until it is final. Returns the price of the transaction. */
-export async function orderChange(
+export function orderChange(
   session: TableSession,
   change: TableChange,
+  beforeSend?: TransactionOptions['beforeSend'],
+): Promise<bigint> {
+  return orderAction(session, { kind: 'table', change }, beforeSend);
+}
+
+/** Signs an action, and waits until it is final. Returns the price of the transaction. */
+export async function orderAction(
+  session: TableSession,
+  action: Action,
   beforeSend?: TransactionOptions['beforeSend'],
 ): Promise<bigint> {
   // The session's genesis is used, because the proofs about this change are checked against it.
   const { node, genesis, signal } = session;
   const outcome = await transactOn(
-    { ...session, actions: [{ kind: 'table', change }] },
+    { ...session, actions: [action] },
     { genesis, status: await node.status({ signal }), beforeSend },
   );
   if (outcome.state === 'ordered') return outcome.price;

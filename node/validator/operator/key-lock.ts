@@ -3,9 +3,9 @@ import { lstat } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { DatabaseSync } from 'node:sqlite';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
+import { tryLockFile } from '../../base/file-lock.ts';
 import { makeFolder } from '../../base/files.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
@@ -73,45 +73,12 @@ export async function lockKey(
   }
 }
 
-/** Keeps locked files referenced, because the garbage collector would close an unreferenced database. */
-const lockedFiles = new Set<DatabaseSync>();
-/** SQLite's error code for a locked file, in the low byte. */
-const sqliteBusy = 5;
-
-/**
- * Locks a file through SQLite, because Node has no function for it. The kernel's lock belongs to
- * the file, across containers, and ends with its process. The file remains, always empty, and has
- * no meaning by itself.
- */
+/** @throws OperatorError `KEY_LOCKED` */
 export async function lockFile(path: string): Promise<Hold> {
-  const file = new (sqlite().DatabaseSync)(path, { timeout: 0 });
-  try {
-    // The write is never committed. Without it, locking a read-only file would have no effect.
-    file.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE; PRAGMA user_version = 1');
-  } catch (cause) {
-    file.close();
-    if (((cause as { errcode?: number }).errcode ?? 0) % 256 !== sqliteBusy) throw cause;
-    // A process id from another container could refer to a different process here.
-    throw new OperatorError({ code: 'KEY_LOCKED', processId: null, directory: null }, cause);
-  }
-  lockedFiles.add(file);
-  const release = async (): Promise<void> => {
-    if (lockedFiles.delete(file)) file.close();
-  };
-  return { release };
-}
-
-/**
- * Loads SQLite without Node 22's experimental warning, because the log must contain only JSON lines.
- */
-function sqlite(): typeof import('node:sqlite') {
-  const { emitWarning } = process;
-  process.emitWarning = () => undefined;
-  try {
-    return process.getBuiltinModule('node:sqlite');
-  } finally {
-    process.emitWarning = emitWarning;
-  }
+  const lock = tryLockFile(path);
+  if (lock !== null) return lock;
+  // A process id from another container could refer to a different process here.
+  throw new OperatorError({ code: 'KEY_LOCKED', processId: null, directory: null });
 }
 
 async function lockByName(name: string, directory: string): Promise<Hold> {

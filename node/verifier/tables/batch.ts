@@ -1,6 +1,6 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/bytes.ts';
-import { nonJsonType } from '../../../protocol/json.ts';
+import { nonJsonType, parseJson } from '../../../protocol/json.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import {
   bytesOfLines,
@@ -54,20 +54,26 @@ export function checkedKey(key: string, line: number | null): string {
 /** Validates a value and returns it as canonical JSON. @throws TableError TABLE_BATCH */
 export function checkedValue(value: unknown, key: string | null, line: number | null): string {
   try {
-    checkIsJson(value, 0);
-    return valueText(value);
+    return valueText(hasUndefinedField(value, 0) ? parseJson(JSON.stringify(value)) : value);
   } catch (error) {
     return invalid(error, 'the message for each row', key, line);
   }
 }
 
-/** Rejects non-JSON values. `JSON.stringify` would silently turn them into null, which deletes a row. */
-function checkIsJson(value: unknown, depth: number): void {
+/**
+ * Rejects all other values that JSON lacks. `JSON.stringify` would silently turn them into null, which
+ * deletes a row.
+ */
+function hasUndefinedField(value: unknown, depth: number): boolean {
   const type = nonJsonType(value);
   if (type !== null) throw new InvalidRow(`a value must be JSON, but found ${type}`);
-  if (typeof value !== 'object' || value === null || depth >= rowDepthMax) return;
-  for (const one of Array.isArray(value) ? value : Object.values(value))
-    checkIsJson(one, depth + 1);
+  if (typeof value !== 'object' || value === null) return false;
+  if (depth >= rowDepthMax) throw new InvalidRow(`a value is at most ${rowDepthMax} deep`);
+  const isList = Array.isArray(value);
+  let isFound = false;
+  for (const one of isList ? value : Object.values(value))
+    if ((one === undefined && !isList) || hasUndefinedField(one, depth + 1)) isFound = true;
+  return isFound;
 }
 
 /** Lines of `[key, message]`. */

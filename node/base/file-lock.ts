@@ -1,0 +1,41 @@
+/** Locks a file until its process ends, even by a crash. Node has no function for it, so SQLite does it. */
+import type { DatabaseSync } from 'node:sqlite';
+
+export type FileLock = { readonly release: () => Promise<void> };
+
+/** Keeps locked files referenced, because the garbage collector would close an unreferenced database. */
+const lockedFiles = new Set<DatabaseSync>();
+/** SQLite's error code for a locked file, in the low byte. */
+const sqliteBusy = 5;
+
+/**
+ * Returns null if the file is locked already. The kernel's lock belongs to the file, across containers.
+ * The file remains, always empty, and has no meaning by itself.
+ */
+export function tryLockFile(path: string): FileLock | null {
+  const file = new (sqlite().DatabaseSync)(path, { timeout: 0 });
+  try {
+    // The write is never committed. Without it, locking a read-only file would have no effect.
+    file.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE; PRAGMA user_version = 1');
+  } catch (cause) {
+    file.close();
+    if (((cause as { errcode?: number }).errcode ?? 0) % 256 === sqliteBusy) return null;
+    throw cause;
+  }
+  lockedFiles.add(file);
+  const release = async (): Promise<void> => {
+    if (lockedFiles.delete(file)) file.close();
+  };
+  return { release };
+}
+
+/** Loads SQLite without Node 22's experimental warning, because a log must contain only JSON lines. */
+function sqlite(): typeof import('node:sqlite') {
+  const { emitWarning } = process;
+  process.emitWarning = () => undefined;
+  try {
+    return process.getBuiltinModule('node:sqlite');
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}

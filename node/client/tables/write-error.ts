@@ -1,0 +1,23 @@
+/** Makes every error of a write say whether the write can still have been applied. */
+import { ProtocolError } from '../../../protocol/errors.ts';
+
+/** What a write to a table rejects with. */
+export type WriteError = Error & {
+  readonly code?: string;
+  /** False only if nothing was sent, or if it is proved that the write had no effect. */
+  readonly mayBeApplied: boolean;
+};
+
+/** The messages of these errors already say that the outcome is open. */
+const openCodes = /^TABLE_(FATE_UNKNOWN|APPROVAL_PENDING|BATCH_UNDER_WAY|ALREADY_DECIDED)$/;
+
+/** Returns the same error, whose class and code a caller may rely on. */
+export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
+  if (typeof error !== 'object' || error === null) return error;
+  // The reason of an abort is shared by all the calls that it ends.
+  if (Reflect.get(error, 'mayBeApplied') === true) return error;
+  Reflect.set(error, 'mayBeApplied', mayBeApplied);
+  if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code))
+    error.message += '; the write may still have been applied';
+  return error;
+}
