@@ -36,6 +36,12 @@ type StoredForm = { readonly bytes: Uint8Array; readonly difference: PageDiffere
 
 const hasId = ({ name }: Lease, page: Uint8Array): boolean => name.endsWith(hash('sha256', page));
 
+/** A hash would take a fifth of a validator's time on a large table, so a page gets only one. */
+function isLeasedPage(lease: Lease, page: Uint8Array): boolean {
+  if (lease.pageChecksum === null && hasId(lease, page)) lease.pageChecksum = crc32(page);
+  return lease.pageChecksum === crc32(page);
+}
+
 /** Checks the bytes that a file has for a lease, without reading a base. */
 export function isIntact(lease: Lease, stored: Uint8Array | null | undefined): boolean {
   if (stored == null) return false;
@@ -97,7 +103,7 @@ export async function readLeasedPages(
       const base = found[next++];
       page = page && base ? applyPageDelta(base, page) : null;
     }
-    return page && hasId(lease, page) ? page : null;
+    return page && isLeasedPage(lease, page) ? page : null;
   });
 }
 

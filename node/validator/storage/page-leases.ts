@@ -16,6 +16,8 @@ import type { PageExtent } from './page-files.ts';
 const countedBytesMin = 4_096;
 /** Milliseconds for which a base outlasts its lease, so that most of its differences expire first. */
 export const baseGraceMs = 3_600_000;
+/** The number of bases that expire at once. Their differences are rewritten, and votes wait for that. */
+const expiredBaseCountMax = 64;
 const writeBufferSize = 16 * 1024 * 1024;
 /** An upper bound on the key and the value of a lease. */
 const leaseBytesMax = 256;
@@ -46,6 +48,8 @@ export type Lease = LeaseTerms &
     readonly name: Hex;
     readonly isPage: boolean;
     readonly difference: PageDifference | null;
+    /** In memory only: the CRC-32 of the page, once it has matched its id. */
+    pageChecksum: number | null;
   };
 
 /** Where, and possibly in which other form, a page is stored from now on. */
@@ -73,6 +77,7 @@ export function newLease(table: Hex, name: Hex, extent: PageExtent): Lease {
     offset: extent.offset,
     bytes: extent.bytes,
     difference: null,
+    pageChecksum: null,
     isHeld: false,
     leftEpoch: null,
     runMs: null,
@@ -353,10 +358,12 @@ export class PageLeases {
   expired(timeMs: number, retiredBytesMax: number): readonly Lease[] {
     const ended: Lease[] = [];
     let left = this.#retiredBytes;
+    let baseCount = 0;
     for (const [lease, bytes] of this.#retired) {
       if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
       const isBase = this.tables.get(lease.table)!.bases.has(lease.name);
-      if (isBase && lease.untilMs + baseGraceMs > timeMs) continue;
+      const isDue = lease.untilMs + baseGraceMs <= timeMs;
+      if (isBase && !(isDue && baseCount++ < expiredBaseCountMax)) continue;
       ended.push(lease);
       left -= bytes;
     }

@@ -10,6 +10,7 @@
  */
 
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { mark } from '../../../protocol/assert.ts';
 import { type Hex, unhex } from '../../../protocol/bytes.ts';
 import { turns } from '../../base/async.ts';
@@ -303,7 +304,8 @@ function pageWriter(disk: PageDisk, { requireDifferences }: TableShelfOptions) {
       const before = leases.find(table, name);
       if (before?.isPage) return before;
       const place = { ...extents[at]!, difference: forms[at++]!.difference };
-      return { ...(before ?? newLease(table, name, place)), ...place, isPage: true };
+      const pageChecksum = crc32(named.get(name)!.bytes);
+      return { ...(before ?? newLease(table, name, place)), ...place, isPage: true, pageChecksum };
     });
     await leases.write(next.map((lease) => extended(lease, why)));
   };
