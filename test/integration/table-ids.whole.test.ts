@@ -182,6 +182,21 @@ test('a late repeat only looks for the outcome, and no false time extends the wi
   expect(submitTransaction).not.toHaveBeenCalled();
 });
 
+test('a receipt from before the window proves nothing about a new transaction', async () => {
+  const later = Date.now() + 600_000;
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(later);
+  onTestFinished(() => clock.mockRestore());
+  const status = async () => {
+    const now = await node.status();
+    return { ...now, final: { ...now.final, timeMs: later } };
+  };
+  const repeat = (await replacing({ status })).apply('bank', {
+    id: 'wrong',
+    messages: [pay('text')],
+  });
+  expect(await errorOf(repeat)).toEqual(['TABLE_SENT_REFUSED', true]);
+});
+
 test('a false refusal is never reported as certain', async () => {
   const submitTransaction: Client['submitTransaction'] = async (signed) => {
     await node.submitTransaction(signed);

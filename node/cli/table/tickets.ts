@@ -17,6 +17,8 @@ const ticketSchema = z.object({
   since: z.number().int().min(0),
   latestMs: z.number().int(),
   earliestMs: z.number().int().optional(),
+  /** Missing in the tickets of 0.4, whose names do not show it. */
+  expected: z.number().nullable().optional(),
 });
 
 type TicketFolder = TicketKeeper & {
@@ -47,20 +49,25 @@ export async function ticketFolder(
     get: async (name) => {
       await makeFolder(folder, 0o700);
       lock ??= await lockTicket(pathOf(name, 'lock'));
-      const path = pathOf(name, 'json');
-      const bytes = await readFile(path).catch((error: unknown) => {
-        if (systemCode(error) !== 'ENOENT') throw error;
-      });
-      if (bytes === undefined) return undefined;
-      file = path;
-      const { data } = ticketSchema.safeParse(parseJson(bytes));
-      if (data !== undefined) return data;
-      throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket of an earlier try is damaged');
+      for (const path of new Set([pathOf(name, 'json'), join(folder, `${name}.json`)])) {
+        const bytes = await readFile(path).catch((error: unknown) => {
+          if (systemCode(error) !== 'ENOENT') throw error;
+        });
+        if (bytes === undefined) continue;
+        const { data } = ticketSchema.safeParse(parseJson(bytes));
+        if (data?.expected === null && expected !== undefined) continue;
+        file = path;
+        if (data !== undefined) return data;
+        throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket of an earlier try is damaged');
+      }
+      return undefined;
     },
     set: async (name, ticket) => {
       const path = pathOf(name, 'json');
-      await writeFile(`${path}.${ticket.tag}`, JSON.stringify(ticket), { flush: true });
+      const text = JSON.stringify({ ...ticket, expected: expected ?? null });
+      await writeFile(`${path}.${ticket.tag}`, text, { flush: true });
       await rename(`${path}.${ticket.tag}`, path);
+      if (file !== '' && file !== path) await rm(file, { force: true });
       await flushFolder(folder);
       file = path;
     },

@@ -81,13 +81,15 @@ export async function sendWithId(
   for (let next = 1; ; next++) {
     const { record } = sent.proved;
     const code = failureCodeOf(sent.proved);
+    // After its entry is removed, an old receipt says nothing about what this call has signed.
+    const isCurrent = sent.latestMs < record.timeMs + keptOutcomes.ms;
     if (!sameBytes(record.batch!.cid, blobCid(batch.bytes))) {
-      request.settled();
+      if (isCurrent) request.settled();
       throw new TableError('TABLE_ID_REUSED', `the id ${quoted(id)} was used for other messages`);
     }
     if (!sent.isRepeated) own.push(sent);
     if (!advancingCodes.has(code)) {
-      if (code !== null) request.settled();
+      if (code !== null && isCurrent) request.settled();
       break;
     }
     const mayResend = isWorthResending(code, request) && own.length <= resendCountMax;
@@ -142,7 +144,7 @@ async function sendLater(
       earliestMs: failedMs,
       latestMs: timeMs - 1,
     });
-    if (proved !== null) return { proved, price: null, isRepeated: true };
+    if (proved !== null) return { proved, price: null, isRepeated: true, latestMs: 0 };
   }
   const attempt = { tag, fromMs: 0, untilMs: (isOld ? timeMs - 1 : failedMs) + keptOutcomes.ms };
   const sent = await sendOrder(session, { ...request, attempt });

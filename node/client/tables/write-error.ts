@@ -1,7 +1,7 @@
 /** Makes every error of a write say whether the write can still have been applied. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 
-/** What a write to a table rejects with. */
+/** What a write to a table rejects with. The reason of an abort lacks the field if it is not an object. */
 export type WriteError = Error & {
   readonly code?: string;
   /** False only if nothing was sent, or if it is proved that the write had no effect. */
