@@ -25,6 +25,7 @@ function applyBatch(rows: Map<string, Row>, writer: string, batch: Mail[], run =
         key,
         from: { key: from, writer },
         timeMs: 0,
+        round,
         send: (to: string, one: unknown) => own.push({ key: to, from: key, message: copy(one) }),
         refuse: () => {
           throw refusal;
@@ -100,6 +101,21 @@ function live(seed: number, run = step) {
 test.each([1, 2, 3, 4])('seed %i: the balances are those of the settled transfers', (seed) =>
   live(seed),
 );
+
+test('a transfer to a wrong name does not take the money that the next one needs', () => {
+  const account = (balance: number) => ({ currency: 'EUR', balance, writer: 'one' });
+  const rows = new Map<string, Row>([
+    ['account/a', account(100)],
+    ['account/b', account(0)],
+  ]);
+  const batch = ['typo', 'b'].map((to, at) => ({
+    key: `transfer/${at}`,
+    from: null,
+    message: { createdMs: 0, legs: [{ from: 'a', to, amount: 100, currency: 'EUR' }] },
+  }));
+  applyBatch(rows, 'one', batch);
+  expect([rows.get('transfer/0').state, rows.get('account/b').balance]).toEqual(['rejected', 100]);
+});
 
 test('the check notices a ledger that does not take legs back', () => {
   const forgetful = (row: Row, message: Row, context: unknown) =>

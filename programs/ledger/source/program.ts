@@ -3,9 +3,10 @@
  *
  * A transfer is a message to its own row, so an id counts once, and the row is the proof of payment.
  *
- * 1. The transfer records itself as settled, and sends each leg to its payer.
- * 2. The payer debits itself, and passes the leg on to the payee.
- * 3. The payee credits itself.
+ * 1. The transfer records itself as settled, and sends each leg to its payee.
+ * 2. The payee checks that it can take the leg, so that a wrong name ties up nobody's money.
+ * 3. The payer debits itself.
+ * 4. The payee credits itself.
  *
  * An account that cannot do its part reports that to the transfer, which then takes back its other legs.
  * A refusal would fail the whole order, with other people's transfers. All of this happens within one
@@ -17,10 +18,12 @@ import { hasOnly, isAccount, isCurrency, isName, isTransfer, requestFlaw } from 
 /** An id counts for this long after its `createdMs`. Later, its transfer is refused and its row may go. */
 const idLifeMs = 90 * 86_400_000;
 const clockErrorMsMax = 86_400_000;
+/** The round in which a transfer learns that a credit has failed. */
+const lastReportRound = 5;
 
 /** The messages between rows. `at` is the index of a leg. */
 type Posting =
-  | { kind: 'debit' | 'credit'; id: string; at: number; leg: Leg }
+  | { kind: 'check' | 'debit' | 'credit'; id: string; at: number; leg: Leg }
   | { kind: 'failed'; at: number; isDebited: boolean; reason: string }
   | { kind: 'undo' }
   | { kind: 'adjust'; amount: number };
@@ -61,7 +64,7 @@ function begin(row: unknown, message: unknown, context: Step): Transfer {
   if (createdMs < timeMs - idLifeMs) return refuse('createdMs is more than 90 days ago');
   if (createdMs > timeMs + clockErrorMsMax) return refuse('createdMs is in the future');
   for (const [at, leg] of legs.entries())
-    send(`account/${leg.from}`, { kind: 'debit', id: key, at, leg });
+    send(`account/${leg.to}`, { kind: 'check', id: key, at, leg });
   return { createdMs, legs, memo, state: 'settled', writer: from.writer };
 }
 
@@ -78,15 +81,19 @@ function post(row: unknown, posting: Posting, { from, send }: Step): unknown {
   const reason = obstacle(row, leg, isDebit ? from.writer : null);
   if (reason !== null) {
     const name = isDebit ? leg.from : leg.to;
-    send(id, { kind: 'failed', at, isDebited: !isDebit, reason: `${name}: ${reason}` });
+    send(id, { kind: 'failed', at, isDebited: kind === 'credit', reason: `${name}: ${reason}` });
     return row;
   }
-  if (isDebit) send(`account/${leg.to}`, { kind: 'credit', id, at, leg });
-  account.balance += isDebit ? -leg.amount : leg.amount;
+  if (kind === 'check') send(`account/${leg.from}`, { kind: 'debit', id, at, leg });
+  else if (kind === 'credit') account.balance += leg.amount;
+  else {
+    account.balance -= leg.amount;
+    send(`account/${leg.to}`, { kind: 'credit', id, at, leg });
+  }
   return account;
 }
 
-/** Why an account cannot take part in a leg, or null. @param debitor - Null for a credit. */
+/** Why an account cannot take part in a leg, or null. @param debitor - Null for the payee. */
 function obstacle(row: unknown, { amount, currency }: Leg, debitor: string | null): string | null {
   if (row === null) return 'no such account';
   if (!isAccount(row)) return 'the row is not a valid account';
@@ -96,12 +103,17 @@ function obstacle(row: unknown, { amount, currency }: Leg, debitor: string | nul
   return amount > row.balance + (row.overdraft ?? 0) ? 'not enough money' : null;
 }
 
-function reject(row: Transfer, posting: Posting, { key, send }: Step): Transfer {
+function reject(row: Transfer, posting: Posting, { key, round, send }: Step): Transfer {
   if (posting.kind === 'failed') {
-    // A row gets its messages in the order of the senders' keys, so this follows the last report.
+    const rejected = { ...row, state: 'rejected', reason: row.reason ?? posting.reason } as const;
+    if (row.legs.length === 1 && !posting.isDebited) return rejected;
     if (row.failed === undefined) send(key, { kind: 'undo' });
-    const failed = { ...row.failed, [posting.at]: posting.isDebited };
-    return { ...row, state: 'rejected', reason: row.reason ?? posting.reason, failed };
+    return { ...rejected, failed: { ...row.failed, [posting.at]: posting.isDebited } };
+  }
+  // Within a round, messages arrive in the order of the senders' keys, so the accounts' come first.
+  if (round < lastReportRound) {
+    send(key, posting);
+    return row;
   }
   for (const [at, { from, to, amount }] of row.legs.entries()) {
     const isDebited = row.failed?.[at];
