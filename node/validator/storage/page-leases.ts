@@ -354,7 +354,7 @@ export class PageLeases {
     }
   }
 
-  /** The retired leases that have expired, and the oldest ones beyond the size limit that are no bases. */
+  /** The retired leases that have expired, and the oldest ones beyond the size limit, except bases. */
   expired(timeMs: number, retiredBytesMax: number): readonly Lease[] {
     const ended: Lease[] = [];
     let left = this.#retiredBytes;
