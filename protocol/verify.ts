@@ -62,6 +62,12 @@ export {
   type TableFinding,
 } from './receipt/table/audit.ts';
 export { isTableProof } from './receipt/table/proof.ts';
+export {
+  auditRowsProof,
+  isRowsProof,
+  type ProvedRows,
+  type RowsAudit,
+} from './receipt/table/rows-proof.ts';
 export { confirmTrust, renewTrust } from './receipt/trust/renewal.ts';
 export {
   type Checkpoint,

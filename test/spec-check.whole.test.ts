@@ -429,7 +429,11 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     for (const verdict of compare(forged.map(([name, bytes]) => [name, bytes])))
       expect(verdict).toMatch(/^REFUTED (row|table)$/);
     expect(
-      compare([...damaged(['row', honest.row], 16), ...damaged(['done', honest.done], 8)]),
+      compare([
+        ...damaged(['row', honest.row], 16),
+        ...damaged(['done', honest.done], 8),
+        ...damaged(['undated', honest.undated], 8),
+      ]),
     ).not.toContain('VERIFIED');
     const file = join(folder, 'trust.json');
     for (const stricter of [{ loss: '9e-7' }, { adversary: 'max' }] as const) {

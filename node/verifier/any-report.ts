@@ -7,6 +7,7 @@ import type { CommonReport } from './report.ts';
 import type { StateFields } from './state.ts';
 import type { TableFields } from './table.ts';
 import type { TableHistoryFields } from './table-history.ts';
+import type { TableRowsFields } from './table-rows.ts';
 
 export type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
 
@@ -16,6 +17,7 @@ type FieldsByKind =
   | StateFields
   | TableFields
   | TableHistoryFields
+  | TableRowsFields
   | AnswerFields
   | UnknownFields;
 

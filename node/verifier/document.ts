@@ -1,4 +1,5 @@
 /** The JSON form of a report, which `--json` prints. Its fields are public, so they are only ever added. */
+
 import { unreachable } from '../../protocol/assert.ts';
 import { byteText, hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
@@ -15,6 +16,7 @@ import type { JobReport } from './chain.ts';
 import { entryDocument } from './state-entry.ts';
 import type { TableFields } from './table.ts';
 import { idText } from './table-facts.ts';
+import { tableRowsDocument } from './table-rows.ts';
 import type { VerifyReport } from './verify.ts';
 
 type JsonFields = Readonly<Record<string, unknown>>;
@@ -55,6 +57,8 @@ function kindDocument(report: VerifyReport, out: string | null): JsonFields {
         about: report.proved?.kind ?? null,
         proved: report.proved && tableDocument(report.proved),
       };
+    case 'table-rows':
+      return { proved: report.proved && tableRowsDocument(report.proved) };
     case 'table-history':
       return { proved: report.proved, faults: report.faults };
     case 'answer-proof':

@@ -118,6 +118,8 @@ function timeOf(report: VerifyReport): number {
       return Math.min(...report.steps.map(timeOf));
     case 'table-proof':
       return (report.proved!.kind === 'row' ? report.history!.final : report.proved!.record).timeMs;
+    case 'table-rows':
+      return report.proved!.untilMs ?? report.proved!.fromMs!;
     case 'state-proof':
     case 'table-history':
     case 'answer-proof':

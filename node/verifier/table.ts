@@ -69,25 +69,43 @@ type TableCopies = {
   readonly notes: readonly string[];
 };
 
-async function compareCopies(
-  proved: ProvedOfTable,
-  { name, copies, host }: VerifyRequest,
+type ProgramHolder = { readonly program: Uint8Array | null; readonly isEdit?: boolean };
+
+const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
+
+/** A proof of rows names the program of its time. Earlier ones, and the owner, have written rows too. */
+export async function compareRowCopies(
+  holder: ProgramHolder,
+  { name, copies }: Pick<VerifyRequest, 'name' | 'copies'>,
 ): Promise<TableCopies> {
   const { input, reexecute } = copies;
-  if (proved.kind === 'row' && (input ?? reexecute) !== undefined)
+  if ((input ?? reexecute) !== undefined)
     throw new VerifyError(
       input === undefined ? 'reexecute' : 'input',
       `${name} is a row proof, so it has no batch to compare or rerun`,
     );
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
-  const program = programRow(proved, copy);
-  const findings: ReportFinding[] = [];
-  const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
-  const role = proved.kind === 'row' ? "was the table's program at this height" : 'ran';
-  if (isSame(program))
-    findings.push(reportFinding('same-program', holds(`your program ${role}`, true)));
-  if (proved.kind === 'row') return { rows: [program], findings, notes: [] };
+  const history = 'the owner or an earlier program of the table may also have written rows';
+  const program = programRow(holder, [history], copy);
+  const same = holds("your program was the table's program at this height", true);
+  return {
+    rows: [program],
+    findings: isSame(program) ? [reportFinding('same-program', same)] : [],
+    notes: [],
+  };
+}
 
+async function compareCopies(
+  proved: ProvedOfTable,
+  { name, copies, host }: VerifyRequest,
+): Promise<TableCopies> {
+  if (proved.kind === 'row') return compareRowCopies(proved.head, { name, copies });
+  const { input, reexecute } = copies;
+  const copy = await copies.program?.build(new Uint8Array(), (module) => module);
+  const program = programRow(proved.record, [], copy);
+  const findings: ReportFinding[] = [];
+  if (isSame(program))
+    findings.push(reportFinding('same-program', holds('your program ran', true)));
   const notes: string[] = [];
   const batch = input && (await readBatch(input, proved.record, notes, host.signal));
   const rows = [program, ...batchRows(proved.record, batch)];
@@ -113,10 +131,11 @@ export function compareBlob(
   return { status: 'different', copy: copy.name, ...objection };
 }
 
-/** For a row, it is the program that the table has now. Earlier ones, and the owner, have written rows too. */
-function programRow(proved: ProvedOfTable, copy: FileContent | undefined): Fact | Dependency {
-  const { program } = proved.kind === 'row' ? proved.head : proved.record;
-  const isEdit = proved.kind === 'transition' && proved.record.isEdit;
+function programRow(
+  { program, isEdit = false }: ProgramHolder,
+  details: readonly string[],
+  copy: FileContent | undefined,
+): Fact | Dependency {
   const description = isEdit
     ? 'none: the owner edited the rows directly'
     : program === null
@@ -125,11 +144,10 @@ function programRow(proved: ProvedOfTable, copy: FileContent | undefined): Fact 
   if (copy === undefined && (isEdit || program === null))
     return { name: 'program', text: description };
   const reason = 'your program differs from the one in the proof';
-  const history = 'the owner or an earlier program of the table may also have written rows';
   return {
     role: 'program',
     description,
-    details: proved.kind === 'row' ? [history] : [],
+    details,
     give: 'program',
     ...compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
   };

@@ -18,6 +18,7 @@
  */
 
 import { unreachable } from '../../protocol/assert.ts';
+import { isRowsProof } from '../../protocol/receipt/table/rows-proof.ts';
 import { cannotTell } from '../../protocol/receipt/verdict.ts';
 import { answerEvidence } from './answer.ts';
 import type { AnyFields, UnknownFields, VerifyReport } from './any-report.ts';
@@ -31,6 +32,7 @@ import { requirementFindings, validateRequirements } from './requirements.ts';
 import { stateEvidence } from './state.ts';
 import { tableEvidence } from './table.ts';
 import { tableHistoryEvidence } from './table-history.ts';
+import { tableRowsEvidence } from './table-rows.ts';
 
 export type { VerifyReport };
 
@@ -67,7 +69,7 @@ async function readEvidence(
     case 'state-proof':
       return stateEvidence(bytes, request);
     case 'table-proof':
-      return tableEvidence(bytes, request);
+      return isRowsProof(bytes) ? tableRowsEvidence(bytes, request) : tableEvidence(bytes, request);
     case 'table-history':
       return tableHistoryEvidence(bytes, request);
     case 'answer-proof':

@@ -13,6 +13,7 @@ import { answerProofCodec } from '../../protocol/receipt/state/answer-proof.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { tableHistoryCodec } from '../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
+import { rowsProofCodec } from '../../protocol/receipt/table/rows-proof.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust/trust.ts';
 
 /** The first receipt or state proof in each kind of file. */
@@ -21,7 +22,8 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
   bundle: (bytes) => readBundle(withoutEnvelope(bytes)).value?.segments[0]?.receipt,
   staged: (bytes) => tryDecode(stagedCodec, bytes)?.stages[0]?.[0],
   'state-proof': (bytes) => bytes,
-  'table-proof': (bytes) => tryDecode(tableProofCodec, bytes)?.state,
+  'table-proof': (bytes) =>
+    (tryDecode(tableProofCodec, bytes) ?? tryDecode(rowsProofCodec, bytes))?.state,
   'table-history': (bytes) => tryDecode(tableHistoryCodec, bytes)?.head,
   'answer-proof': (bytes) => tryDecode(answerProofCodec, bytes)?.proofs[0],
   attestation: (bytes) => {

@@ -61,8 +61,11 @@ export function factsView(
 ): HTMLElement {
   const job = 'outputs' in report ? report : null;
   // The key and the value of a table's row have a section of their own.
+  const isOneRow =
+    report.kind === 'table-proof' ||
+    (report.kind === 'table-rows' && report.proved?.rows.length === 1);
   const facts = report.facts.filter(
-    ({ name }) => report.kind !== 'table-proof' || (name !== 'key' && name !== 'value'),
+    ({ name }) => !isOneRow || (name !== 'key' && name !== 'value'),
   );
   const cells = facts
     .filter((fact) => !isRoutine(fact))

@@ -90,6 +90,23 @@ def checked_policy(entry, version, trust):
     return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
 
 
+def row_in(about, key, root, size):
+    """Z52"""
+    need(in_list(root[4:], size, about.index, encode(about.page.wire), about.path),
+         'Z52: the page is not under the root')
+    need(path_of(key).startswith(about.page.prefix), 'Z52: the page of other keys')
+    need(blob_cid(about.lines) == about.page.cid, 'Z52: other lines than those of the page')
+    beginning = f'[{canonical(key)},'
+    try:
+        *lines, rest = about.lines.decode().split('\n')
+        found = [line[len(beginning):-1] for line in lines if line.startswith(beginning)][:1]
+        need(rest == '' and all(canonical(parsed(one)) == one and len(one.encode()) <= 16_384
+                                for one in found), 'Z52: not the lines of a page')
+    except UnicodeError:
+        raise Refused('Z52: not UTF-8') from None
+    return f'{key!a} is {ascii(found[0])[1:-1] if found else "absent"}'
+
+
 class TableProof:
     """The checks that follow those of its state proof."""
 
@@ -111,24 +128,49 @@ class TableProof:
         return f'{before}, to {entry.outcome.root.hex()}'
 
     def row(self):
-        """Z52"""
-        about, head = self.about, self.entry
-        need(in_list(head.root[4:], head.pages, about.index, encode(about.page.wire), about.path),
-             'Z52: the page is not under the root')
-        need(path_of(about.key).startswith(about.page.prefix), 'Z52: the page of other keys')
-        need(blob_cid(about.lines) == about.page.cid, 'Z52: other lines than those of the page')
-        beginning = f'[{canonical(about.key)},'
-        try:
-            *lines, rest = about.lines.decode().split('\n')
-            found = [line[len(beginning):-1] for line in lines if line.startswith(beginning)][:1]
-            need(rest == '' and all(canonical(parsed(one)) == one and len(one.encode()) <= 16_384
-                                    for one in found), 'Z52: not the lines of a page')
-        except UnicodeError:
-            raise Refused('Z52: not UTF-8') from None
-        return f'{about.key!a} is {ascii(found[0])[1:-1] if found else "absent"}'
+        return row_in(self.about, self.about.key, self.entry.root, self.entry.pages)
 
     def policy(self):
         return checked_policy(self.entry, self.state.version, self.trust)
+
+
+def shown_version(state, version):
+    """Z91: the address, the head or record, the root, and the times that it shows."""
+    kind = 'table' if state.carried.key.startswith(b'table/') else 'transition'
+    address, entry, _ = proved_entry(state, kind)
+    if kind == 'table':
+        need(entry.version == version and not entry.isDeleted, 'Z91: the head of another version')
+        return address, entry, entry.root, state.carried.final.timeMs, state.carried.final.timeMs
+    if entry.version == version:
+        return address, entry, entry.root, None, entry.timeMs
+    need(entry.version + 1 == version and entry.outcome.kind == 'done',
+         'Z91: the record of another version')
+    return address, entry, entry.outcome.root, entry.timeMs, None
+
+
+class RowsProof(TableProof):
+    """The checks of a proof of rows."""
+
+    def __init__(self, carried, states, trust):
+        self.carried, self.states, self.state, self.trust = carried, states, states[0], trust
+        self.is_row = True
+
+    def table(self):
+        version = self.carried.tableVersion
+        shown = [shown_version(state, version) for state in self.states]
+        address, self.entry, self.root, since, _ = shown[0]
+        need(shown[-1][0] == address, 'Z91: a proof of another table')
+        until = shown[-1][4]
+        dates = '' if None in (since, until) else f', current from {since} until at least {until} ms'
+        return f'{table_name(address, self.entry)}, version {version}{dates}'
+
+    def row(self):
+        keys, pages = self.carried.keys, self.carried.pages
+        used = [next((at for at, one in enumerate(pages) if path_of(key).startswith(one.page.prefix)),
+                     None) for key in keys]
+        need(set(used) == set(range(len(pages))), 'Z92: not the pages of the keys')
+        return '; '.join(row_in(pages[at], key, self.root, self.carried.pageCount)
+                         for at, key in zip(used, keys))
 
 
 def is_of_table(data):
@@ -136,20 +178,26 @@ def is_of_table(data):
 
 
 def audited_table(data, trust):
-    """As `audited`, after Z50."""
-    if front(data, MAGICS)[1] not in (1, 2):
+    """As `audited`, after Z50 and Z90."""
+    version = front(data, MAGICS)[1]
+    if version not in (1, 2, 3):
         return None, [('file', 'unknown', 'Z50: another version')], 'CANNOT TELL'
     try:
-        carried = types['table proof'].read(data)
-        need((carried.about.kind == 'order') == (carried.version == 2), 'the wrong version')
+        carried = types['rows proof' if version == 3 else 'table proof'].read(data)
+        need(version == 3 or (carried.about.kind == 'order') == (version == 2), 'the wrong version')
     except Refused as why:
         return None, [('file', 'failed', f'Z50: {why}')], 'REFUTED'
-    if front(carried.state)[0] != 'anwansi-state-proof':
-        return None, [('proof', 'unknown', 'V59: not a state proof')], 'CANNOT TELL'
-    state, findings, verdict = audited(carried.state, trust)
-    if verdict != 'VERIFIED':
-        return None, findings, verdict
-    proof = TableProof(carried.about, state, trust)
+    states, findings = [], []
+    later = getattr(carried, 'later', None)
+    for part in [carried.state] + ([] if later is None else [later]):
+        if front(part)[0] != 'anwansi-state-proof':
+            return None, [('proof', 'unknown', 'V59: not a state proof')], 'CANNOT TELL'
+        state, found, verdict = audited(part, trust)
+        if verdict != 'VERIFIED':
+            return None, found, verdict
+        states, findings = [*states, state], findings or found
+    proof = (RowsProof(carried, states, trust) if version == 3 else
+             TableProof(carried.about, states[0], trust))
     for check in ('table', 'row', 'policy') if proof.is_row else ('table', 'policy'):
         try:
             findings.append((check, 'ok', getattr(proof, check)()))

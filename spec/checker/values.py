@@ -415,6 +415,10 @@ table_proof = struct(
     about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
                            lines=data(65_536, 0)),
                 transition=struct(), order=struct()))
+rows_proof = struct(
+    magic=text(19), version=uint(3, 3), state=carried_state, later=maybe(carried_state),
+    tableVersion=count, pageCount=uint(2**18, 1), keys=many(utf8(200, 1), 64, 1),
+    pages=many(struct(page=page, index=uint(2**18 - 1), path=path, lines=data(65_536, 0)), 64, 1))
 
 
 method, entry_key, context = utf8(32, 1), utf8(80, 1), utf8(256)
@@ -484,6 +488,7 @@ types = {
     'table eras': Type(table_eras, 8_192),
     'table history with eras': Type(table_history, 2**28),
     'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
+    'rows proof': Type(rows_proof, 2 * (9 * 2**20 + 2**18) + 2**23),
     'capability': Type(capability, 4_096),
     'message': Type(machine_message, 131_072),
     'update': Type(machine_update, 131_072),

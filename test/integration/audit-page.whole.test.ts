@@ -209,6 +209,12 @@ describe('the page', () => {
     expect(await report(page, file(honest.failed))).toMatch(
       /^VERIFIED: failed\n.*TABLE_STEP_THREW/s,
     );
+    expect(await report(page, file(honest.undated))).toMatch(
+      /^VERIFIED\n.*\nRow key\na\ncents\n70\n/s,
+    );
+    expect(await report(page, file(honest.earlier))).toMatch(
+      /^VERIFIED\n.*nobody.*until at least/s,
+    );
     expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     await page.close();
   });

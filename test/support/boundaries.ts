@@ -61,7 +61,7 @@ export const boundaries = {
     allowed: protocol,
     except: [...notForVerifying, 'protocol/attest/'],
     packages: protocolPackages,
-    linesMax: 19_000,
+    linesMax: 20_000,
   },
   verifier: {
     builds: [bundleOptions.verifier, bundleOptions.worker],

@@ -12,6 +12,7 @@
  * table's error bound with the reader's policy (`../state/terms.ts`).
  *
  * `history.ts` audits a sequence of records, to show that only programs changed a table.
+ * `rows-proof.ts` proves rows of earlier versions.
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -237,10 +238,21 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
 
 function checkRow(
   shown: Extract<ProvedOfTable, { kind: 'row' }>,
-  { key, page, index, path, lines }: Extract<TableProof['about'], { kind: 'row' }>,
+  about: Extract<TableProof['about'], { kind: 'row' }>,
 ): CheckOutcome<ProvedOfTable> {
+  const outcome = checkPage(shown.head, about);
+  return {
+    ...outcome,
+    value: outcome.value && { ...shown, ...outcome.value },
+  } as CheckOutcome<ProvedOfTable>;
+}
+
+/** Finds the value of a key in a page that must be under a root. */
+export function checkPage(
+  { root, pages: size }: Pick<TableHead, 'root' | 'pages'>,
+  { key, page, index, path, lines }: Omit<Extract<TableProof['about'], { kind: 'row' }>, 'kind'>,
+): CheckOutcome<{ readonly value: string | null }> {
   mark('Z52');
-  const { root, pages: size } = shown.head;
   if (
     !isCid(root) ||
     !verifyInclusion({
@@ -262,7 +274,7 @@ function checkRow(
       throw new InvalidRow('its encoding is not canonical');
     return holds(
       `the key belongs to page ${index}, which has ${value === null ? 'no such row' : 'the row'}`,
-      { ...shown, value },
+      { value },
     );
   } catch (error) {
     if (error instanceof InvalidRow)

@@ -59,17 +59,20 @@ export function* rerunRecord(
 }
 
 /** A single order needs no log: prices and room can only cause failures that are not rerun. */
-function* rerunOrder(
-  { table, record }: RecordedRun,
-  lines: Uint8Array,
-  limits: PageLimits,
-): TableWork<CheckOutcome<true>> {
-  const log: GroupLog = {
+export function loneOrderLog({ table, record }: RecordedRun, lines: Uint8Array): GroupLog {
+  return {
     terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax },
     orders: [{ ...record, lines, program: record.program!, expected: null, budget: 0n }],
   };
-  const result = yield* unlessFailed(runGroup(log, limits));
-  return compare(record, 'failure' in result ? result : orderEnd(result, 0), 'transition');
+}
+
+function* rerunOrder(
+  run: RecordedRun,
+  lines: Uint8Array,
+  limits: PageLimits,
+): TableWork<CheckOutcome<true>> {
+  const result = yield* unlessFailed(runGroup(loneOrderLog(run, lines), limits));
+  return compare(run.record, 'failure' in result ? result : orderEnd(result, 0), 'transition');
 }
 
 function* rerunGroup(

@@ -25,7 +25,8 @@ import {
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { issueTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
+import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
 import { devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
@@ -137,6 +138,23 @@ function historyWith(...receipts: readonly string[]): Request {
   const head = stateOf('row.proof');
   const { version: since, program } = tableHeadCodec.decode(stateProofCodec.decode(head).value!);
   return [issueTableHistory({ since, programs: [program!], head, records: receipts.map(stateOf) })];
+}
+
+/** The released proof of a row as a proof of rows, whose `later` is the same head. */
+function asRowsProof(later: (state: Uint8Array) => Uint8Array): Request {
+  const { state, about } = tableProofCodec.decode(read('row.proof'));
+  const { version, pages } = tableHeadCodec.decode(stateProofCodec.decode(state).value!);
+  const { kind: _, key, ...page } = about as Extract<typeof about, { kind: 'row' }>;
+  const fields = { state, later: later(state), tableVersion: version, pageCount: pages };
+  return [
+    rowsProofCodec.encode({
+      magic: tableProofMagic,
+      version: 3,
+      ...fields,
+      keys: [key],
+      pages: [page],
+    }),
+  ];
 }
 
 const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Row>> = {
@@ -279,6 +297,15 @@ const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Ro
         right: { program: bankProgram, input: read('day.jsonl') },
         wrong: [otherProgram, { input: utf8('{"key":"a","message":1}\n') }],
       },
+    },
+  },
+  'table-rows': {
+    row: {
+      ...onePart,
+      honest: asRowsProof((state) => state),
+      former: asRowsProof(byFormerKeys),
+      open: ['program'],
+      copies: { right: { program: bankProgram }, wrong: [otherProgram] },
     },
   },
   'table-history': {

@@ -13,6 +13,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
 import { placeCountMax } from '../../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
+import { auditRowsProof, isRowsProof } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   checkpointOf,
   devPolicy,
@@ -30,7 +31,13 @@ import { drawAsked, drawRows, interpret, rootOf, TableHost } from '../../support
 import { tableScene } from '../../support/tables/scene.ts';
 import { bankId, endOf, smallPages, TableWorld } from '../../support/tables/world.ts';
 
-reachEveryLine('table', linesElsewhere('table', [[1, 53]]));
+reachEveryLine(
+  'table',
+  linesElsewhere('table', [
+    [1, 53],
+    [90, 92],
+  ]),
+);
 
 const zero = new Uint8Array(32);
 const pay = (from: string, to: string, cents: number) => [from, { to, cents }] as const;
@@ -356,7 +363,7 @@ describe('the ledger', () => {
 });
 
 describe('proofs', () => {
-  const { world, honest, forged } = tableScene();
+  const { world, table, honest, forged } = tableScene();
   const audit = (bytes: Uint8Array, trust: typeof devTrust | null = devTrust) =>
     auditTableProof(bytes, trust, { suite: nativeSuite });
 
@@ -376,8 +383,31 @@ describe('proofs', () => {
     expect(audit(honest.row, null)).toMatchObject({ code: 'AUDIT_NO_TRUST', proved: null });
   });
 
+  const auditRows = (bytes: Uint8Array) => auditRowsProof(bytes, devTrust, { suite: nativeSuite });
+
+  test('show rows of an earlier version, and when it was current', () => {
+    const [made, replaced] = world.records(table).map(({ timeMs }) => timeMs);
+    const rows = [
+      { key: 'a', value: '{"cents":70}' },
+      { key: 'nobody', value: null },
+    ];
+    expect(auditRows(honest.earlier).proved).toMatchObject({
+      version: 1,
+      rows,
+      fromMs: made,
+      untilMs: replaced,
+    });
+    expect(auditRows(honest.undated).proved).toMatchObject({ version: 1, fromMs: null });
+    expect(auditRows(honest.latest).proved).toMatchObject({ version: 2, fromMs: replaced });
+    expect(audit(honest.earlier).verdict, 'as in release 0.4').toBe('cannot-tell');
+  });
+
   test.each(forged)('refute %s', (_, bytes, code) => {
-    expect(audit(bytes)).toMatchObject({ verdict: 'refuted', code, proved: null });
+    expect((isRowsProof(bytes) ? auditRows : audit)(bytes)).toMatchObject({
+      verdict: 'refuted',
+      code,
+      proved: null,
+    });
   });
 
   test("are checked against the reader's policy", () => {

@@ -14,6 +14,13 @@ import {
   issueTransitionReceipt,
   type RowProofPieces,
 } from '../../../protocol/receipt/table/proof.ts';
+import {
+  issueRowsProof,
+  type RowsProof,
+  type RowsProofPieces,
+  rowsProofCodec,
+} from '../../../protocol/receipt/table/rows-proof.ts';
+import { tableAddress } from '../../../protocol/table/change.ts';
 import { pageFinder } from '../../../protocol/table/page.ts';
 import { pathOf } from '../../../protocol/table/row.ts';
 import { devWorld } from '../ledger/world.ts';
@@ -48,7 +55,26 @@ export function tableScene() {
   };
   const receipt = (number: number): Uint8Array =>
     issueTransitionReceipt(state(tableKeys.transition(table, number)));
+  const head = world.head(table);
+  const recordState = (number: number): Uint8Array => state(tableKeys.transition(table, number));
+  /** Version 1 lies between the records 0 and 1. */
+  const rowsProof = (changes: Partial<RowsProofPieces> = {}, { root } = old): Uint8Array => {
+    const pages = world.host.pages(root);
+    const linesOf = (index: number): Uint8Array => world.host.get(pages[index]!.cid);
+    const states = { state: recordState(0), later: recordState(1), tableVersion: 1 };
+    return issueRowsProof({ ...states, keys: ['a', 'nobody'], pages, linesOf, ...changes });
+  };
+  const altered = (change: (proof: RowsProof) => Partial<RowsProof>): Uint8Array => {
+    const proof = rowsProofCodec.decode(rowsProof());
+    return rowsProofCodec.encode({ ...proof, ...change(proof) });
+  };
   const honest = {
+    earlier: rowsProof(),
+    undated: rowsProof({ state: recordState(1), later: null, keys: ['a'] }),
+    latest: rowsProof(
+      { state: recordState(1), later: state(tableKeys.head(table)), tableVersion: 2 },
+      head,
+    ),
     row: issueRowProof(piecesFor('a')),
     absent: issueRowProof(piecesFor('nobody')),
     done: receipt(1),
@@ -57,8 +83,13 @@ export function tableScene() {
   /** A proof, signed by a quorum, of arbitrary bytes under an arbitrary key. */
   const planted = (key: Uint8Array, value: Uint8Array): Uint8Array =>
     state(key, mapUpdate(world.tip.map, [{ key, value }]));
-  const [a, head, elsewhere] = [piecesFor('a'), world.head(table), stateKeys.job(table)];
+  const [a, elsewhere] = [piecesFor('a'), stateKeys.job(table)];
   const index = (a.index + 1) % a.pages.length;
+  const other = { ...world.records(table)[1]!, name: 'other' };
+  const otherRecord = planted(
+    tableKeys.transition(tableAddress(world.rules.network, other.owner, other.name), 1),
+    transitionCodec.encode(other),
+  );
   const forged: readonly (readonly [name: string, bytes: Uint8Array, code: string])[] = [
     ['other lines', issueRowProof({ ...a, lines: linesOf([['a', { cents: 9 }]]) }), 'AUDIT_ROW'],
     [
@@ -87,6 +118,19 @@ export function tableScene() {
     ],
     ['a transition that never was', receipt(3), 'AUDIT_TABLE'],
     ['a head as a receipt', issueTransitionReceipt(a.state), 'AUDIT_TABLE'],
+    ['rows of the next version', rowsProof({}, head), 'AUDIT_ROW'],
+    ['rows with other lines', rowsProof({ linesOf: () => linesOf([['a', 1]]) }), 'AUDIT_ROW'],
+    ['rows under another number', rowsProof({ tableVersion: 2, later: null }), 'AUDIT_TABLE'],
+    ['rows that the head has replaced', rowsProof({ later: a.state }), 'AUDIT_TABLE'],
+    ['rows that a later record has replaced', rowsProof({ later: recordState(2) }), 'AUDIT_TABLE'],
+    [
+      'rows of a failed transition',
+      rowsProof({ state: recordState(2), later: null, tableVersion: 3 }, head),
+      'AUDIT_TABLE',
+    ],
+    ['rows dated by another table', rowsProof({ later: otherRecord }), 'AUDIT_TABLE'],
+    ['a key without its page', altered(({ pages }) => ({ pages: pages.slice(0, 1) })), 'AUDIT_ROW'],
+    ['a page without a key', altered(() => ({ keys: ['a'] })), 'AUDIT_ROW'],
   ];
   return { world, table, honest, forged };
 }

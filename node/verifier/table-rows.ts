@@ -1,0 +1,88 @@
+/** Reads the proof of several rows of one version of a table. */
+import { hex } from '../../protocol/bytes.ts';
+import {
+  auditRowsProof,
+  type ProvedRows,
+  rowsTerms,
+} from '../../protocol/receipt/table/rows-proof.ts';
+import { oneLine } from '../base/text.ts';
+import type { FileEvidence, ProvedOutcome } from './evidence.ts';
+import type { VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { compareRowCopies } from './table.ts';
+import { controlFacts, idText } from './table-facts.ts';
+import { dateText } from './text.ts';
+
+export type TableRowsFields = { readonly kind: 'table-rows'; readonly proved: ProvedRows | null };
+
+export async function tableRowsEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<FileEvidence<TableRowsFields>> {
+  const { trust, host } = request;
+  const { findings, proved, states } = auditRowsProof(bytes, trust, host);
+  const accounts = proved ? [{ role: 'owner', key: proved.entry.owner } as const] : [];
+  // The two proofs can be of one entry at different times.
+  const parts = states.flatMap(stateParts).map((part, at) => ({ ...part, id: `${at}`, accounts }));
+  const signed = { title: '', findings, parts, fields: { kind: 'table-rows', proved } as const };
+  if (proved === null) return { ...signed, bounds: [], question: [], outcome: null };
+  const table = oneLine(`${JSON.stringify(proved.entry.name)}, ${hex(proved.table)}`);
+  const compared = await compareRowCopies(proved.entry, request);
+  return {
+    ...signed,
+    findings: [...findings, ...compared.findings],
+    bounds: [{ kind: 'state', terms: rowsTerms(proved, states[0]!) }],
+    question: [
+      { name: 'table', text: table },
+      ...controlFacts(proved.entry, trust),
+      ...compared.rows,
+    ],
+    outcome: rowsOutcome(proved),
+  };
+}
+
+function rowsOutcome({ version, root, rows, fromMs, untilMs }: ProvedRows): ProvedOutcome {
+  const isDated = fromMs !== null && untilMs !== null;
+  const what =
+    rows.length > 1 ? `${rows.length} rows` : rows[0]!.value === null ? 'absence of a row' : 'row';
+  return {
+    title: `${what} in version ${version}`,
+    summary: 'This is what the table contained in that version. It may have changed since.',
+    facts: [
+      { name: 'version', text: `${version}, root ${idText(root)}` },
+      ...rows.flatMap(({ key, value }) => [
+        { name: 'key', text: oneLine(JSON.stringify(key)) },
+        { name: 'value', text: oneLine(value ?? 'none: the table has no such row') },
+      ]),
+      isDated
+        ? {
+            name: 'current',
+            text: `from ${dateText(fromMs)} until at least ${dateText(untilMs)}`,
+            details: ['a transition that was running at a given time may or may not be included'],
+          }
+        : { name: 'current', text: 'the file does not show at what time' },
+    ],
+  };
+}
+
+export function tableRowsDocument({
+  table,
+  entry,
+  version,
+  root,
+  fromMs,
+  untilMs,
+  rows,
+}: ProvedRows) {
+  const { name, owner } = entry;
+  return {
+    table: hex(table),
+    name,
+    owner: hex(owner),
+    version,
+    root: idText(root),
+    fromMs,
+    untilMs,
+    rows,
+  };
+}

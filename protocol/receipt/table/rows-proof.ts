@@ -1,0 +1,228 @@
+/**
+ * The proof of several rows of any version of a table, and of the time in which that version was current.
+ *
+ * It is version 3 of the table proof. A head proves only the latest version, but a transition's record
+ * proves the versions before and after it for as long as somebody keeps its receipt.
+ */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
+import { bytesUpTo, list, nullable, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
+import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
+import { sizedText } from '../../machine/value.ts';
+import { inclusionProof, listProofShape } from '../../merkle/list.ts';
+import {
+  isUnder,
+  pageCodec,
+  pageFinder,
+  pageLimits,
+  pageShape,
+  type TablePage,
+} from '../../table/page.ts';
+import { countShape, pageCountMax } from '../../table/round-formats.ts';
+import { pathOf, rowKeyBytesMax } from '../../table/row.ts';
+import { frontVersion } from '../magic.ts';
+import {
+  auditStateProof,
+  type ProvedEntry,
+  type StateAudit,
+  type StateAuditOptions,
+} from '../state/audit.ts';
+import { stateProofBytesMax } from '../state/proof.ts';
+import { checkTerms, type StateTerms } from '../state/terms.ts';
+import type { Trust } from '../trust/trust.ts';
+import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
+import { checkPage, headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
+import { tableProofMagic } from './proof.ts';
+
+const rowsProofVersion = 3;
+export const provedKeyCountMax = 64;
+
+const rowsProofShape = struct({
+  magic: text(tableProofMagic.length),
+  version: uint(rowsProofVersion, rowsProofVersion),
+  /** A state proof of a head or a record that names the root of `tableVersion`. */
+  state: bytesUpTo(stateProofBytesMax),
+  /** Another one, which shows that the table was still at that version. */
+  later: nullable(bytesUpTo(stateProofBytesMax)),
+  tableVersion: countShape,
+  pageCount: uint(pageCountMax, 1),
+  keys: list(sizedText(rowKeyBytesMax, 1), provedKeyCountMax, 1),
+  pages: list(
+    struct({
+      page: pageShape,
+      index: uint(pageCountMax - 1),
+      path: listProofShape,
+      lines: bytesUpTo(pageLimits.bytes),
+    }),
+    provedKeyCountMax,
+    1,
+  ),
+});
+export type RowsProof = ShapeOf<typeof rowsProofShape>;
+export const rowsProofCodec: Codec<RowsProof> = /* @__PURE__ */ codec(
+  'rows proof',
+  2 * stateProofBytesMax + 2 * provedKeyCountMax * pageLimits.bytes,
+  rowsProofShape,
+);
+
+/** Whether a file starts like a proof of rows. */
+export function isRowsProof(bytes: Uint8Array): boolean {
+  return frontVersion(bytes, tableProofMagic) === rowsProofVersion;
+}
+
+export type RowsProofPieces = Pick<RowsProof, 'state' | 'later' | 'tableVersion' | 'keys'> & {
+  /** All pages of the version, and the bytes of those that {@link pagesOfKeys} names. */
+  readonly pages: readonly TablePage[];
+  readonly linesOf: (index: number) => Uint8Array;
+};
+
+export function pagesOfKeys(
+  pages: readonly TablePage[],
+  keys: readonly string[],
+): readonly number[] {
+  const find = pageFinder(pages);
+  return [...new Set(keys.map((key) => find(pathOf(key))))];
+}
+
+export function issueRowsProof({ pages, linesOf, ...fields }: RowsProofPieces): Uint8Array {
+  const entries = pages.map(pageCodec.encode);
+  return rowsProofCodec.encode({
+    magic: tableProofMagic,
+    version: rowsProofVersion,
+    ...fields,
+    pageCount: pages.length,
+    pages: pagesOfKeys(pages, fields.keys).map((index) => ({
+      page: pages[index]!,
+      index,
+      path: inclusionProof(entries, index),
+      lines: linesOf(index),
+    })),
+  });
+}
+
+/** What a head or a record shows about one version. A time is null if it does not show it. */
+type ShownVersion = {
+  readonly table: Uint8Array;
+  /** The head or the record, for the table's name, owners and error bound. */
+  readonly entry: TableHead | TransitionRecord;
+  readonly version: number;
+  readonly root: Uint8Array;
+  /** The version contains no transition that began after this chain time. */
+  readonly fromMs: number | null;
+  /** It contains every transition that had ended before this one. */
+  readonly untilMs: number | null;
+};
+
+/** What a proof of rows shows. A value is JSON, or null if the version has no such row. */
+export type ProvedRows = ShownVersion & {
+  readonly rows: readonly { readonly key: string; readonly value: string | null }[];
+};
+
+/** The result of {@link auditRowsProof}. */
+export type RowsAudit = {
+  readonly findings: readonly TableFinding[];
+  readonly verdict: AuditVerdict;
+  /** The code of the deciding finding; null if verified. */
+  readonly code: string | null;
+  /** The audits of the one or two state proofs in the file. */
+  readonly states: readonly StateAudit[];
+  /** Null unless verified. */
+  readonly proved: ProvedRows | null;
+};
+
+/** Audits a proof of rows offline. Returns an audit for any input. @see spec/protocol/table.md Z90 to Z92 */
+export function auditRowsProof(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: StateAuditOptions = {},
+): RowsAudit {
+  mark('Z90');
+  const findings: TableFinding[] = [];
+  const report = <T>(
+    check: TableFinding['check'],
+    { value, ...finding }: CheckOutcome<T>,
+  ): T | null => {
+    findings.push({ check, ...finding });
+    return value;
+  };
+  const decoded = tryDecode(rowsProofCodec, bytes);
+  const file = report(
+    'file',
+    decoded
+      ? holds(`the file is a well-formed proof of rows (${bytes.length} bytes)`, decoded)
+      : fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged'),
+  );
+  const states = [file?.state, file?.later].flatMap((state) =>
+    state ? auditStateProof(state, trust, options) : [],
+  );
+  findings.push(...((states.find(({ proved }) => proved === null) ?? states[0])?.findings ?? []));
+  const entries = states.flatMap(({ proved }) => proved ?? []);
+  const isSigned = file !== null && entries.length === states.length;
+  const shown = isSigned ? report('table', checkVersion(file.tableVersion, entries)) : null;
+  const rows = shown && report('row', checkRows(file!, shown.root));
+  if (rows) report('policy', checkTerms(rowsTerms(shown, states[0]!), trust!.policy));
+  const { verdict, code } = verdictOf(findings);
+  return {
+    findings,
+    verdict,
+    code,
+    states,
+    proved: verdict === 'verified' ? { ...shown!, rows: rows! } : null,
+  };
+}
+
+export function rowsTerms(
+  { entry }: Pick<ShownVersion, 'entry'>,
+  { proof }: StateAudit,
+): StateTerms {
+  const { lossExponent, adversary } = entry;
+  const subject = 'any version since the table was last created';
+  return { lossExponent, adversary, rules: proof!.final.version!, subject };
+}
+
+function shownVersion(proved: ProvedEntry, version: number): ShownVersion | null {
+  const { timeMs } = proved;
+  const { table, head } = headOfEntry(proved) ?? {};
+  if (table && head?.version === version && !head.isDeleted)
+    return { table, entry: head, version, root: head.root, fromMs: timeMs, untilMs: timeMs };
+  const found = recordOfEntry(proved);
+  if (found === null) return null;
+  const { record } = found;
+  const common = { table: found.table, entry: record, version };
+  if (record.version === version)
+    return { ...common, root: record.root, fromMs: null, untilMs: record.timeMs };
+  if (record.version + 1 !== version || record.outcome.kind !== 'done') return null;
+  return { ...common, root: record.outcome.root, fromMs: record.timeMs, untilMs: null };
+}
+
+function checkVersion(
+  version: number,
+  entries: readonly ProvedEntry[],
+): CheckOutcome<ShownVersion> {
+  mark('Z91');
+  const [first, later = first] = entries.map((entry) => shownVersion(entry, version));
+  if (!first || !later || !sameBytes(first.table, later.table))
+    return fails(
+      'AUDIT_TABLE',
+      `a state proof in the file is not for version ${version} of the table`,
+    );
+  return holds(`the root of version ${version} is proved`, { ...first, untilMs: later.untilMs });
+}
+
+function checkRows(
+  { keys, pages, pageCount }: RowsProof,
+  root: Uint8Array,
+): CheckOutcome<ProvedRows['rows']> {
+  mark('Z92');
+  const used = keys.map((key) => pages.find(({ page }) => isUnder(pathOf(key), page.prefix)));
+  if (used.includes(undefined) || new Set(used).size < pages.length)
+    return fails('AUDIT_ROW', 'the pages in the proof are not those of its keys');
+  const rows: ProvedRows['rows'][number][] = [];
+  for (const [at, key] of keys.entries()) {
+    const outcome = checkPage({ root, pages: pageCount }, { ...used[at]!, key });
+    if (outcome.value === null) return { ...outcome, value: null };
+    rows.push({ key, ...outcome.value });
+  }
+  return holds('each key belongs to a page of that version', rows);
+}
