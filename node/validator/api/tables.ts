@@ -164,6 +164,10 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       },
     ),
     route(routes.transitionReceipt, async ({ params }) => {
+      const isOverwritten = params.number < oldestRecord(tableAt(node, params.address).head);
+      const kept =
+        isOverwritten && (await node.tables.journal.receipt(unhex(params.address)!, params.number));
+      if (kept) return bytesResponse(kept, cborType);
       const { number } = recordAt(params);
       const state = await stateProof(tableKeys.transition(unhex(params.address)!, number));
       const { value } = stateProofCodec.decode(state);
@@ -179,6 +183,8 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       ),
     ),
     route(routes.transitionBatch, async ({ params, request }) => {
+      const kept = await node.tables.journal.input(unhex(params.address)!, params.number);
+      if (kept !== null) return bytesResponse(kept, bytesType);
       const { cid } = recordAt(params).batch ?? unknown(`no batch in transition ${params.number}`);
       const bytes = await reader.blob(unhex(params.address)!, cid, request.signal);
       return bytesResponse(bytes, bytesType);

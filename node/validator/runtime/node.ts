@@ -73,7 +73,7 @@ import { endedUseChanges } from './job-data.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
-import { nodeApi } from './queries.ts';
+import { finalStateProof, nodeApi } from './queries.ts';
 import {
   laneParts,
   type NodeOptions,
@@ -182,7 +182,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   });
   const listener = gossipListener(parts, driver, judge, track);
   const router = seatRouter(network, () => driver.state().rules, listener);
-  parts.tables.start(driver);
+  parts.tables.start(driver, (key) => finalStateProof(parts, driver, key));
   const served = servedBlobs(parts);
   const halt = (reason: unknown): void => {
     if (parts.failure !== null) return;

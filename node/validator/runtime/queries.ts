@@ -133,11 +133,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
         fetch(parts, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
       return makeReceipt(job, { genesis, store, blobs, ...stored, fetch: bring });
     },
-    stateProof: async (key) => {
-      const stored = await storedChain(parts, driver);
-      const { chain, certificate } = stored ?? { chain: driver.state().final, certificate: null };
-      return stateProofOf(key, { genesis, store, chain, certificate });
-    },
+    stateProof: (key) => finalStateProof(parts, driver, key),
     expiryProof: async (signed) =>
       parts.stored === null
         ? 'not-reached'
@@ -169,6 +165,21 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       return stop();
     },
   };
+}
+
+export async function finalStateProof(
+  parts: Parts,
+  driver: Driver,
+  key: Uint8Array,
+): Promise<Uint8Array> {
+  const stored = await storedChain(parts, driver);
+  const { chain, certificate } = stored ?? { chain: driver.state().final, certificate: null };
+  return stateProofOf(key, {
+    genesis: parts.rules.genesis,
+    store: parts.store,
+    chain,
+    certificate,
+  });
 }
 
 /**

@@ -59,6 +59,8 @@ const keptResultCountMax = 2_048;
 const outputShare = 1 / 2;
 /** Size limit for replaced table versions, as a fraction of the quota. */
 const retiredShare = 1 / 4;
+/** The same for the journals of tables. */
+const journalShare = 1 / 4;
 
 // Nodes of one process share this cache of verified signatures.
 export const suite = rememberingSuite(nativeSuite);
@@ -220,6 +222,11 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const tables = await openTables({
     directory: join(directory, 'tables'),
     retiredBytesMax: quotaBytes * retiredShare,
+    journal: {
+      directory: join(directory, 'journal'),
+      bytesMax: quotaBytes * journalShare,
+      batchMs: options.blobKeepMs,
+    },
     requireDifferences: database.requireDifferences,
     scrubIntervalMs: options.scrubIntervalMs,
     peerProof: options.peerProof,

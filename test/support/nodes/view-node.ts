@@ -71,6 +71,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     machines: createMachineIndex(() => undefined),
     tables: {
       evictedMs: () => 0,
+      journal: { receipt: async () => null, input: async () => null },
       offer: async () => 'lost',
       health: () => ({
         underreplicated: 0,

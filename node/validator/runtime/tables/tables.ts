@@ -10,6 +10,7 @@
  * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
  * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
  * - `restore.ts` accepts lost pages from clients.
+ * - `journal-writer.ts` keeps receipts and inputs for followers, in `../../storage/table-journal.ts`.
  * - `catalog.ts` lists the tables of the final state.
  *
  * This file connects them, and pins table programs and queued batches.
@@ -28,11 +29,21 @@ import { answerTableRequest } from '../../network/page-requests.ts';
 import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { shortAnswer, transfer } from '../../network/silence.ts';
 import { openTableShelf, type TableShelf } from '../../storage/page-store.ts';
+import {
+  openTableJournal,
+  type TableJournal,
+  type TableJournalOptions,
+} from '../../storage/table-journal.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
 import { type AskSeat, surveyCopies } from './copies.ts';
 import { type FinalView, startHolder } from './holder.ts';
+import {
+  type JournalWriter,
+  type JournalWriterParts,
+  startJournalWriter,
+} from './journal-writer.ts';
 import type { TableLaneParts } from './lane.ts';
 import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
 import { type OfferedPage, restorePage } from './restore.ts';
@@ -85,6 +96,7 @@ export type NodeTables = {
   /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
   readonly evictedMs: TableShelf['evictedMs'];
+  readonly journal: Pick<TableJournal, 'receipt' | 'input'>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };
@@ -96,7 +108,10 @@ export type TableKeeping = {
   readonly noteKey: (key: Uint8Array) => void;
   /** Pins what the tables need at startup. */
   readonly restore: (final: FinalView['chain']) => void;
-  readonly start: (driver: Pick<Driver, 'state' | 'take'>) => void;
+  readonly start: (
+    driver: Pick<Driver, 'state' | 'take'>,
+    stateProof: JournalWriterParts['stateProof'],
+  ) => void;
   readonly follow: (final: FinalView) => void;
   /** Answers a peer's request about pages. */
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
@@ -108,6 +123,7 @@ export type TableKeeping = {
 export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
+  readonly journal: Omit<TableJournalOptions, 'blobs'>;
   readonly requireDifferences?: (() => Promise<void>) | undefined;
   readonly scrubIntervalMs?: number | undefined;
   /** The genesis rules. */
@@ -133,6 +149,13 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       holder.doubt(table);
     },
   });
+  const journal = await openTableJournal({ ...parts.journal, blobs: parts.blobs }).catch(
+    async (error: unknown) => {
+      await shelf.close();
+      throw error;
+    },
+  );
+  let journalWriter: JournalWriter | undefined;
   const index = createTableIndex();
   let driver: Pick<Driver, 'state' | 'take'>;
   let final: FinalView;
@@ -194,6 +217,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       offer,
       health: () => ({ ...maintenance.report(), damaged }),
       evictedMs: shelf.evictedMs,
+      journal,
       bytes: shelf.bytes,
     },
     lane: { shelf, supply, wrote: holder.look, running: new Map() },
@@ -203,12 +227,20 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       restored = index.restore(chain.map);
       restored.forEach(keepInputs);
     },
-    start: (started) => {
+    start: (started, stateProof) => {
       driver = started;
       final = { chain: final.chain, rules: driver.state().rules.ledger };
       restored.forEach(holder.look);
-      restored = [];
       const { signal } = stopped;
+      journalWriter = startJournalWriter({
+        ...shared,
+        journal,
+        stateProof,
+        signal,
+        readInput: (table, cid, bytesMax) => read(table, { cid, prefix: null, bytesMax }, signal),
+      });
+      restored.forEach(journalWriter.look);
+      restored = [];
       maintenance = startMaintenance(
         { ...shared, signal, ask: seats.asker(signal), released: holder.look },
         parts.scrubIntervalMs ?? defaultScrubIntervalMs,
@@ -221,7 +253,9 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       for (const table of index.follow(next.chain.map)) {
         keepInputs(table);
         holder.look(table);
+        journalWriter?.look(table);
       }
+      journalWriter?.tick();
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
       holder.tick();
@@ -230,9 +264,9 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     answer,
     stop: async () => {
       stopped.abort();
-      await Promise.all([holder.stop(), maintenance?.stopped]);
+      await Promise.all([holder.stop(), maintenance?.stopped, journalWriter?.drained()]);
     },
-    close: shelf.close,
+    close: () => shelf.close().finally(journal.close),
   };
 }
 

@@ -50,6 +50,9 @@ reachEveryLine('storage', {
   B35: 'test/node/validator/storage/sweep.test.ts',
   B27: 'test/node/validator/storage/page-store.whole.test.ts',
   B28: 'test/node/validator/storage/page-store.whole.test.ts',
+  B37: 'test/node/validator/storage/page-store.whole.test.ts',
+  B38: 'test/node/validator/storage/page-store.whole.test.ts',
+  B39: 'test/node/validator/storage/table-journal.test.ts',
   B29: 'test/node/validator/storage/page-store.whole.test.ts',
 });
 

@@ -54,6 +54,7 @@ test('a start or a change of seats reads each table a few times; an idle epoch r
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-holder-'));
   const tables = await openTables({
     directory: join(folder, 'tables'),
+    journal: { directory: join(folder, 'journal') },
     rules: world.rules,
     keys: world.keys.seat(0),
     network: {},
@@ -68,7 +69,7 @@ test('a start or a change of seats reads each table a few times; an idle epoch r
   for (const { key } of mapEntries(map)) tables.noteKey(key);
   tables.restore(chain);
   const driver = { state: () => ({ rules: { ledger: world.rules } }) };
-  const atStart = await readsOf(() => tables.start(driver as never));
+  const atStart = await readsOf(() => tables.start(driver as never, () => Promise.reject()));
   const idle = await readsOf(() => tables.follow({ chain, rules: { ...world.rules, epoch: 1 } }));
   const otherSeats = { ...world.rules, epoch: 2, seatSet: hash('dev', 'other seats') };
   const changed = await readsOf(() => tables.follow({ chain, rules: otherSeats }));
