@@ -1,5 +1,6 @@
 /** Locks a file until its process ends, even by a crash. Node has no function for it, so SQLite does it. */
 import type { DatabaseSync } from 'node:sqlite';
+import { sqlite } from './sqlite.ts';
 
 export type FileLock = { readonly release: () => Promise<void> };
 
@@ -27,15 +28,4 @@ export function tryLockFile(path: string): FileLock | null {
     if (lockedFiles.delete(file)) file.close();
   };
   return { release };
-}
-
-/** Loads SQLite without Node 22's experimental warning, because a log must contain only JSON lines. */
-function sqlite(): typeof import('node:sqlite') {
-  const { emitWarning } = process;
-  process.emitWarning = () => undefined;
-  try {
-    return process.getBuiltinModule('node:sqlite');
-  } finally {
-    process.emitWarning = emitWarning;
-  }
 }

@@ -6,6 +6,7 @@
  * - `http/` is the HTTP client of a node. All other folders use it.
  * - `jobs/` runs programs, queries, commands and scripts: `run`, `sql`, `exec`, `python`.
  * - `tables/` creates tables, applies batches and reads rows with proofs.
+ * - `feed/` follows a table, and verifies each version by running it again.
  * - `machines/` creates machines and sends them messages.
  * - `accounts/` signs and follows transactions.
  * - `verify/` verifies any receipt or proof, without a network.
@@ -60,6 +61,13 @@ export { type ProgramOptions, run } from './engines/program/library.ts';
 export { type PythonOptions, python } from './engines/python/library.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './engines/sql/generator.ts';
 export { type QueryOptions, type QueryResult, type QueryRow, sql } from './engines/sql/library.ts';
+export type {
+  RowChange,
+  WatchedMessage,
+  WatchedOrder,
+  WatchedVersion,
+  WatchOptions,
+} from './feed/watch.ts';
 export * from './http/http.ts';
 export {
   type JobOutcome,
@@ -80,6 +88,7 @@ export type {
 export type { AuditedTable, TableAuditOptions } from './tables/audit.ts';
 export type { DryRunOptions, DryRunResult } from './tables/dry-run.ts';
 export type { BatchTicket } from './tables/follow.ts';
+export type { ManyRows } from './tables/many-rows.ts';
 export type { OwnerSettings } from './tables/owners.ts';
 export type { TableRefusal, TableVersion } from './tables/read.ts';
 export {

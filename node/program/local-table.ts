@@ -28,6 +28,11 @@ export class TableBlobs {
     this.#blobs.set(hex(cid), bytes);
     return cid;
   }
+
+  keepOnly(cids: readonly Uint8Array[]): void {
+    const kept = new Set([emptyTableList.cid, ...cids].map(hex));
+    for (const name of this.#blobs.keys()) if (!kept.has(name)) this.#blobs.delete(name);
+  }
 }
 
 export type MemoryTableHost = {

@@ -75,7 +75,6 @@ test('the commands for a shared table print what their comments say', async () =
   for (const line of [
     'audit joint',
     'audit joint --since 1 --save accounts.csv',
-    'get joint a --at 1 --proof row.proof',
     'apply joint transfers.jsonl --dry-run --receipt dry.receipt',
   ])
     expect([line, (await table(line)).exitCode]).toEqual([line, 2]);

@@ -4,6 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import type { ChangedRows } from '../../client/tables/changed-rows.ts';
+import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
@@ -13,6 +14,7 @@ import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
@@ -47,7 +49,12 @@ type TableValues = OptionValues<typeof tableOptions> &
     readonly trust?: string | undefined;
   };
 /** `table` is the table argument in the form that the client library expects. */
-type Opened = { readonly tables: TableAccount; readonly table: string; readonly genesis: Genesis };
+type Opened = {
+  readonly tables: TableAccount;
+  readonly table: string;
+  readonly genesis: Genesis;
+  readonly session: TableSession;
+};
 
 /** @param isReading - Whether the command only reads. Reading another owner's table needs no key. */
 export function withTables(
@@ -58,7 +65,7 @@ export function withTables(
 ): Promise<void> {
   return askNode(values, context, async (node) => {
     const { signal } = context;
-    const [{ openTables }, genesis] = await Promise.all([
+    const [{ openSession, tableAccountOf }, genesis] = await Promise.all([
       import('../../client/tables/tables.ts'),
       node.genesis({ signal }),
     ]);
@@ -66,7 +73,7 @@ export function withTables(
     const { table, isOwn } = await tableOfWord(given, genesis);
     const needsKey = !isReading || isOwn;
     const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
-    const tables = await openTables({
+    const session = await openSession({
       node,
       signal,
       priceLimit: priceLimitOf(values),
@@ -75,7 +82,8 @@ export function withTables(
       trust: values.trust === undefined ? undefined : trust,
       executor: () => sandboxFor(context),
     });
-    await work({ tables, table, genesis }).catch((error: unknown) => {
+    const tables = tableAccountOf(session);
+    await work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
       if (!isUnknown || !isOwn) throw error;
       throw catalogued(
@@ -95,6 +103,16 @@ export async function tableOfWord(given: string, genesis: Genesis) {
   const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
   const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
   return { table, isOwn: given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table) };
+}
+
+/** A time without a zone would mean something else on each computer. */
+export function parseTime(option: string, text: string): number {
+  const ms = /^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
+  if (!Number.isNaN(ms)) return ms;
+  throw usageError(
+    `${option} ${plainText(text, 80)} is not a time with a time zone`,
+    'Write it like 2026-12-31T09:00:00Z.',
+  );
 }
 
 /** Prints a result without control characters, since keys, values, names and reasons are untrusted. */

@@ -4,6 +4,7 @@ import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import {
   retentionText,
   type TableHoldingView,
@@ -12,8 +13,9 @@ import {
 } from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
+import type { ManyRows } from '../../client/tables/many-rows.ts';
 import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
-import type { TableRow } from '../../verifier/tables/batch.ts';
+import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import {
   type AdminChanges,
   adminChangeLine,
@@ -22,10 +24,11 @@ import {
   readAdminChanges,
 } from '../connection/admin-log.ts';
 import { latestList, shortened } from '../connection/connect.ts';
-import { defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
+import { archivedVersion, parseAt, versionOptions } from './archive.ts';
 import { tableAudit } from './audit.ts';
 import {
   countOption,
@@ -34,21 +37,9 @@ import {
   provingOptions,
   tableArgument as table,
   tableOptions,
-  textOption,
   withTables,
 } from './open.ts';
 import { ownerLines } from './owners.ts';
-
-const atOption = textOption(
-  'N|before',
-  'Version to read, if it is still stored. Default: the latest.',
-);
-
-function parseAt(at: string | undefined): number | 'before' | undefined {
-  if (at === undefined || at === 'before') return at;
-  if (/^\d{1,14}$/.test(at)) return Number(at);
-  throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
-}
 
 const get = defineCommand({
   name: 'table get',
@@ -56,30 +47,38 @@ const get = defineCommand({
   examples: [
     ['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.'],
     ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
+    ['anwansi table get bank acct-0001 --mirror bank.db --at 2026-06-30T23:59Z', 'Offline.'],
   ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
   options: {
     ...provingOptions,
-    at: atOption,
+    ...versionOptions,
     proof: proofOption,
   },
-  run: (context, values) => {
+  run: async (context, values) => {
+    const { key, mirror } = values;
+    if (values.proof !== undefined) await checkTarget(values.proof);
+    const report = async ({
+      proof,
+      ...row
+    }: {
+      proof?: Uint8Array;
+      value: unknown;
+    }): Promise<void> => {
+      if (values.proof !== undefined) await saveProof(values.proof, proof!, context.output);
+      printResult(context, { key, ...row }, [JSON.stringify(row.value)]);
+    };
+    const reportOne = ({ rows, ...rest }: ManyRows) => report({ value: rows[0]!.value, ...rest });
+    if (mirror !== undefined) {
+      checkedKey(key, null);
+      return reportOne(await (await archivedVersion(context, mirror, values)).prove([key]));
+    }
     const at = parseAt(values.at);
-    if (at !== undefined && values.proof !== undefined)
-      throw usageError(
-        'a proof can be saved only for the latest version',
-        'Leave out --proof or --at. The row is verified either way.',
-      );
-    return withTables(context, values, true, async ({ tables, table }) => {
-      if (at !== undefined) {
-        const row = await tables.getAt(table, values.key, at);
-        return printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
-      }
-      if (values.proof !== undefined) await checkTarget(values.proof);
-      const { proof, ...row } = await tables.get(table, values.key);
-      if (values.proof !== undefined) await saveProof(values.proof, proof, context.output);
-      printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
-    });
+    return withTables(context, values, true, async ({ tables, table }) =>
+      at === undefined
+        ? report(await tables.get(table, key))
+        : reportOne(await tables.getMany(table, [key], { at })),
+    );
   },
 });
 
@@ -104,37 +103,64 @@ const exportRows = defineCommand({
   arguments: { table },
   options: {
     ...provingOptions,
-    at: atOption,
+    ...versionOptions,
     out: {
       ...fileOption('Output file. It is created or replaced once the export is complete.'),
       orOutput: true,
     },
   },
-  run: (context, values) => {
-    const { out = '-' } = values;
-    const at = parseAt(values.at);
-    return withTables(context, values, true, async ({ tables, table }) => {
-      const { output, signal, onExit } = context;
-      if (out !== '-') await checkTarget(out);
-      const rows = await tables.rows(table, at);
-      const { version, root, count, blockTimeMs, staleWarning } = rows;
-      if (out !== '-') {
-        const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
-        onExit(() => rm(part, { force: true }));
-        try {
-          await pipeline(linesOf(rows), createWriteStream(part, { flags: 'wx' }), { signal });
-          await rename(part, out);
-        } catch (error) {
-          if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
-          throw unwritable(out, systemReason(error), error as Error);
-        }
-      } else if (output.json) for await (const row of rows) output.event(row, '');
-      else for await (const lines of linesOf(rows)) output.event(null, lines.slice(0, -1));
-      output.note(`${howMany(count, 'row')} of version ${version}, root ${root}`);
-      if (output.json) output.result({ version, root, rows: count, blockTimeMs, staleWarning }, '');
-    });
+  run: async (context, values) => {
+    const { out = '-', mirror } = values;
+    if (out !== '-') await checkTarget(out);
+    if (mirror === undefined) {
+      const at = parseAt(values.at);
+      return withTables(context, values, true, async ({ tables, table }) => {
+        const rows = await tables.rows(table, at);
+        const { version, root, count, blockTimeMs, staleWarning } = rows;
+        await writeRows(context, out, rows, {
+          version,
+          root,
+          rows: count,
+          blockTimeMs,
+          staleWarning,
+        });
+      });
+    }
+    const archived = await archivedVersion(context, mirror, values);
+    const { version, root, pages } = archived;
+    const { rowsOfPages } = await import('../../client/tables/many-rows.ts');
+    const count = pages.reduce((sum, page) => sum + page.rows, 0);
+    await writeRows(context, out, rowsOfPages(archived), { version, root, rows: count });
   },
 });
+
+async function writeRows(
+  { output, signal, onExit }: Context,
+  out: string,
+  rows: AsyncIterable<TableRow>,
+  summary: Partial<Freshness> & {
+    readonly version: number;
+    readonly root: string;
+    readonly rows: number;
+  },
+): Promise<void> {
+  if (out !== '-') {
+    const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
+    onExit(() => rm(part, { force: true }));
+    try {
+      await pipeline(linesOf(rows), createWriteStream(part, { flags: 'wx' }), { signal });
+      await rename(part, out);
+    } catch (error) {
+      if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
+      throw unwritable(out, systemReason(error), error as Error);
+    }
+  } else if (output.json) for await (const row of rows) output.event(row, '');
+  else for await (const lines of linesOf(rows)) output.event(null, lines.slice(0, -1));
+  output.note(
+    `${howMany(summary.rows, 'row')} of version ${summary.version}, root ${summary.root}`,
+  );
+  if (output.json) output.result(summary, '');
+}
 
 function transitionLine(one: TransitionView): string {
   return `${one.number}  ${logPrefix(one.timeMs, one.writer)}  ${batchText(one)}  ${endText(one)}`;

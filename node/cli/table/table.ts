@@ -30,11 +30,13 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { tableMirror, tableWatch } from './follow.ts';
 import { inputFileOptions, openInputFile } from './input-file.ts';
 import {
   changedRowLines,
   countOption,
   fileOption,
+  parseTime,
   printResult,
   provingOptions,
   tableArgument as table,
@@ -178,16 +180,6 @@ function parseEach(text: string | undefined): unknown {
   }
 }
 
-function parseFirstSent(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const ms = /^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
-  if (!Number.isNaN(ms)) return ms;
-  throw usageError(
-    `--first-sent ${plainText(text, 80)} is not a time with a time zone`,
-    'Write it like 2026-12-31T09:00:00Z.',
-  );
-}
-
 function appliedLines(
   applied: AppliedBatch | DryRunResult,
   file: string | undefined,
@@ -301,7 +293,8 @@ const apply = defineCommand({
       each: parseEach(values.each),
       isEdit: values.edit,
       id: values.id,
-      firstSentMs: parseFirstSent(values.firstSent),
+      firstSentMs:
+        values.firstSent === undefined ? undefined : parseTime('--first-sent', values.firstSent),
       expected: values.expect,
       rounds: values.rounds,
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
@@ -483,6 +476,8 @@ export const tableCommands = [
   create,
   apply,
   ...tableReadCommands,
+  tableWatch,
+  tableMirror,
   restore,
   configure,
   cancel,

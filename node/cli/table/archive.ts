@@ -1,0 +1,72 @@
+/** The options `--at` and `--mirror`, with which a command reads an earlier version. */
+import type { ArchivedVersion } from '../../extras/mirror/archive.ts';
+import type { MirrorDatabase } from '../../extras/mirror/database.ts';
+import type { Context } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { readTrust } from '../verify/read-proof.ts';
+import { parseTime, textOption } from './open.ts';
+
+export const versionOptions = {
+  at: textOption(
+    'N|before|TIME',
+    'Version to read. A time such as 2026-06-30T23:59Z needs --mirror. Default: the latest.',
+  ),
+  mirror: textOption('DATABASE', 'Read from this mirror, without a node. Needs a trust file.'),
+} as const;
+
+type VersionValues = {
+  readonly table: string;
+  readonly at?: string | undefined;
+  readonly trust?: string | undefined;
+};
+
+export function parseAt(at: string | undefined): number | 'before' | undefined {
+  if (at === undefined || at === 'before') return at;
+  if (/^\d{1,14}$/.test(at)) return Number(at);
+  throw usageError(
+    `--at ${at} is not a version`,
+    'Give a number, or the word before. A time needs --mirror.',
+  );
+}
+
+export function databaseOpener(
+  target: string,
+  access: 'read' | 'write',
+  { resolvePath }: Context,
+): () => Promise<MirrorDatabase> {
+  return async () => {
+    const { isPostgresUrl, openDatabase } = await import('../../extras/mirror/database.ts');
+    if (isPostgresUrl(target)) return openDatabase(target, access);
+    // Such a text may contain a password, so it must not become a file's name or a part of a message.
+    if (/:\/\/|password=/i.test(target))
+      throw usageError(
+        'this kind of database is not supported',
+        'Give a SQLite file, or a URL that starts with postgres://.',
+      );
+    return openDatabase(resolvePath(target), access);
+  };
+}
+
+export async function archivedVersion(
+  context: Context,
+  mirror: string,
+  values: VersionValues,
+): Promise<ArchivedVersion> {
+  const at = /^\d{4}-/.test(values.at ?? '')
+    ? new Date(parseTime('--at', values.at!))
+    : parseAt(values.at);
+  const trust = await readTrust(values.trust ?? null, context);
+  if (trust === null)
+    throw usageError(
+      '--mirror needs a trust file',
+      'Add --trust FILE, or --trust dev for a development network.',
+    );
+  const [{ openArchived }, { fastestSuite }] = await Promise.all([
+    import('../../extras/mirror/archive.ts'),
+    import('../../job-host/host.ts'),
+  ]);
+  const database = await databaseOpener(mirror, 'read', context)();
+  return openArchived(database, { table: values.table, at, trust, suite: fastestSuite() }).finally(
+    database.close,
+  );
+}

@@ -1,0 +1,127 @@
+/** The commands that follow a table: `table watch` and `table mirror`. */
+import { spanText, withoutControls } from '../../base/text.ts';
+import type { WatchedVersion } from '../../client/feed/watch.ts';
+import type { MirrorProgress } from '../../extras/mirror/mirror.ts';
+import { defineCommand } from '../frame/command.ts';
+import { databaseOpener } from './archive.ts';
+import {
+  countOption,
+  printResult,
+  provingOptions,
+  tableArgument as table,
+  withTables,
+} from './open.ts';
+
+/** Milliseconds between two lines of progress, and the age of a head that deserves a warning. */
+const progressMs = 5_000;
+const staleMs = 60_000;
+
+const followOptions = {
+  ...provingOptions,
+  once: { kind: 'flag', describe: 'Stop at the version that is the latest now.' },
+  skipGaps: {
+    kind: 'flag',
+    describe: 'Accept one snapshot in place of versions that the node no longer has.',
+  },
+} as const;
+
+/** The line of a version comes last, so that a consumer can save it as its checkpoint. */
+function* eventsOf({ orders, changes, ...rest }: WatchedVersion): Generator<object> {
+  const { version } = rest;
+  for (const { messages, place: order, ...sender } of orders)
+    for (const message of messages)
+      yield { type: 'message', version, order, ...sender, ...message };
+  for (const change of changes) yield { type: 'change', version, ...change };
+  yield { type: 'version', ...rest };
+}
+
+export const tableWatch = defineCommand({
+  name: 'table watch',
+  summary: 'Print the messages and the changed rows of each new version as JSON Lines, verified.',
+  examples: [
+    ['anwansi table watch bank', 'Begins with a snapshot of all rows.'],
+    ['anwansi table watch bank --since 812 --once', 'What has happened since version 812.'],
+  ],
+  arguments: { table },
+  options: {
+    ...followOptions,
+    since: countOption('VERSION', 'The last version that you have processed.'),
+  },
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table }) => {
+      const { output } = context;
+      let wasStale = false;
+      const onHead = ({ timeMs }: { readonly timeMs: number }): void => {
+        const isStale = Date.now() - timeMs > staleMs;
+        if (isStale && !wasStale)
+          output.warn(`the node's latest proof is ${spanText(Date.now() - timeMs)} old`);
+        wasStale = isStale;
+      };
+      const { since, once, skipGaps } = values;
+      let version = since;
+      for await (const next of tables.watch(table, { since, once, skipGaps, onHead })) {
+        for (const event of eventsOf(next))
+          output.event(event, withoutControls(JSON.stringify(event)));
+        ({ version } = next);
+      }
+      if (output.json) output.result({ version }, '');
+    }),
+});
+
+function progressText({ version, latest, timeMs }: MirrorProgress): string {
+  if (Math.sign(version) === -1) return 'copying the rows';
+  const lag =
+    timeMs === null ? '' : `, complete up to ${spanText(Math.max(0, Date.now() - timeMs))} ago`;
+  return `version ${version} of ${latest}${lag}`;
+}
+
+export const tableMirror = defineCommand({
+  name: 'table mirror',
+  summary: 'Keep the rows, their history and their proofs in a SQLite or PostgreSQL database.',
+  examples: [
+    [
+      'anwansi table mirror bank bank.db',
+      'Runs until you stop it, and continues when you start it again.',
+    ],
+    [
+      'anwansi table mirror bank postgres://mirror@db/books --once',
+      'The password can be in PGPASSWORD.',
+    ],
+  ],
+  arguments: {
+    table,
+    database: { kind: 'text', describe: 'A SQLite file, or a postgres:// URL.' },
+  },
+  options: {
+    ...followOptions,
+    since: countOption('VERSION', 'The first version of a new mirror. Default: the latest.'),
+  },
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table, session }) => {
+      const { output } = context;
+      const { runMirror } = await import('../../extras/mirror/mirror.ts');
+      const { since, once, skipGaps } = values;
+      const retryPolicy = { ...session.retryPolicy, ...(!once && { awayMs: Infinity }) };
+      let shown = { atMs: -Infinity, version: NaN };
+      const end = await runMirror({ ...session, retryPolicy }, tables.address(table), {
+        open: databaseOpener(values.database, 'write', context),
+        since,
+        once,
+        skipGaps,
+        onOutage: ({ message }) => output.warn(`${message}; connecting again`),
+        onProgress: (progress) => {
+          const { version, timeMs } = progress;
+          const pauseMs =
+            version !== shown.version
+              ? progressMs
+              : Date.now() - (timeMs ?? Infinity) > staleMs
+                ? staleMs
+                : Infinity;
+          if (performance.now() - shown.atMs < pauseMs) return;
+          shown = { atMs: performance.now(), version };
+          output.note(progressText(progress));
+        },
+      });
+      printResult(context, end, [`${end.prefix}_rows: ${progressText(end)}`]);
+    }),
+});

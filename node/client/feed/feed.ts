@@ -1,0 +1,175 @@
+/**
+ * Follows a table: yields each version in order, with its orders and the rows that it changed.
+ *
+ * The follower keeps a copy of the pages. It takes the table's *records* by their numbers, which are
+ * consecutive, so a node cannot leave one out. It runs each completed transition again, and must arrive at
+ * the root in the record's receipt. A node can only stall the feed, which the time of its head reveals.
+ *
+ * - `source.ts` makes the requests, and verifies each response.
+ * - `replica.ts` holds the pages, fetches those that a transition reads, and compares two versions.
+ * - `replay.ts` runs a transition, which gives the outcome of each order and the rows that it wrote.
+ * - `start.ts` finds the record at which to begin.
+ * - `watch.ts` is the public form of the feed, with parsed values. The mirror uses the text directly.
+ *
+ * Failed transitions make no version. A deletion makes one without a record (Z57).
+ */
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { emptyTableList } from '../../../protocol/table/page.ts';
+import { wait } from '../../base/async.ts';
+import type { TableBlobs, TableSandbox } from '../../program/local-table.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { wrongAnswer } from '../tables/read.ts';
+import type { TableSession } from '../tables/session.ts';
+import { netChanges, type ReplayedVersion, type ReplayParts, replayRecord } from './replay.ts';
+import { Replica } from './replica.ts';
+import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';
+import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
+
+/** Milliseconds between two looks at a quiet table. */
+const idleMs = 400;
+/** A node that has just started may need a moment to get something from its peers. */
+const gapRetries = { count: 3, ms: 1_000 };
+
+/** `proof` is a state proof that names the root. A deletion has none, and no time. */
+export type FeedVersion = FeedPosition &
+  Omit<ReplayedVersion, 'kind'> & {
+    readonly kind: ReplayedVersion['kind'] | 'delete' | 'snapshot';
+    readonly timeMs: number | null;
+    readonly proof: Uint8Array | null;
+  };
+
+export type FeedOptions = {
+  /** The last version that the caller has, with any of its pages. */
+  readonly after?: (FeedPosition & { readonly blobs?: TableBlobs | undefined }) | undefined;
+  /** Without `after`, the feed begins with a snapshot of this version. Default: the latest. */
+  readonly snapshot?: ProvedPosition | undefined;
+  /** Replaces the versions that the node no longer has with one snapshot of the net changes. */
+  readonly skipGaps?: boolean | undefined;
+  /** Ends the feed at the version that is the latest when it begins. */
+  readonly once?: boolean | undefined;
+  /** Called with each proved head, before its versions are yielded. */
+  readonly onHead?: ((head: FeedHead) => unknown) | undefined;
+  /** Called when the last version that was yielded is that of this head. */
+  readonly onCurrent?: ((head: FeedHead) => unknown) | undefined;
+};
+
+const isGap = (error: unknown): boolean =>
+  error instanceof TableError && error.code === 'TABLE_FEED_GAP';
+
+export async function* followFeed(
+  session: TableSession,
+  table: Uint8Array,
+  source: FeedSource,
+  options: FeedOptions,
+): AsyncGenerator<FeedVersion> {
+  const { signal } = session;
+  const replica = new Replica(source, options.after?.blobs);
+  const programs = programLoader(session, source);
+  const parts = { table, source, replica, sandboxFor: programs.sandboxFor };
+  let position: FeedPosition | undefined = options.after;
+  let skips = position === undefined;
+  try {
+    for (let gapCount = 0; ; ) {
+      const latest = await source.head();
+      await options.onHead?.(latest);
+      const before = position;
+      try {
+        while (skips || isBehind(position!, latest)) {
+          const step = skips
+            ? await snapshotStep(
+                replica,
+                position,
+                (!position && options.snapshot) || positionOf(latest),
+              )
+            : await nextStep(parts, position!, latest);
+          skips = false;
+          gapCount = 0;
+          position = { version: step.version, root: step.root, next: step.next };
+          if (step.kind === 'failed') continue;
+          await replica.keepOnly(position);
+          yield step;
+        }
+      } catch (error) {
+        if (!isGap(error)) throw error;
+        const isLasting = ++gapCount > gapRetries.count;
+        if (isLasting && (skips || !options.skipGaps || latest.head.version <= position!.version))
+          throw error;
+        if (isLasting) gapCount = 0;
+        skips ||= isLasting;
+        await wait(gapRetries.ms, signal);
+        continue;
+      }
+      if (position!.version === latest.head.version) await options.onCurrent?.(latest);
+      if (options.once) return;
+      if (position === before) await wait(idleMs, signal);
+    }
+  } finally {
+    await programs.close();
+  }
+}
+
+function isBehind({ version, next }: FeedPosition, { head }: FeedHead): boolean {
+  return next < head.transitions || version < head.version;
+}
+
+async function snapshotStep(
+  replica: Replica,
+  from: FeedPosition | undefined,
+  to: ProvedPosition,
+): Promise<FeedVersion> {
+  if (from !== undefined && to.version <= from.version)
+    throw wrongAnswer('a head that is older than an earlier one');
+  const changes = await replica.compare(from ?? { version: 0, root: emptyTableList.cid }, to);
+  return { ...to, kind: 'snapshot', orders: [], changes };
+}
+
+/** Returns only a position if the next record is that of a failed transition. */
+async function nextStep(
+  parts: ReplayParts,
+  position: FeedPosition,
+  { head }: FeedHead,
+): Promise<FeedVersion | (FeedPosition & { readonly kind: 'failed' })> {
+  const { version, root, next } = position;
+  const found: FeedRecord | null = next < head.transitions ? await parts.source.record(next) : null;
+  if (found === null && next < head.transitions) throw gapError(`the record of transition ${next}`);
+  // Between two consecutive records, only deletions make versions.
+  if ((found?.record ?? head).version > version) {
+    const deleted = { version: version + 1, root: emptyTableList.cid, next };
+    return { ...deleted, kind: 'delete', timeMs: null, proof: null, orders: [], changes: [] };
+  }
+  const { record, proof } = found!;
+  if (record.version !== version || !sameBytes(record.root, root))
+    throw new TableError(
+      'TABLE_ANSWER_WRONG',
+      `transition ${next} does not continue from version ${version} as it is known here`,
+    );
+  const { outcome, timeMs } = record;
+  if (outcome.kind === 'failed') return { ...position, kind: 'failed', next: next + 1 };
+  const made = await replayRecord(parts, record, outcome.root);
+  // An edit has no messages. For any other transition, a node could otherwise hide who sent what.
+  if (made === null && !record.isEdit)
+    throw gapError(`the input or the program of transition ${next}`);
+  const known = made ?? (await netChanges(parts.replica, record, outcome.root));
+  return { ...known, version: version + 1, root: outcome.root, next: next + 1, timeMs, proof };
+}
+
+/** Keeps the current program in the sandbox's files. */
+function programLoader(session: TableSession, source: FeedSource) {
+  let loaded: { readonly name: string; readonly sandbox: TableSandbox } | null = null;
+  const close = async (): Promise<void> => {
+    const path = loaded?.sandbox.programPath;
+    loaded = null;
+    if (path !== undefined) await (await session.executor()).files.remove(path);
+  };
+  const sandboxFor = async (cid: Uint8Array): Promise<TableSandbox | null> => {
+    if (loaded?.name === hex(cid)) return loaded.sandbox;
+    const module = await source.program(cid);
+    if (module === null) return null;
+    await close();
+    const executor = await session.executor();
+    const programPath = await executor.files.write(module);
+    loaded = { name: hex(cid), sandbox: { executor, programPath, signal: session.signal } };
+    return loaded.sandbox;
+  };
+  return { sandboxFor, close };
+}

@@ -1,0 +1,159 @@
+/** Finds out what a completed transition did, by running it again on the follower's pages. */
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { loneOrderLog } from '../../../protocol/receipt/table/rerun.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { unlessFailed } from '../../../protocol/table/host.ts';
+import {
+  type GroupLog,
+  groupLogCodec,
+  orderBytesMax,
+} from '../../../protocol/table/order-formats.ts';
+import { pageLimits } from '../../../protocol/table/page.ts';
+import { runTransition } from '../../../protocol/table/table.ts';
+import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { refusalsIn, type TableRefusal } from '../tables/read.ts';
+import type { Replica, TextChange } from './replica.ts';
+import type { FeedSource } from './source.ts';
+
+/** `lines` are its messages, or null for an edit. */
+export type TextOrder = {
+  readonly place: number;
+  readonly writer: string;
+  readonly tag: string;
+  readonly lines: Uint8Array | null;
+  readonly each: string | null;
+  /** The code of its failure, if it had no effect. */
+  readonly failure: string | null;
+  readonly refusals: readonly TableRefusal[];
+};
+
+export type ReplayedVersion = {
+  readonly kind: 'orders' | 'batch' | 'edit';
+  readonly orders: readonly TextOrder[];
+  readonly changes: Iterable<TextChange>;
+};
+
+export type ReplayParts = {
+  readonly table: Uint8Array;
+  readonly source: FeedSource;
+  readonly replica: Replica;
+  /** Null if the node lacks the program. */
+  readonly sandboxFor: (program: Uint8Array) => Promise<TableSandbox | null>;
+};
+
+/**
+ * @param root - The root of the record's outcome.
+ * @returns Null if the node lacks the input or the program.
+ * @throws TableError AUDIT_REEXECUTION, TABLE_FEED_GAP, TABLE_NOT_RUN
+ */
+export async function replayRecord(
+  parts: ReplayParts,
+  record: TransitionRecord,
+  root: Uint8Array,
+): Promise<ReplayedVersion | null> {
+  const input = await parts.source.input(record);
+  const sandbox = record.program && (await parts.sandboxFor(record.program));
+  if (input === null || (record.program !== null && sandbox === null)) return null;
+  const run = { ...parts, record, root, input, sandbox };
+  try {
+    // A record does not say whether a small batch was an order, which can call the program differently.
+    const mayBeOrder = !record.isEdit && record.each === null && input.length <= orderBytesMax;
+    const made = isGroup(record)
+      ? await replayOrders(run, groupLogCodec.decode(input))
+      : ((mayBeOrder ? await replayOrders(run, loneOrderLog(run, input)) : null) ??
+        (await replayBatch(run)));
+    if (made !== null) return made;
+  } catch (cause) {
+    if (!(cause instanceof TableHostError)) throw cause;
+    throw new TableError(cause.code, cause.message, {}, { cause });
+  }
+  throw new TableError(
+    'AUDIT_REEXECUTION',
+    `running transition ${record.number} again gives another result than its receipt`,
+  );
+}
+
+type RecordRun = ReplayParts & {
+  readonly record: TransitionRecord;
+  readonly root: Uint8Array;
+  readonly input: Uint8Array;
+  readonly sandbox: TableSandbox | null;
+};
+
+function refusalsAt({ blobs }: Replica, cid: Uint8Array | null): readonly TableRefusal[] {
+  return cid === null ? [] : refusalsIn(blobs.get(cid)!);
+}
+
+async function replayOrders(
+  { replica, record, root, sandbox }: RecordRun,
+  log: GroupLog,
+): Promise<ReplayedVersion | null> {
+  const changes: TextChange[] = [];
+  const orNull = (value: string): string | null => (value === 'null' ? null : value);
+  const work = runGroup(log, pageLimits, (place, key, before, after) =>
+    changes.push({ key, before: orNull(before), after: orNull(after), place }),
+  );
+  const result = await replica.run(record, unlessFailed(work), sandbox);
+  if ('failure' in result || !sameBytes(result.root, root)) return null;
+  const done = result.results.filter(({ failure }) => failure === null);
+  const isSame = (field: 'messages' | 'refused'): boolean =>
+    done.reduce((sum, one) => sum + one[field], 0) === record[field];
+  if (!isSame('messages') || !isSame('refused')) return null;
+  // The log can list further orders, which the group has left in the queue.
+  const orders = result.results.map(({ failure, refusals }, place): TextOrder => {
+    const { writer, tag, lines } = log.orders[place]!;
+    const refused = failure ? [] : refusalsAt(replica, refusals);
+    return {
+      place,
+      writer: hex(writer),
+      tag: `${tag}`,
+      lines,
+      each: null,
+      failure: failure?.code ?? null,
+      refusals: refused,
+    };
+  });
+  return { kind: 'orders', orders, changes };
+}
+
+async function replayBatch({
+  table,
+  replica,
+  record,
+  root,
+  input,
+  sandbox,
+}: RecordRun): Promise<ReplayedVersion | null> {
+  if (record.batch !== null) replica.blobs.put(input, record.batch.cid);
+  const end = await replica.run(record, runTransition({ ...record, table }), sandbox);
+  if ('failure' in end || !sameBytes(end.root, root) || end.refused !== record.refused) return null;
+  const made = await netChanges(replica, record, root);
+  const known = {
+    lines: record.isEdit ? null : input,
+    refusals: refusalsAt(replica, end.refusals),
+  };
+  return { ...made, orders: [{ ...made.orders[0]!, ...known }] };
+}
+
+/** The changes of a bulk batch or an edit, without its messages. */
+export async function netChanges(
+  replica: Replica,
+  record: TransitionRecord,
+  root: Uint8Array,
+): Promise<ReplayedVersion> {
+  const { version, isEdit, writer, tag, each } = record;
+  const changes = await replica.compare(record, { version: version + 1, root });
+  const order = {
+    place: 0,
+    writer: hex(writer),
+    tag: `${tag}`,
+    lines: null,
+    each: isEdit ? null : each,
+    failure: null,
+    refusals: [],
+  };
+  return { kind: isEdit ? 'edit' : 'batch', orders: [order], changes };
+}

@@ -1,0 +1,97 @@
+/** What a feed asks its node for. Everything is verified here, and null means that the node lacks it. */
+import { sameBytes } from '../../../protocol/bytes.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableKeys,
+} from '../../../protocol/ledger/tables/store.ts';
+import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
+import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
+import type { TablePage } from '../../../protocol/table/page.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { retryWhileDown } from '../http/retry.ts';
+import { stateProofIn } from '../tables/many-rows.ts';
+import { provedRecord, wrongAnswer } from '../tables/read.ts';
+import { fetchBlob } from '../tables/reexecute.ts';
+import type { TableSession } from '../tables/session.ts';
+
+/** `proof` is a state proof, and `timeMs` the time of its block. */
+export type FeedHead = {
+  readonly head: TableHead;
+  readonly timeMs: number;
+  readonly proof: Uint8Array;
+};
+export type FeedRecord = { readonly record: TransitionRecord; readonly proof: Uint8Array };
+
+export type FeedSource = {
+  readonly head: () => Promise<FeedHead>;
+  readonly record: (number: number) => Promise<FeedRecord | null>;
+  /** The log or the batch that a record names. */
+  readonly input: (record: TransitionRecord) => Promise<Uint8Array | null>;
+  readonly program: (cid: Uint8Array) => Promise<Uint8Array | null>;
+  readonly list: (version: number, root: Uint8Array) => Promise<Uint8Array | null>;
+  readonly page: (version: number, index: number, page: TablePage) => Promise<Uint8Array | null>;
+};
+
+const missingCodes = ['API_TABLE_UNKNOWN', 'API_TABLE_UNAVAILABLE', 'TABLE_NOT_RUN'];
+
+export function gapError(what: string): TableError {
+  return new TableError('TABLE_FEED_GAP', `the node no longer has ${what}`);
+}
+
+export function nodeSource(session: TableSession, table: Uint8Array): FeedSource {
+  const { ask, node, signal, trust, suite, network } = session;
+  const retrier = { ...session.retryPolicy, signal };
+  const optional = <T>(request: () => Promise<T>): Promise<T | null> =>
+    retryWhileDown(
+      () =>
+        request().catch((error: unknown) =>
+          missingCodes.includes(Object(error).code) ? null : Promise.reject(error),
+        ),
+      retrier,
+    );
+  const blob = async (what: string, cid: Uint8Array, request: () => Promise<Uint8Array>) => {
+    const bytes = await optional(request);
+    if (bytes === null || sameBytes(blobCid(bytes), cid)) return bytes;
+    throw wrongAnswer(`${what} that does not match its id`);
+  };
+  return {
+    head: async () => {
+      const key = tableKeys.head(table);
+      const proof = await retryWhileDown(() => node.stateProof(key, { signal }), retrier);
+      const audit = auditStateProof(proof, trust, { suite, nowMs: Date.now() });
+      const { proved } = audit;
+      if (proved === null)
+        throw new TableError(audit.code!, "the proof of the table's head is invalid");
+      if (!sameBytes(proved.key, key) || !sameBytes(proved.network, network))
+        throw wrongAnswer('a proof of another entry');
+      const head = headOfEntry(proved)?.head;
+      if (head === undefined) throw new TableError('TABLE_UNKNOWN', 'there is no such table');
+      const { code, because } = checkTerms(
+        headTerms(head, audit.proof!.final.version!),
+        trust.policy,
+      );
+      if (code !== null) throw new TableError(code, because);
+      return { head, timeMs: proved.timeMs, proof };
+    },
+    record: async (number) => {
+      const found = await optional(() => provedRecord(session, table, number));
+      return found && { record: found.record, proof: stateProofIn(found.receipt) };
+    },
+    input: async ({ number, batch }) =>
+      batch === null
+        ? new Uint8Array(0)
+        : blob('a batch', batch.cid, () => ask.batch(table, number)),
+    program: (cid) =>
+      blob('a program', cid, () => fetchBlob(session, 'program', cid, programBytesMax)),
+    list: async (version, root) => {
+      const bytes = await optional(() => ask.list(table, version));
+      if (bytes === null || verifyListBlob(root, bytes) !== null) return bytes;
+      throw wrongAnswer('a list that does not match the root');
+    },
+    page: (version, index, { cid }) => blob('a page', cid, () => ask.page(table, version, index)),
+  };
+}

@@ -1,0 +1,62 @@
+/** Finds the position from which a feed continues after a given version. */
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { emptyTableList } from '../../../protocol/table/page.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { VersionName } from './replica.ts';
+import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';
+
+/** `next` is the number of the first record that has not been taken into account. */
+export type FeedPosition = VersionName & { readonly next: number };
+/** `timeMs` is a time from which the version was current, if the state proof shows one. */
+export type ProvedPosition = FeedPosition & {
+  readonly timeMs: number | null;
+  readonly proof: Uint8Array | null;
+};
+
+export function positionOf({ head, timeMs, proof }: FeedHead): ProvedPosition {
+  return { version: head.version, root: head.root, next: head.transitions, timeMs, proof };
+}
+
+const versionAfter = ({ version, outcome }: TransitionRecord): number =>
+  version + Number(outcome.kind === 'done');
+
+/** Searches the receipts, because a node's journal goes further back than its list of transitions. */
+export async function positionAt(source: FeedSource, version: number): Promise<ProvedPosition> {
+  if (!Number.isSafeInteger(version) || Math.sign(version) === -1)
+    throw new TableError('TABLE_MALFORMED', 'the version must be a whole number');
+  const latest = await source.head();
+  const { head } = latest;
+  if (version > head.version)
+    throw new TableError('TABLE_VERSION_UNKNOWN', `the table is at version ${head.version}`);
+  // The last record from an earlier version, and the first one from this version or a later one.
+  let before: FeedRecord | null = null;
+  let after: FeedRecord | null = null;
+  let next = 0;
+  for (let end = head.transitions; next < end; ) {
+    const middle = Math.floor((next + end) / 2);
+    const found = await source.record(middle);
+    if (found !== null && found.record.version >= version) {
+      after = found;
+      end = middle;
+    } else {
+      before = found;
+      next = middle + 1;
+    }
+  }
+  const outcome = before?.record.outcome;
+  if (outcome?.kind === 'done' && versionAfter(before!.record) === version)
+    return {
+      version,
+      root: outcome.root,
+      next,
+      timeMs: before!.record.timeMs,
+      proof: before!.proof,
+    };
+  if (after?.record.version === version)
+    return { version, root: after.record.root, next, timeMs: null, proof: after.proof };
+  if (head.version === version) return positionOf(latest);
+  // Both neighbors are known, so a deletion has made this version.
+  if (before !== null || next === 0)
+    return { version, root: emptyTableList.cid, next, timeMs: null, proof: null };
+  throw gapError(`a record of version ${version}`);
+}

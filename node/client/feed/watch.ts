@@ -1,0 +1,150 @@
+/** The public form of a table's feed. */
+import { parseJson } from '../../../protocol/json.ts';
+import { cidView } from '../../api-schema/table-views.ts';
+import {
+  checkedKey,
+  checkedValue,
+  type Streamed,
+  type TableRow,
+} from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { TableSession } from '../tables/session.ts';
+import { type FeedVersion, followFeed } from './feed.ts';
+import type { TextOrder } from './replay.ts';
+import { buildVersion } from './replica.ts';
+import { nodeSource } from './source.ts';
+import { positionAt } from './start.ts';
+
+/** The options for following a table. */
+export type WatchOptions = {
+  /** The last version that you have processed. Without it, the feed begins with a snapshot. */
+  readonly since?: number | undefined;
+  /** All rows of version `since`, so that the node need not have its pages any more. */
+  readonly rows?: Streamed<TableRow> | undefined;
+  /** Replaces the versions that the node no longer has with a snapshot, instead of failing. */
+  readonly skipGaps?: boolean | undefined;
+  /** Ends at the version that is the latest when the feed begins. */
+  readonly once?: boolean | undefined;
+  /** Called with the time of each proof of the latest version. If that stays old, the node is stalling. */
+  readonly onHead?:
+    | ((head: { readonly version: number; readonly timeMs: number }) => void)
+    | undefined;
+};
+
+/** A change of one row. As in Debezium, `op` is create, update, delete, or read in a snapshot. */
+export type RowChange = {
+  readonly op: 'c' | 'u' | 'd' | 'r';
+  readonly key: string;
+  readonly before: unknown;
+  readonly after: unknown;
+  /** The place of the order that made it; null in a snapshot, and for the net changes of a bulk batch. */
+  readonly order: number | null;
+};
+
+/** A message of an order or a batch. A message for each row has the line 0, and a key only if it was refused. */
+export type WatchedMessage<Message = unknown> = {
+  readonly line: number;
+  readonly key: string | null;
+  readonly message: Message;
+  readonly refusal: string | null;
+};
+
+/** An order or a bulk batch. If it has a `failure` code, none of its messages had an effect. */
+export type WatchedOrder = Pick<TextOrder, 'place' | 'writer' | 'tag' | 'failure'> & {
+  readonly messages: Iterable<WatchedMessage>;
+};
+
+/** One version of a table. A `delete` removes all rows, and lists no changes. */
+export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs'> & {
+  readonly root: string;
+  readonly orders: readonly WatchedOrder[];
+  readonly changes: Iterable<RowChange>;
+};
+
+/** The messages of an order, as canonical JSON. */
+export function* messagesOf({
+  lines,
+  each,
+  refusals,
+}: TextOrder): Generator<WatchedMessage<string>> {
+  if (each !== null) {
+    yield { line: 0, key: null, message: each, refusal: null };
+    for (const { key, line, reason } of refusals)
+      if (line === null) yield { line: 0, key, message: each, refusal: reason };
+  }
+  const reasons = new Map(refusals.map(({ line, reason }) => [line, reason]));
+  const texts =
+    lines === null ? [] : new TextDecoder().decode(lines).replace(/\n$/, '').split('\n');
+  for (const [at, text] of lines?.length ? texts.entries() : [])
+    yield { line: at + 1, ...keyAndMessage(text), refusal: reasons.get(at + 1) ?? null };
+}
+
+/** A writer that does not use this library can send any bytes, in an order that then fails. */
+function keyAndMessage(text: string): { readonly key: string | null; readonly message: string } {
+  try {
+    const [key, message] = parseJson(text) as readonly [string, unknown];
+    checkedKey(key, null);
+    return { key, message: checkedValue(message, null, null) };
+  } catch {
+    return { key: null, message: JSON.stringify(text) };
+  }
+}
+
+function lazily<T, R>(all: () => Iterable<T>, convert: (one: T) => R): Iterable<R> {
+  return {
+    *[Symbol.iterator]() {
+      for (const one of all()) yield convert(one);
+    },
+  };
+}
+
+async function* linesOfRows(rows: Streamed<TableRow>): AsyncGenerator<readonly string[]> {
+  for await (const { key, value, line = null } of rows)
+    yield [`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`];
+}
+
+export async function* watchTable(
+  session: TableSession,
+  table: Uint8Array,
+  options: WatchOptions,
+): AsyncGenerator<WatchedVersion> {
+  const { since, rows, skipGaps, once, onHead } = options;
+  if (rows !== undefined && since === undefined)
+    throw new TableError('TABLE_MALFORMED', 'rows need their version in since');
+  const source = nodeSource(session, table);
+  const position = since === undefined ? undefined : await positionAt(source, since);
+  const built = rows && (await buildVersion(linesOfRows(rows), position!.root));
+  if (built === null)
+    throw new TableError('TABLE_MALFORMED', `the rows are not those of version ${since}`);
+  const feed = followFeed(session, table, source, {
+    after: position && { ...position, blobs: built?.blobs },
+    skipGaps,
+    once,
+    onHead: ({ head: { version }, timeMs }) => onHead?.({ version, timeMs }),
+  });
+  for await (const { version, kind, timeMs, root, orders, changes } of feed)
+    yield {
+      version,
+      kind,
+      timeMs,
+      root: cidView(root),
+      orders: orders.map((order) => {
+        const { place, writer, tag, failure } = order;
+        const messages = lazily(
+          () => messagesOf(order),
+          (one) => ({ ...one, message: parseJson(one.message) }),
+        );
+        return { place, writer, tag, failure, messages };
+      }),
+      changes: lazily(
+        () => changes,
+        ({ key, before, after, place: order }): RowChange => ({
+          op: after === null ? 'd' : before !== null ? 'u' : kind === 'snapshot' ? 'r' : 'c',
+          key,
+          before: parseJson(before ?? 'null'),
+          after: parseJson(after ?? 'null'),
+          order,
+        }),
+      ),
+    };
+}

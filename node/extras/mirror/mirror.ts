@@ -1,0 +1,230 @@
+/**
+ * Keeps a copy of a table in SQLite or PostgreSQL, from its verified feed: `anwansi table mirror`.
+ *
+ * Each version is one database transaction, which also moves the checkpoint, so a version is stored once
+ * whenever the process is killed. The rows determine the pages. A start therefore rebuilds the pages from
+ * the database, which also detects any change that the mirror did not make.
+ *
+ * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
+ * - `archive.ts` rebuilds earlier versions from the history, and proves their rows without a node.
+ *
+ * The only evidence that is stored is one state proof for each version, and a proved head every hour.
+ */
+import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
+import { backoffMs, wait } from '../../base/async.ts';
+import { type FeedOptions, type FeedVersion, followFeed } from '../../client/feed/feed.ts';
+import { type FeedHead, type FeedSource, nodeSource } from '../../client/feed/source.ts';
+import { positionAt } from '../../client/feed/start.ts';
+import { messagesOf } from '../../client/feed/watch.ts';
+import type { TableSession } from '../../client/tables/session.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { currentLines, type MirroredVersion, rebuild } from './archive.ts';
+import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
+import { type MirrorEntry, openEntry, storedText } from './schema.ts';
+
+/** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
+const headPauseMs = 3_600_000;
+const reconnectMs = { first: 250, most: 15_000 };
+/** The number of changes or messages that are held in memory as rows of the database. */
+const chunkCount = 4_096;
+
+export type MirrorProgress = {
+  readonly prefix: string;
+  /** The last stored version, or -1, and the latest that the node has proved. */
+  readonly version: number;
+  readonly latest: number;
+  /** The chain time up to which the mirror is known to be complete, if any. */
+  readonly timeMs: number | null;
+};
+
+export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
+  readonly open: () => Promise<MirrorDatabase>;
+  /** The first version of a new mirror. Default: the latest. */
+  readonly since?: number | undefined;
+  readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
+  /** Called before the database is opened again. */
+  readonly onOutage?: ((error: TableError) => void) | undefined;
+};
+
+/** Runs until the session's signal fires, or with `once` until the mirror has caught up. */
+export async function runMirror(
+  session: TableSession,
+  table: Uint8Array,
+  options: MirrorOptions,
+): Promise<MirrorProgress> {
+  const source = nodeSource(session, table);
+  // A wrong name must not create a database, and a wrong address of the database must not be retried.
+  await source.head();
+  let database: MirrorDatabase | undefined = await options.open();
+  for (let failures = 0; ; ) {
+    const onProgress = (progress: MirrorProgress): void => {
+      failures = 0;
+      options.onProgress?.(progress);
+    };
+    try {
+      database ??= await options.open();
+      return await follow({ session, table, source, database }, { ...options, onProgress });
+    } catch (error) {
+      if (!(error instanceof TableError) || error.code !== 'MIRROR_UNREACHABLE') throw error;
+      options.onOutage?.(error);
+    } finally {
+      await database?.close();
+      database = undefined;
+    }
+    await wait(backoffMs(++failures, reconnectMs.first, reconnectMs.most), session.signal);
+  }
+}
+
+type MirrorParts = {
+  readonly session: TableSession;
+  readonly table: Uint8Array;
+  readonly source: FeedSource;
+  readonly database: MirrorDatabase;
+};
+
+async function follow(
+  { session, table, source, database }: MirrorParts,
+  options: MirrorOptions,
+): Promise<MirrorProgress> {
+  const { once, skipGaps, since } = options;
+  const { head } = await source.head();
+  const entry = await openEntry(database, table, head);
+  const { prefix } = entry;
+  const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix));
+  let progress: MirrorProgress = {
+    prefix,
+    version: after?.version ?? -1,
+    latest: head.version,
+    timeMs: null,
+  };
+  const report = (change: Partial<MirrorProgress>): void => {
+    progress = { ...progress, ...change };
+    options.onProgress?.(progress);
+  };
+  let savedMs = -Infinity;
+  const onCurrent = async ({
+    head: { version, isDeleted },
+    timeMs,
+    proof,
+  }: FeedHead): Promise<void> => {
+    if (!isDeleted && timeMs >= savedMs + headPauseMs) {
+      const row = [version, new Date(timeMs).toISOString(), proof];
+      await database.query(
+        `insert into ${prefix}_heads values (?, ?, ?) on conflict do nothing`,
+        row,
+      );
+      savedMs = timeMs;
+    }
+    report({ timeMs });
+  };
+  const snapshot = after || since === undefined ? undefined : await positionAt(source, since);
+  const onHead = ({ head: { version } }: FeedHead): void => report({ latest: version });
+  for await (const next of followFeed(session, table, source, {
+    after,
+    snapshot,
+    once,
+    skipGaps,
+    onHead,
+    onCurrent,
+  })) {
+    await inTransaction(database, 'write', () =>
+      store(database, { ...entry, version: progress.version }, next),
+    );
+    report({ version: next.version, timeMs: next.timeMs ?? progress.timeMs });
+  }
+  return progress;
+}
+
+async function checkpointOf(
+  database: MirrorDatabase,
+  prefix: string,
+): Promise<FeedOptions['after']> {
+  const [last] = await database.query<MirroredVersion>(
+    `select * from ${prefix}_versions order by version desc limit 1`,
+  );
+  if (last === undefined) return undefined;
+  const { blobs } = await rebuild(currentLines(database, prefix), last);
+  return { version: last.version, root: parseCid(last.root)!, next: last.next, blobs };
+}
+
+function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {
+  let chunk: T[] = [];
+  for (const one of all) {
+    if (chunk.push(one) < chunkCount) continue;
+    yield chunk;
+    chunk = [];
+  }
+  yield chunk;
+}
+
+async function store(
+  database: MirrorDatabase,
+  { address, prefix, version: last }: MirrorEntry,
+  next: FeedVersion,
+): Promise<void> {
+  const { version, kind, timeMs, orders } = next;
+  const moved = await database.query(
+    'update anwansi_mirrors set version = ? where address = ? and version = ? returning version',
+    [version, address, last],
+  );
+  if (moved.length === 0)
+    throw new TableError(
+      'MIRROR_IN_USE',
+      `another process has changed the mirror since version ${last}`,
+    );
+  const insert = (
+    name: string,
+    rows: readonly (readonly MirrorValue[])[],
+    conflict = '',
+  ): Promise<void> =>
+    forRows(
+      database,
+      rows,
+      (tuples) => `insert into ${prefix}_${name} values ${tuples} ${conflict}`,
+    );
+  const time = timeMs === null ? null : new Date(timeMs).toISOString();
+  const writer = orders.length === 1 ? orders[0]!.writer : null;
+  await insert('versions', [
+    [version, kind, time, writer, formatCid(next.root as Cid), next.next, next.proof],
+  ]);
+  for (const chunk of chunksOf(messageRows(next))) await insert('messages', chunk);
+  if (kind === 'delete') {
+    await database.query(
+      `insert into ${prefix}_changes select ?, 0, key, null from ${prefix}_rows`,
+      [version],
+    );
+    await database.query(`delete from ${prefix}_rows`);
+  }
+  for (const chunk of chunksOf(next.changes)) {
+    const changes = chunk.map(
+      ({ key, after, place }) => [version, place ?? 0, storedText(key), after] as const,
+    );
+    await insert('changes', changes);
+    const values = [...new Map(changes.map(([, , key, value]) => [key, value]))];
+    await insert(
+      'rows (key, value, version)',
+      values.flatMap(([key, value]) => (value === null ? [] : [[key, value, version]])),
+      'on conflict (key) do update set value = excluded.value, version = excluded.version',
+    );
+    const deleted = values.flatMap(([key, value]) => (value === null ? [[key]] : []));
+    await forRows(database, deleted, (keys) => `delete from ${prefix}_rows where key in (${keys})`);
+  }
+}
+
+function* messageRows({ version, orders }: FeedVersion): Generator<readonly MirrorValue[]> {
+  for (const order of orders) {
+    const { place, writer, tag, failure } = order;
+    for (const { line, key, message, refusal } of messagesOf(order))
+      yield [
+        version,
+        place,
+        line,
+        writer,
+        tag,
+        key && storedText(key),
+        message,
+        failure,
+        refusal && storedText(refusal),
+      ];
+  }
+}

@@ -1,0 +1,117 @@
+/** The tables of a mirror, and how a table of the network finds its own among them. */
+import { hex } from '../../../protocol/bytes.ts';
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { quoted, TableError } from '../../verifier/tables/error.ts';
+import { inTransaction, type MirrorDatabase } from './database.ts';
+
+const mirrorFormat = 1;
+/** PostgreSQL's names have up to 63 bytes, including our suffixes. */
+const prefixLengthMax = 36;
+
+/** A row of `anwansi_mirrors`. `version` is the last one that is stored, or -1. */
+export type MirrorEntry = {
+  readonly address: string;
+  readonly name: string;
+  readonly owner: string;
+  /** The start of the names of its tables. */
+  readonly prefix: string;
+  readonly format: number;
+  readonly version: number;
+};
+
+/** PostgreSQL's text cannot hold U+0000, so keys and reasons are stored with their JSON escapes. */
+export const storedText = (text: string): string => JSON.stringify(text).slice(1, -1);
+
+function statements({ dialect }: MirrorDatabase, prefix: string): readonly string[] {
+  const isPostgres = dialect === 'postgres';
+  const key = isPostgres ? 'text collate "C"' : 'text';
+  const time = isPostgres ? 'timestamptz' : 'text';
+  const bytes = isPostgres ? 'bytea' : 'blob';
+  const clustered = isPostgres ? '' : 'without rowid';
+  // `value` keeps the exact bytes. A cast to jsonb fails on U+0000, so one such row would stop the mirror.
+  const data = isPostgres
+    ? "jsonb generated always as (replace(value, E'\\\\u0000', E'\\\\ufffd')::jsonb) stored"
+    : 'text generated always as (value) virtual';
+  return [
+    `table ${prefix}_rows (key ${key} primary key, value text not null, version bigint not null, data ${data}) ${clustered}`,
+    `table ${prefix}_changes (version bigint, place integer, key ${key}, value text, primary key (key, version, place)) ${clustered}`,
+    `index ${prefix}_changes_version on ${prefix}_changes (version)`,
+    `table ${prefix}_messages (version bigint not null, place integer not null, line integer not null,
+      writer text not null, tag text not null, key ${key}, message text not null, failure text, refusal text)`,
+    `index ${prefix}_messages_version on ${prefix}_messages (version)`,
+    `table ${prefix}_versions (version bigint primary key, kind text not null, time ${time}, writer text,
+      root text not null, next bigint not null, proof ${bytes})`,
+    `index ${prefix}_versions_time on ${prefix}_versions (time)`,
+    `table ${prefix}_heads (version bigint not null, time ${time} primary key, proof ${bytes} not null)`,
+  ];
+}
+
+function checked(entry: MirrorEntry): MirrorEntry {
+  if (entry.format !== mirrorFormat)
+    throw new TableError(
+      'MIRROR_DATABASE',
+      `the mirror has format ${entry.format}, which needs a later release`,
+    );
+  // It becomes a part of statements.
+  if (/^[a-z_]\w*$/.test(entry.prefix)) return entry;
+  throw new TableError('MIRROR_DAMAGED', `${quoted(entry.prefix)} is not the name of a mirror`);
+}
+
+const entriesOf = (database: MirrorDatabase) =>
+  database.query<MirrorEntry>('select * from anwansi_mirrors');
+
+/** Finds the mirror of a table, or creates its empty tables. */
+export function openEntry(
+  database: MirrorDatabase,
+  table: Uint8Array,
+  { name, owner }: TableHead,
+): Promise<MirrorEntry> {
+  return inTransaction(database, 'write', async () => {
+    await database.query(`create table if not exists anwansi_mirrors (address text primary key, name text not null,
+      owner text not null, prefix text not null unique, format integer not null, version bigint not null)`);
+    const address = hex(table);
+    const entries = await entriesOf(database);
+    const known = entries.find((entry) => entry.address === address);
+    if (known !== undefined) return checked(known);
+    const plain = name
+      .toLowerCase()
+      .replace(/\W/g, '_')
+      .replace(/^(?=\d|sqlite_|$)/, '_')
+      .slice(0, prefixLengthMax);
+    const prefix = entries.some((entry) => entry.prefix === plain)
+      ? `${plain}_${address.slice(0, 8)}`
+      : plain;
+    const entry = {
+      address,
+      name: storedText(name),
+      owner: hex(owner),
+      prefix,
+      format: mirrorFormat,
+      version: -1,
+    };
+    for (const statement of statements(database, prefix))
+      await database.query(`create ${statement}`);
+    await database.query(
+      'insert into anwansi_mirrors values (?, ?, ?, ?, ?, ?)',
+      Object.values(entry),
+    );
+    return entry;
+  });
+}
+
+/** @param table - NAME, OWNER/NAME with a hexadecimal owner, or an address. */
+export async function findEntry(database: MirrorDatabase, table: string): Promise<MirrorEntry> {
+  const entries = await entriesOf(database);
+  const found = entries.filter(({ address, name, owner }) =>
+    [address, name, `${owner}/${name}`].includes(table),
+  );
+  if (found.length === 1) return checked(found[0]!);
+  const known = (found.length > 1 ? found : entries)
+    .map(({ name, address }) => `${name} at ${address}`)
+    .join(', ');
+  const problem = found.length > 1 ? 'several tables' : 'no table';
+  throw new TableError(
+    'TABLE_UNKNOWN',
+    `the mirror has ${problem} ${quoted(table)}; it has ${known || 'none'}`,
+  );
+}
