@@ -41,12 +41,16 @@ type Validators = Pick<Checkout, 'stop'> & {
 };
 
 /** @param rules - Default: the checkout's own default. */
-export async function startValidators(root: string, rules?: number): Promise<Validators> {
+export async function startValidators(
+  root: string,
+  rules?: number,
+  count = seats.length,
+): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 40; left > 0; left--) await freePort();
-  const words = `dev --processes --nodes 4${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
+  const words = `dev --processes --nodes ${count}${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
   const dev = spawn(
     process.execPath,
     [join(root, 'node/anwansi.mjs'), ...words.split(' '), '--data-dir', join(directory, 'net')],
@@ -63,7 +67,7 @@ export async function startValidators(root: string, rules?: number): Promise<Val
     await Promise.race([once(dev.stdout, 'data'), failed]);
     dev.stdout.resume();
     return {
-      urls: seats.map((seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
+      urls: seats.slice(0, count).map((seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
       pid: dev.pid!,
       stop,
     };

@@ -38,6 +38,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tableSize: async () => (await import('./table-size.ts')).tableSize,
   tableReads: async () => (await import('./table-reads.ts')).tableReads,
   writers: async () => (await import('./writers.ts')).writers,
+  mirror: async () => (await import('./mirror.ts')).mirror,
+  mirrorMemory: async () => (await import('./mirror.ts')).mirrorMemory,
   collections: async () => (await import('./collections.ts')).collections,
   stores: async () => (await import('./stores.ts')).stores,
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,

@@ -57,6 +57,7 @@ export function partiesOf(serial: number, rowCount: number): readonly [number, n
 }
 
 export type BenchTable = {
+  readonly address: string;
   /** Each makes one transfer, and waits for its outcome. `send` needs release 0.5. */
   readonly send: () => Promise<unknown>;
   readonly apply: () => Promise<unknown>;
@@ -126,6 +127,7 @@ export async function openBenchTable(
     return { key: keyOf(from), message: kind.transfer(serial, from, to) };
   };
   return {
+    address,
     send: () => {
       const { key, message } = next();
       return writers[key]!.send(message);
