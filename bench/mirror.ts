@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { wait } from '../node/base/async.ts';
 import { nativeKeys } from '../node/base/crypto.ts';
 import { createClient, openTables, type TableRow } from '../node/client/index.ts';
@@ -128,7 +129,10 @@ async function journalCost(
     });
   const addedMs = selfCpuMs() - before;
   await journal.close();
-  const bytes = entries.reduce((sum, { receipt, input }) => sum + receipt.length + input.length, 0);
+  const bytes = entries.reduce(
+    (sum, { receipt, input }) => sum + receipt.length + gzipSync(input).length,
+    0,
+  );
   return { ms: (served.usedMs - idle.usedMs + addedMs) / repeatCount, bytes: bytes / repeatCount };
 }
 
@@ -214,7 +218,7 @@ async function catchingUp(effort: Effort, cleanup: Cleanup, place: Place): Promi
   ];
 }
 
-function* bankRows(count: number): Generator<TableRow> {
+export function* bankRows(count: number): Generator<TableRow> {
   for (let at = 0; at < count; at++) yield { key: `a${at}`, value: { cents: openingCents } };
 }
 

@@ -1,5 +1,7 @@
 /** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
 
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -44,6 +46,9 @@ import { bytesResponse, json, type ParamsOf, type Route, route } from './route.t
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { workView } from './table-work-view.ts';
+
+/** Any reader can ask for a batch, so a larger one is not worth the processor time. */
+const compressedBytesMax = 1024 * 1024;
 
 type Reader = ReturnType<typeof tableReader>;
 
@@ -137,6 +142,16 @@ function tableView({
   };
 }
 
+/** A group's log also lists the orders that it left waiting, so a follower would pay several times for each. */
+async function batchResponse(bytes: Uint8Array, { headers }: Request): Promise<Response> {
+  const acceptsGzip = /(^|,) *gzip *(,|$)/.test(headers.get('accept-encoding') ?? '');
+  if (!acceptsGzip || bytes.length > compressedBytesMax) return bytesResponse(bytes, bytesType);
+  return bytesResponse(new Uint8Array(await promisify(gzip)(bytes)), bytesType, {
+    'content-encoding': 'gzip',
+    vary: 'accept-encoding',
+  });
+}
+
 function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
   const recordAt = ({
     address,
@@ -184,10 +199,10 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
     ),
     route(routes.transitionBatch, async ({ params, request }) => {
       const kept = await node.tables.journal.input(unhex(params.address)!, params.number);
-      if (kept !== null) return bytesResponse(kept, bytesType);
+      if (kept !== null) return batchResponse(kept, request);
       const { cid } = recordAt(params).batch ?? unknown(`no batch in transition ${params.number}`);
       const bytes = await reader.blob(unhex(params.address)!, cid, request.signal);
-      return bytesResponse(bytes, bytesType);
+      return batchResponse(bytes, request);
     }),
     route(routes.transitionRefusals, async ({ params, request }) => {
       const { refusals } = recordAt(params);

@@ -9,6 +9,8 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { mark } from '../../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, unhex } from '../../../protocol/bytes.ts';
@@ -183,7 +185,7 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
       else await remove(table, ended);
     }
   };
-  /** A record's value is the length of its receipt, the receipt, and its input unless that was uploaded. */
+  /** A record's value is the length of its receipt, the receipt, and its input in gzip unless that was uploaded. */
   const partsOf = async (table: Uint8Array, number: number) => {
     const [gt, lt] = [number, number + 1].map((at) => keyOf('record', hex(table), at));
     const [found] = (await database?.values({ gt: gt!, lt: lt!, limit: 1 }).all()) ?? [];
@@ -219,7 +221,14 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         const length = Buffer.alloc(4);
         length.writeUInt32BE(receipt.length);
         const values: [Series, Uint8Array][] = [
-          ['record', concatBytes(length, receipt, ...(input && !isUpload ? [input] : []))],
+          [
+            'record',
+            concatBytes(
+              length,
+              receipt,
+              ...(input && !isUpload ? [await promisify(gzip)(input)] : []),
+            ),
+          ],
         ];
         if (input && isUpload) values.push(['batch', input]);
         const { bytes = 0, programs = {} } = summaries.get(table) ?? {};
@@ -243,8 +252,15 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         await makeRoom();
       }),
     receipt: async (table, number) => (await partsOf(table, number))?.receipt ?? null,
-    input: async (table, number) =>
-      (await partsOf(table, number))?.input ?? batchOf(hex(table), number),
+    input: async (table, number) => {
+      const packed = (await partsOf(table, number))?.input;
+      return packed
+        ? promisify(gunzip)(packed).then(
+            (bytes) => new Uint8Array(bytes),
+            () => null,
+          )
+        : batchOf(hex(table), number);
+    },
     dropBatches: (table) => exclusive('', () => removeBefore(hex(table), 'batch', Infinity)),
     expire: (timeMs) =>
       exclusive('', async () => {

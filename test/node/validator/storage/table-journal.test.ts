@@ -73,7 +73,7 @@ test('the largest journal gives way, also after a restart', async () => {
   const kept = (
     await Promise.all(Array.from({ length: 300 }, (_, at) => journal.input(busy, at)))
   ).map(Boolean);
-  expect(kept.filter(Boolean).length).toSatisfy((count: number) => count > 90 && count < 100);
+  expect(kept.filter(Boolean).length).toSatisfy((count: number) => count > 85 && count < 100);
   expect(kept.lastIndexOf(false) + 1).toBe(kept.indexOf(true));
   expect([
     await journal.receipt(quiet, 0),
