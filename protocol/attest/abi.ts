@@ -103,14 +103,18 @@ function isHex(cell: AbiCell, bytes: number): cell is string {
   return typeof cell === 'string' && cell.length === 2 + 2 * bytes && /^0x[\da-fA-F]+$/.test(cell);
 }
 
-/** Mixed case is a checksum (EIP-55), which catches a mistyped address. */
-function hasRightCase(digits: string): boolean {
+/** The digits of an address in the mixed case of EIP-55, which catches a mistyped address. */
+export function checksummed(digits: string): string {
   const lower = digits.toLowerCase();
-  if (digits === lower || digits === digits.toUpperCase()) return true;
   const sum = hex(keccak_256(utf8(lower)));
+  return lower.replace(/[a-f]/g, (letter, at) => (sum[at]! >= '8' ? letter.toUpperCase() : letter));
+}
+
+function hasRightCase(digits: string): boolean {
   return (
-    digits ===
-    lower.replace(/[a-f]/g, (letter, at) => (sum[at]! >= '8' ? letter.toUpperCase() : letter))
+    digits === digits.toLowerCase() ||
+    digits === digits.toUpperCase() ||
+    digits === checksummed(digits)
   );
 }
 

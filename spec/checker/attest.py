@@ -214,6 +214,19 @@ def query_ids(options, tables, linked, order, **asked):
             schema='anwansi/data/1', tables=tables, linked=linked, options=others, order=order)}
 
 
+def spelling_fields(key, kind):
+    """O16"""
+    usual = (key in ('true', 'false') if kind == 'bool' else
+             key == key.lower() if kind in ('address', 'bytes32') else
+             kind == 'string' or key != '-0' and re.fullmatch(r'-?(0|[1-9]\d*)(\.\d*[1-9])?', key))
+    if usual:
+        return {}
+    digits = key[2:].lower()
+    mixed = ''.join(one.upper() if sum_digit >= '8' else one
+                    for one, sum_digit in zip(digits, keccak(digits.encode()).hex()))
+    return {'spelling': 'EIP-55'} if kind == 'address' and key[2:] == mixed else {'key': key}
+
+
 def table_row(table, head, key, value, abi, fields, adversary):
     """O16, O21"""
     shares, value = ['1/20', '1/10', '1/5', 'max'], parsed(value)
@@ -229,7 +242,8 @@ def table_row(table, head, key, value, abi, fields, adversary):
         return str(code)
     question = document_id(
         schema='anwansi/row/1', program=head['program'], created=head['createdHeight'],
-        lossExponent=head['lossExponent'], fields=fields, abi=abi, adversary=adversary)
+        lossExponent=head['lossExponent'], fields=fields, abi=abi, adversary=adversary,
+        **spelling_fields(key, abi[0]))
     return {'question': question, 'params': bytes(32), 'data': table, 'rows': rows}
 
 

@@ -2,6 +2,7 @@
 import { abiType, evmHex } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import {
@@ -76,8 +77,20 @@ export async function runAttest(values: AttestValues, context: Context): Promise
   const { result, signatures, warnings } = made;
   warnings.forEach(output.warn);
   const { question, params, data: dataId, count } = result;
-  const shown = { question, params, data: dataId, rows: count, ...verifyArguments(made), ...files };
-  output.result({ result, signatures, ...files }, lines(shown));
+  // Validators sign a row only if its block has the table's current terms.
+  const since = isTableProof(readAttestation(made.bytes).value!.subject.proof) && {
+    start: result.time,
+  };
+  const shown = {
+    question,
+    params,
+    data: dataId,
+    ...since,
+    rows: count,
+    ...verifyArguments(made),
+    ...files,
+  };
+  output.result({ result, signatures, ...since, ...files }, lines(shown));
   return exitCodes.done;
 }
 
@@ -118,7 +131,8 @@ async function printSigners(values: AttestValues, context: Context): Promise<num
 }
 
 function printRows(attestation: Attestation, filter: string, { output }: Context): number {
-  const { columns, abi, rows, proof, result, signatures } = attestation;
+  const { columns, abi, rows, proof, result, signatures, warnings } = attestation;
+  warnings.forEach(output.warn);
   const at = columns.findIndex((name) => filter.startsWith(`${name}=`));
   if (at < 0)
     throw usageError(

@@ -27,9 +27,14 @@ import {
   dsseEnvelope,
   statementJson,
 } from '../../../protocol/attest/messages.ts';
+import { checkControl } from '../../../protocol/attest/row-terms.ts';
 import { packSignatures } from '../../../protocol/attest/signatures.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import type { Signer } from '../../../protocol/crypto/signature.ts';
 import type { AdversaryName } from '../../../protocol/job/job.ts';
+import { type TableHead, tableKeys } from '../../../protocol/ledger/tables/store.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import { headOfEntry } from '../../../protocol/receipt/table/audit.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { checkpointOf, isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { ProofTree } from '../../base/interfaces.ts';
@@ -44,6 +49,7 @@ import {
   deriveStatement,
 } from '../../verifier/attest/statement.ts';
 import { fileKindOf } from '../../verifier/kinds.ts';
+import { otherRowsWarnings } from '../tables/text.ts';
 import { collectSignatures, validSignatures } from './collect.ts';
 import { itemLists } from './item-lists.ts';
 import { fetchLists, listWarnings, type SignersOptions } from './signers.ts';
@@ -116,6 +122,8 @@ export async function makeAttestation(
     subject,
     await loadTreeBuilder(),
   );
+  if (derived.row !== undefined)
+    checkControl(derived.row, await latestHead(terms, derived.row.table, trust));
   const unsigned = {
     magic: attestationMagic,
     version: attestationVersion,
@@ -132,6 +140,14 @@ export async function makeAttestation(
   const warnings = [
     ...(hasCopies ? report.warnings : []),
     ...listWarnings(lists, terms.epoch, genesis),
+    ...(derived.row === undefined
+      ? []
+      : otherRowsWarnings(
+          'the attestation file',
+          subject.proof,
+          1,
+          'Its DSSE envelope and the arguments for the contract do not.',
+        )),
   ];
   return { ...presented({ ...unsigned, signatures }, trust.network, derived), warnings };
 }
@@ -148,6 +164,7 @@ export async function loadAttestation(
     await verify(subject.proof, trust),
     subject,
     await loadTreeBuilder(),
+    file.statement,
   );
   checkStatement(file, derived.statement);
   return presented(
@@ -155,6 +172,22 @@ export async function loadAttestation(
     trust.network,
     derived,
   );
+}
+
+/** Each validator compares its own head too, but cannot take back the signatures in an earlier file. */
+async function latestHead(
+  { node, signal }: SignersOptions,
+  table: Uint8Array,
+  trust: Trust,
+): Promise<TableHead> {
+  const { proved } = auditStateProof(
+    await node.stateProof(tableKeys.head(table), { signal }),
+    trust,
+  );
+  const found = proved && headOfEntry(proved);
+  if (found === null || !sameBytes(found.table, table))
+    throw new AttestError('ATTEST_UNAVAILABLE', "the node did not prove the table's head");
+  return found.head;
 }
 
 function ownAdversary(report: VerifyReport): AdversaryName {
@@ -174,7 +207,7 @@ function decoded(bytes: Uint8Array): AttestationFile {
 function presented(
   file: AttestationFile,
   network: Uint8Array,
-  { columns, rows, tree }: DerivedStatement<ProofTree>,
+  { columns, rows, tree, warnings }: DerivedStatement<ProofTree>,
 ): Attestation {
   const { statement, list, signatures, subject } = file;
   const packed = packSignatures(
@@ -196,6 +229,6 @@ function presented(
         throw new RangeError(`the result has no row with the index ${index}`);
       return tree.proof(index).map(evmHex);
     },
-    warnings: [],
+    warnings,
   };
 }

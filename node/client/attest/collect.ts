@@ -95,8 +95,11 @@ export async function collectSignatures(
       ([reason, seats]) =>
         `\n  ${seats.map(({ key }) => hex(key).slice(0, 12)).join(', ')}: ${reason}`,
     );
+    const hasOldTerms = others.some(
+      ({ answer }) => answer.kind === 'refused' && answer.code === 'ATTEST_TERMS',
+    );
     throw new AttestError(
-      'ATTEST_NO_QUORUM',
+      hasOldTerms ? 'ATTEST_TERMS' : 'ATTEST_NO_QUORUM',
       `${count} of the ${list.signers.length} validators in the list of signers have signed, and ${needed} are needed${reasons.join('')}`,
     );
   }

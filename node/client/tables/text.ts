@@ -1,4 +1,5 @@
 /** Formats tables and their transitions for the command line and the console. */
+import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText } from '../../base/text.ts';
 
@@ -55,4 +56,19 @@ export function endText(transition: TransitionView): string {
     Boolean,
   );
   return `failed with ${code}${place.join('')}${detail && `: ${detail}`}`;
+}
+
+/** @param provedCount - The number of existing rows that the proof is about. */
+export function otherRowsWarnings(
+  file: string,
+  proof: Uint8Array,
+  provedCount: number,
+  advice: string,
+): readonly string[] {
+  const count = otherRowCount(proof, provedCount);
+  return count === 0
+    ? []
+    : [
+        `${file} also contains ${howMany(count, 'other row')} of the table, in plain text. ${advice}`,
+      ];
 }

@@ -2,6 +2,7 @@
 import { flushCompileCache } from 'node:module';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import { type ResultStatement, subjectCodec } from '../../../protocol/attest/formats.ts';
+import type { RowTerms } from '../../../protocol/attest/row-terms.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -27,6 +28,7 @@ export type CheckedSubject =
   | {
       readonly statement: ResultStatement;
       readonly blocks: readonly { readonly height: number; readonly hash: Uint8Array }[];
+      readonly row?: RowTerms | undefined;
     }
   | { readonly code: string; readonly reason: string };
 
@@ -47,10 +49,11 @@ async function check({ subject: bytes, job, genesis }: SubjectCheck): Promise<Ch
     copies: {},
     host,
   });
-  const { statement, finals } = deriveStatement(report, subject, merkleTree);
+  const { statement, finals, row } = deriveStatement(report, subject, merkleTree);
   if (job !== null && !sameBytes(job, statement.source)) throw otherJob;
   return {
     statement,
+    row,
     blocks: finals.map((header) => ({ height: header.height, hash: headerHash(header) })),
   };
 }

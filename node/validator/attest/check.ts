@@ -4,8 +4,11 @@ import { getCompileCacheDir } from 'node:module';
 import { extname } from 'node:path';
 import { code } from '../../../protocol/assert.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
+import { checkControl } from '../../../protocol/attest/row-terms.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { headerHash } from '../../../protocol/ledger/header.ts';
+import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { poll } from '../../base/async.ts';
 import type { CheckedSubject, SubjectCheck } from './check-child.ts';
 import type { AttestHost } from './wire.ts';
@@ -39,27 +42,38 @@ export function checkSubject(asked: SubjectCheck, signal: AbortSignal): Promise<
   }).finally(() => child.kill('SIGKILL'));
 }
 
+type ChainHost = Pick<AttestHost, 'node' | 'signal'>;
+
+/** @throws AttestError ATTEST_UNAVAILABLE */
+export async function ownHeader({ node, signal }: ChainHost, height: number): Promise<Header> {
+  const isPruned = height < node.history.start();
+  const own = await poll(async () => (await node.block(height)) ?? undefined, {
+    intervalMs: 200,
+    timeoutMs: isPruned ? 0 : behindMsMax,
+    signal,
+  });
+  if (own !== undefined) return own.block.header;
+  const reason = isPruned ? `, because its history begins at ${node.history.start()}` : '';
+  throw new AttestError('ATTEST_UNAVAILABLE', `it does not have block ${height}${reason}`);
+}
+
 /**
  * Former validators can sign blocks that never existed, and such a file is verified offline.
- * @throws AttestError ATTEST_OTHER_CHAIN, ATTEST_UNAVAILABLE
+ * @throws AttestError ATTEST_OTHER_CHAIN, ATTEST_UNAVAILABLE, ATTEST_TERMS
  */
 export async function checkOwnChain(
-  { node, signal }: Pick<AttestHost, 'node' | 'signal'>,
-  { blocks }: Extract<CheckedSubject, { blocks: unknown }>,
+  host: ChainHost,
+  { blocks, row }: Extract<CheckedSubject, { blocks: unknown }>,
 ): Promise<void> {
-  for (const { height, hash } of blocks) {
-    const timeoutMs = height < node.history.start() ? 0 : behindMsMax;
-    const own = await poll(async () => (await node.block(height)) ?? undefined, {
-      intervalMs: 200,
-      timeoutMs,
-      signal,
-    });
-    if (own === undefined)
-      throw new AttestError('ATTEST_UNAVAILABLE', `it does not have block ${height}`);
-    if (!sameBytes(headerHash(own.block.header), hash))
+  for (const { height, hash } of blocks)
+    if (!sameBytes(headerHash(await ownHeader(host, height)), hash))
       throw new AttestError(
         code('O24', 'ATTEST_OTHER_CHAIN'),
         `block ${height} of the file is not in its chain`,
       );
-  }
+  if (row !== undefined)
+    checkControl(
+      row,
+      tableStore(new StateCursor(host.node.state().final.map)).head(row.table).get(),
+    );
 }

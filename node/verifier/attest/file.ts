@@ -55,12 +55,18 @@ export function withStatement(
     ...evidence.findings,
     reportFinding('statement', outcome),
   ];
+  const warnings = [...(evidence.outcome!.warnings ?? [])];
   try {
     // The reader's copies can add cautions that the validators could not see.
-    const { statement } = deriveStatement({ ...report, warnings: [] }, file.subject, (leaves) => ({
-      root: listRoot(leaves),
-    }));
-    checkStatement(file, statement);
+    const treeOf = (leaves: readonly Uint8Array[]) => ({ root: listRoot(leaves) });
+    const derived = deriveStatement(
+      { ...report, warnings: [] },
+      file.subject,
+      treeOf,
+      file.statement,
+    );
+    checkStatement(file, derived.statement);
+    warnings.push(...derived.warnings);
   } catch (error) {
     if (!(error instanceof AttestError)) throw error;
     return { ...evidence, findings: found(fails('ATTEST_WRONG', error.message)) };
@@ -79,6 +85,6 @@ export function withStatement(
     ...evidence,
     fields: { ...evidence.fields, statement },
     findings: found(holds('the statement follows from the receipt or proof', true)),
-    outcome: { ...evidence.outcome!, facts: [...(evidence.outcome!.facts ?? []), fact] },
+    outcome: { ...evidence.outcome!, warnings, facts: [...(evidence.outcome!.facts ?? []), fact] },
   };
 }

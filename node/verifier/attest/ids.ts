@@ -113,11 +113,16 @@ export function abiValues(
       const value = types[at]!.read(cell);
       if (value !== null) return value;
       const shown = cutText(typeof cell === 'string' ? JSON.stringify(cell) : cellText(cell), 80);
+      const isMistyped =
+        abi[at] === 'address' &&
+        types[at]!.read(cellText(cell).toLowerCase()) !== null &&
+        !/^0X/.test(cellText(cell));
+      const problem = isMistyped
+        ? 'has a wrong checksum (EIP-55), so it may be mistyped'
+        : `does not fit the type ${abi[at]}`;
       throw new AttestError(
         code('O18', 'ATTEST_CELL'),
-        oneLine(
-          `row ${index + 1}, column ${columns[at]}: ${shown} does not fit the type ${abi[at]}`,
-        ),
+        oneLine(`row ${index + 1}, column ${columns[at]}: ${shown} ${problem}`),
       );
     }),
   );

@@ -15,7 +15,8 @@ import { type AbiValue, abiType, encodeAbiRow } from '../../../protocol/attest/a
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { AttestSubject, ResultStatement } from '../../../protocol/attest/formats.ts';
 import { paramsHash } from '../../../protocol/attest/messages.ts';
-import { hex } from '../../../protocol/bytes.ts';
+import { type RowTerms, spellingFields } from '../../../protocol/attest/row-terms.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { adversaryDenominator } from '../../../protocol/job/job.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
@@ -42,15 +43,22 @@ import {
 /** The policy under which a subject is verified. The rules in this file then require more. */
 export const attestPolicy: Policy = { tiers: ['exact'], loss: '1', adversary: '1/20' };
 
+const sharedIdsWarning =
+  'Release 0.4 signed this row under ids that other spellings of its key share, so a contract can confuse it with another row.';
+
 type ProvedCells = CellTable & {
   readonly ids: PinnedIds;
   readonly timeMs: number;
   readonly source: Uint8Array;
   /** The final headers that the file relies on. */
   readonly finals: readonly Header[];
+  readonly row?: RowTerms | undefined;
+  /** The question that release 0.4 signed, if that was another one. */
+  readonly formerQuestion?: Uint8Array | undefined;
 };
 
-export type DerivedStatement<Tree> = Pick<ProvedCells, 'columns' | 'finals'> & {
+export type DerivedStatement<Tree> = Pick<ProvedCells, 'columns' | 'finals' | 'row'> & {
+  readonly warnings: readonly string[];
   readonly statement: ResultStatement;
   readonly rows: readonly (readonly AbiValue[])[];
   readonly tree: Tree;
@@ -63,22 +71,28 @@ export function notAttestable(): AttestError {
   );
 }
 
-/** @throws AttestError */
+/**
+ * @param saved - The statement in an attestation file, which may have the ids of release 0.4.
+ * @throws AttestError
+ */
 export function deriveStatement<Tree extends { readonly root: Uint8Array }>(
   report: VerifyReport,
   subject: AttestSubject,
   treeOf: (leaves: readonly Uint8Array[]) => Tree,
+  saved?: ResultStatement,
 ): DerivedStatement<Tree> {
   if (report.verdict !== 'verified') throw new AttestError(report.code!, report.reason!);
   const proved =
     report.kind === 'receipt' || report.kind === 'staged'
       ? provedQuery(report, subject)
       : provedRow(report, subject);
-  const { ids, columns, timeMs, source, finals } = proved;
+  const { columns, timeMs, source, finals, row, formerQuestion } = proved;
+  const isFormer = saved && formerQuestion && sameBytes(saved.question, formerQuestion);
+  const ids = isFormer ? { ...proved.ids, question: formerQuestion } : proved.ids;
   const rows = abiValues(proved, subject.abi);
   const types = subject.abi.map(abiType);
   mark('O14');
-  const tree = treeOf(rows.map((row) => encodeAbiRow(types, row)));
+  const tree = treeOf(rows.map((cells) => encodeAbiRow(types, cells)));
   const time = Math.floor(timeMs / 1_000);
   return {
     statement: { ...ids, rows: tree.root, count: rows.length, time, source },
@@ -86,6 +100,8 @@ export function deriveStatement<Tree extends { readonly root: Uint8Array }>(
     rows,
     tree,
     finals,
+    row,
+    warnings: isFormer ? [sharedIdsWarning] : [],
   };
 }
 
@@ -185,7 +201,7 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
       oneLine(`name the fields to attest; the row has ${[...named.keys()].join(', ')}`),
     );
   const values = fields.length === 0 ? [parsed] : fields.map((field) => named.get(field));
-  const question = documentId({
+  const document = {
     schema: 'anwansi/row/1',
     program: head.program && hex(head.program),
     // A table that is deleted and created again has the same address.
@@ -194,7 +210,9 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
     fields,
     abi,
     adversary,
-  });
+  };
+  const spelling = spellingFields(key, abi[0]!);
+  const question = documentId({ ...document, ...spelling });
   const { final } = report.history!;
   return {
     columns: ['key', ...(fields.length === 0 ? ['value'] : fields)],
@@ -203,5 +221,7 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
     timeMs: final.timeMs,
     source: headerHash(final),
     finals: [final],
+    row: { table, control: head.control },
+    formerQuestion: Object.keys(spelling).length > 0 ? documentId(document) : undefined,
   };
 }

@@ -33,10 +33,17 @@ import { checkTerms, type StateTerms } from '../state/terms.ts';
 import type { Trust } from '../trust/trust.ts';
 import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
 import { checkPage, headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
-import { tableProofMagic } from './proof.ts';
+import { tableProofCodec, tableProofMagic } from './proof.ts';
 
 const rowsProofVersion = 3;
 export const provedKeyCountMax = 64;
+
+export const pageProofShape = struct({
+  page: pageShape,
+  index: uint(pageCountMax - 1),
+  path: listProofShape,
+  lines: bytesUpTo(pageLimits.bytes),
+});
 
 const rowsProofShape = struct({
   magic: text(tableProofMagic.length),
@@ -48,16 +55,7 @@ const rowsProofShape = struct({
   tableVersion: countShape,
   pageCount: uint(pageCountMax, 1),
   keys: list(sizedText(rowKeyBytesMax, 1), provedKeyCountMax, 1),
-  pages: list(
-    struct({
-      page: pageShape,
-      index: uint(pageCountMax - 1),
-      path: listProofShape,
-      lines: bytesUpTo(pageLimits.bytes),
-    }),
-    provedKeyCountMax,
-    1,
-  ),
+  pages: list(pageProofShape, provedKeyCountMax, 1),
 });
 export type RowsProof = ShapeOf<typeof rowsProofShape>;
 export const rowsProofCodec: Codec<RowsProof> = /* @__PURE__ */ codec(
@@ -69,6 +67,16 @@ export const rowsProofCodec: Codec<RowsProof> = /* @__PURE__ */ codec(
 /** Whether a file starts like a proof of rows. */
 export function isRowsProof(bytes: Uint8Array): boolean {
   return frontVersion(bytes, tableProofMagic) === rowsProofVersion;
+}
+
+/** How many rows a verified proof of either format contains besides those that it proves. */
+export function otherRowCount(proof: Uint8Array, provedCount: number): number {
+  if (isRowsProof(proof))
+    return rowsProofCodec
+      .decode(proof)
+      .pages.reduce((sum, { page }) => sum + page.rows, -provedCount);
+  const { about } = tableProofCodec.decode(proof);
+  return about.kind === 'row' ? about.page.rows - provedCount : 0;
 }
 
 export type RowsProofPieces = Pick<RowsProof, 'state' | 'later' | 'tableVersion' | 'keys'> & {
@@ -181,7 +189,12 @@ export function rowsTerms(
   return { lossExponent, adversary, rules: proof!.final.version!, subject };
 }
 
-function shownVersion(proved: ProvedEntry, version: number): ShownVersion | null {
+/** An entry of the state, with the time of its block. */
+export type DatedEntry = Pick<ProvedEntry, 'key' | 'value' | 'timeMs'> & {
+  readonly network: Uint8Array;
+};
+
+function shownVersion(proved: DatedEntry, version: number): ShownVersion | null {
   const { timeMs } = proved;
   const { table, head } = headOfEntry(proved) ?? {};
   if (table && head?.version === version && !head.isDeleted)
@@ -196,9 +209,9 @@ function shownVersion(proved: ProvedEntry, version: number): ShownVersion | null
   return { ...common, root: record.outcome.root, fromMs: record.timeMs, untilMs: null };
 }
 
-function checkVersion(
+export function checkVersion(
   version: number,
-  entries: readonly ProvedEntry[],
+  entries: readonly DatedEntry[],
 ): CheckOutcome<ShownVersion> {
   mark('Z91');
   const [first, later = first] = entries.map((entry) => shownVersion(entry, version));

@@ -1,8 +1,10 @@
 /** Follows the guide to contracts on a closed network of validator processes with private keys. */
 
 import { spawnSync } from 'node:child_process';
+import { createPublicKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { toSignedEntity, Verifier } from '@sigstore/verify';
 import { concat, hashTypedData, recoverAddress, slice } from 'viem/utils';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { EvmChain } from '../../../contracts-sim/simulation/evm.ts';
@@ -152,6 +154,51 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     expect(check({}, { ...may.result, data: may.result.rows })).toMatch(/^1 .*something else/);
   });
 
+  test("Sigstore's library accepts each signature of the envelope, and no forgery", () => {
+    const { payload, payloadType, signatures } = JSON.parse(
+      readFileSync(path('may.dsse.json'), 'utf8'),
+    );
+    const publicKey = (hint: string) => ({
+      publicKey: createPublicKey({
+        format: 'jwk',
+        key: { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(hint, 'hex').toString('base64url') },
+      }),
+      validFor: () => true,
+    });
+    const trusted = {
+      certificateAuthorities: [],
+      timestampAuthorities: [],
+      tlogs: [],
+      ctlogs: [],
+      publicKey,
+    };
+    const verifier = new Verifier(trusted, { tlogThreshold: 0, timestampThreshold: 0 });
+    const check = ({ keyid, sig }: { keyid: string; sig: string }, text: string) => {
+      const dsseEnvelope = {
+        payloadType,
+        payload: Buffer.from(text),
+        signatures: [{ keyid, sig: Buffer.from(sig, 'base64') }],
+      };
+      const verificationMaterial = {
+        content: { $case: 'publicKey', publicKey: { hint: keyid } },
+        tlogEntries: [],
+      };
+      verifier.verify(
+        toSignedEntity({
+          content: { $case: 'dsseEnvelope', dsseEnvelope },
+          verificationMaterial,
+        } as never),
+      );
+    };
+    expect(signatures.length).toBeGreaterThanOrEqual(3);
+    for (const one of signatures) {
+      check(one, atob(payload));
+      expect(() => check(one, atob(payload).replace('"count":2', '"count":3'))).toThrow(
+        'signature verification failed',
+      );
+    }
+  });
+
   test('another account gets no signatures', async () => {
     const { err } = await cli(
       'b',
@@ -188,6 +235,12 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     await cli('a', `table create bank --from accounts.csv --key id ${paid} --trust trust.json`);
     await cli('a', `table get bank y --proof row.proof ${paid} --trust trust.json`);
     const words = 'row.proof --fields cents --abi string,uint64';
+    const first: Signed & { start: number } = await json('a', `attest ${words} ${paid}`);
+    await until(
+      'the next second',
+      async () => (await client('a').status()).final.timeMs >= 1_000 * (first.start + 1),
+    );
+    await cli('a', `table get bank y --proof row.proof ${paid} --trust trust.json`);
     const { result, signatures } = await attested(words);
     const compiled = compile('guide', (name) =>
       name === 'guide'
@@ -197,10 +250,13 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     const balances = await deploy(
       chain,
       'Balances',
-      [anwansi.address, result.question, result.data],
+      [anwansi.address, result.question, result.data, first.start],
       compiled,
     );
     const set = (key: string) => balances.call('set', [result, signatures, key, 7, []]);
+    await expect(
+      balances.call('set', [first.result, first.signatures, 'y', 7, []]),
+    ).rejects.toThrow('Stale');
     await expect(set('x')).rejects.toThrow('WrongRow');
     await set('y');
     await expect(set('y')).rejects.toThrow('Stale');

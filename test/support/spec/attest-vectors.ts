@@ -237,6 +237,10 @@ function tableRowVectors({ header }: ChainState) {
       [row, { fields: ['open', 'tags'] }],
       [{ ...scalar, head: { ...head, program: null } }, { adversary: 'max' }],
       [{ ...scalar, value: '[1,2]', fields: ['1'] }, { fields: [] }],
+      [{ ...row, key: wallet }, { key: `0x${wallet.slice(2).toUpperCase()}` }],
+      [{ ...scalar, key: '-0.5', abi: ['int8:1', 'uint8:2'] }, { key: '-0.50' }],
+      [{ ...scalar, key: '0', abi: ['int8', 'uint8:2'] }, { key: '-0' }],
+      [{ ...scalar, key: 'true', abi: ['bool', 'uint8:2'] }, { key: '1' }],
     ],
     (given) => {
       const { program } = given.head;
