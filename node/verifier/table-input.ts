@@ -2,7 +2,14 @@
 
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { verifyListBlob } from '../../protocol/merkle/blob.ts';
-import { auditTableProof, tableTerms } from '../../protocol/receipt/table/audit.ts';
+import { auditStateProof } from '../../protocol/receipt/state/audit.ts';
+import {
+  auditTableProof,
+  headOfEntry,
+  type TableAudit,
+  tableTerms,
+} from '../../protocol/receipt/table/audit.ts';
+import { isTableProof } from '../../protocol/receipt/table/proof.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../protocol/table/page.ts';
 import { oneLine } from '../base/text.ts';
@@ -67,7 +74,7 @@ export async function sideFileEvidence(
   const parts: SignedPart[] = [];
   const bounds: ErrorBound[] = [];
   for (const { proof, list } of saved) {
-    const { proved, code, findings, state } = auditTableProof(proof, request.trust, request.host);
+    const { proved, code, findings, state } = auditVersion(proof, request);
     if (proved === null) {
       const { status, because } = findings.find((finding) => finding.code === code)!;
       return refused({
@@ -109,6 +116,21 @@ export async function sideFileEvidence(
         `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
     );
   return { findings: [], tables, parts, bounds, cautions };
+}
+
+/** Audits a table proof, or a bare state proof of a head. The latter proves no row. */
+function auditVersion(
+  proof: Uint8Array,
+  { trust, host }: VerifyRequest,
+): Pick<TableAudit, 'proved' | 'code' | 'findings' | 'state'> {
+  if (isTableProof(proof)) return auditTableProof(proof, trust, host);
+  const state = auditStateProof(proof, trust, host);
+  if (state.proved === null) return { ...state, proved: null, state };
+  const found = headOfEntry(state.proved);
+  if (found !== null && !found.head.isDeleted)
+    return { ...state, proved: { kind: 'row', ...found, key: '', value: null }, state };
+  const { value: _, ...finding } = fails('AUDIT_TABLE', 'the state proof is not for a table');
+  return { proved: null, code: finding.code, findings: [{ check: 'table', ...finding }], state };
 }
 
 /** `isConfirmed`: the reader's file has the name of the table, or there is no other table. */

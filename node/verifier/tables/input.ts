@@ -23,7 +23,7 @@ import {
 import { textEnd } from '../../../protocol/json.ts';
 import { listBlob, listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { isTableProof, tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import {
   pageCodec,
   pageLimits,
@@ -102,8 +102,11 @@ export const inputTableCountMax = 8;
 
 const savedShape = struct({
   magic: text(magic.length),
-  version: uint(1, 1),
-  /** For each table: its page list, and a proof of a row of that version or of a transition from it. */
+  version: uint(2, 1),
+  /**
+   * For each table: its page list, and the receipt of a transition from that version. For the latest
+   * version, it is a state proof of the head, or in version 1 of the file the proof of a row.
+   */
   tables: list(
     struct({ proof: bytesUpTo(tableProofCodec.bytesMax), list: bytesUpTo(listBlobBytesMax) }),
     inputTableCountMax,
@@ -123,11 +126,16 @@ const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
 export function saveVersions(
   versions: readonly { readonly proof: Uint8Array; readonly pages: readonly TablePage[] }[],
 ): Uint8Array {
-  const tables = versions.map(({ proof, pages }) => ({
-    proof,
-    list: listBlob(pages.map(pageCodec.encode)).bytes,
-  }));
-  return savedCodec.encode({ magic, version: 1, tables });
+  const tables = versions.map(({ proof, pages }) => {
+    const { state, about } = tableProofCodec.decode(proof);
+    return {
+      proof: about.kind === 'row' ? state : proof,
+      list: listBlob(pages.map(pageCodec.encode)).bytes,
+    };
+  });
+  // Earlier releases can read a file that has only receipts.
+  const version = tables.every(({ proof }) => isTableProof(proof)) ? 1 : 2;
+  return savedCodec.encode({ magic, version, tables });
 }
 
 export type SavedVersion = {
@@ -157,7 +165,7 @@ export function isSideFile(bytes: Uint8Array): boolean {
  * @throws TableError TABLE_INPUT_FOREIGN
  */
 export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>['tables'] | null {
-  if (frontVersion(bytes, magic) !== 1)
+  if (![1, 2].includes(frontVersion(bytes, magic)!))
     throw new TableError('TABLE_INPUT_FOREIGN', 'this file was not saved by --table');
   return tryDecode(savedCodec, bytes)?.tables ?? null;
 }
