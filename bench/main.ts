@@ -40,6 +40,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writers: async () => (await import('./writers.ts')).writers,
   mirror: async () => (await import('./mirror.ts')).mirror,
   mirrorMemory: async () => (await import('./mirror.ts')).mirrorMemory,
+  statements: async () => (await import('./statements.ts')).statements,
   collections: async () => (await import('./collections.ts')).collections,
   stores: async () => (await import('./stores.ts')).stores,
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,

@@ -68,6 +68,11 @@ export {
   type ProvedRows,
   type RowsAudit,
 } from './receipt/table/rows-proof.ts';
+export {
+  auditStatement,
+  type ProvedStatement,
+  type StatementAudit,
+} from './receipt/table/statement-audit.ts';
 export { confirmTrust, renewTrust } from './receipt/trust/renewal.ts';
 export {
   type Checkpoint,

@@ -21,6 +21,7 @@ from checker.audit import audited, read_trust  # noqa: E402
 from checker.history import audited_history, is_history  # noqa: E402
 from checker.machine import audited_answer, is_of_answer  # noqa: E402
 from checker.stages import audited_stages, is_staged  # noqa: E402
+from checker.statement import audited_statement, is_statement  # noqa: E402
 from checker.table import audited_table, is_of_table  # noqa: E402
 from checker.values import Refused  # noqa: E402
 from checker.vectors import differences  # noqa: E402
@@ -53,6 +54,7 @@ def main():
     verdicts = []
     for data in files:
         audit = (audited_table if is_of_table(data) else
+                 audited_statement if is_statement(data) else
                  audited_history if is_history(data) else
                  audited_stages if is_staged(data) else
                  audited_answer if is_of_answer(data) else audited)

@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nativeSha256, nativeSuite } from '../node/base/crypto.ts';
 import { verify } from '../node/client/verify.ts';
 import { threadExecutor } from '../node/sandbox/executor/thread.ts';
+import { fileKindOf } from '../node/verifier/kinds.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
@@ -35,6 +36,7 @@ import {
   parseTrust,
   type Trust,
 } from '../protocol/receipt/trust/trust.ts';
+import { auditRowsProof, auditStatement, isRowsProof } from '../protocol/verify.ts';
 import {
   acts,
   changingGenesis,
@@ -56,6 +58,7 @@ import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
 import { machineVectors } from './support/spec/vectors.ts';
 import { tableScene } from './support/tables/scene.ts';
 import { sharedScene } from './support/tables/shared-scene.ts';
+import { statementScene } from './support/tables/statement-scene.ts';
 
 const firstRules = (seats: number) => devWorld(seats, 1);
 
@@ -98,13 +101,20 @@ function checked(cases: readonly Case[], trust: string | null): readonly string[
 function audited(bytes: Uint8Array, trust: Trust | null): string {
   const options = { suite: nativeSuite, nowMs: Date.now() };
   const proof = auditStateProof(bytes, trust, options);
-  const { verdict, findings } = isTableProof(bytes)
-    ? auditTableProof(bytes, trust, options)
-    : isTableHistory(bytes)
-      ? auditTableHistory(bytes, trust, options)
-      : proof.code === 'STATE_PROOF_NOT_A_PROOF'
-        ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
-        : proof;
+  const audit = isRowsProof(bytes)
+    ? auditRowsProof
+    : isTableProof(bytes)
+      ? auditTableProof
+      : isTableHistory(bytes)
+        ? auditTableHistory
+        : fileKindOf(bytes) === 'statement'
+          ? auditStatement
+          : null;
+  const { verdict, findings } = audit
+    ? audit(bytes, trust, options)
+    : proof.code === 'STATE_PROOF_NOT_A_PROOF'
+      ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
+      : proof;
   const refuting = findings.find(({ status }) => status === 'failed')?.check ?? '';
   return `${verdict.replace('-', ' ').toUpperCase()} ${refuting}`.trimEnd();
 }
@@ -440,6 +450,16 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       writeFileSync(file, formatTrust(checkpointOf(world.genesis, { ...devPolicy, ...stricter })));
       expect(compare([['row', honest.row]], file)).toEqual(['CANNOT TELL']);
     }
+  });
+
+  test('statements that are valid, forged or damaged', () => {
+    const { honest, forged } = statementScene();
+    const files = Object.entries(honest);
+    expect(new Set(compare(files))).toEqual(new Set(['VERIFIED']));
+    expect(new Set(compare(files, null))).toEqual(new Set(['CANNOT TELL']));
+    for (const verdict of compare(forged.map(([name, bytes]) => [name, bytes])))
+      expect(verdict).toMatch(/^REFUTED (row|signatures)$/);
+    expect(compare(damaged(['statement', honest.row], 16))).not.toContain('VERIFIED');
   });
 
   test('answers of a machine, except for checks that have to run a step', async () => {

@@ -51,7 +51,10 @@ const protocolPackages: Readonly<Record<string, RegExp>> = {
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/validator/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/validator/network/'],
-  [/^#job-host$/, 'node/client/(jobs/library|verify|tables/tables|attest/attestation).ts'],
+  [
+    /^#job-host$/,
+    'node/client/(jobs/library|verify|tables/tables|tables/statements|attest/attestation).ts',
+  ],
   [/^#python-tools$/, 'node/client/verify.ts'],
   [/^classic-level$/, 'node/validator/storage/'],
   [/^(idb|ignore|ws|node-diff3)$/, 'node/extras/collections/'],

@@ -91,6 +91,7 @@ export type { BatchTicket } from './tables/follow.ts';
 export type { ManyRows } from './tables/many-rows.ts';
 export type { OwnerSettings } from './tables/owners.ts';
 export type { TableRefusal, TableVersion } from './tables/read.ts';
+export type { RowStatement } from './tables/statements.ts';
 export {
   type NewTable,
   openTables,

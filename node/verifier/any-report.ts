@@ -4,6 +4,7 @@ import type { AnswerFields } from './answer.ts';
 import type { ChainFields } from './chain.ts';
 import type { JobFields } from './job.ts';
 import type { CommonReport } from './report.ts';
+import type { RowStatementFields } from './row-statement.ts';
 import type { StateFields } from './state.ts';
 import type { TableFields } from './table.ts';
 import type { TableHistoryFields } from './table-history.ts';
@@ -18,6 +19,7 @@ type FieldsByKind =
   | TableFields
   | TableHistoryFields
   | TableRowsFields
+  | RowStatementFields
   | AnswerFields
   | UnknownFields;
 

@@ -13,6 +13,7 @@ import type { SqlQuestion } from '../engines/sql/question.ts';
 import { commandDocument } from '../engines/wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';
 import type { JobReport } from './chain.ts';
+import { statementDocument } from './row-statement.ts';
 import { entryDocument } from './state-entry.ts';
 import type { TableFields } from './table.ts';
 import { idText } from './table-facts.ts';
@@ -59,6 +60,8 @@ function kindDocument(report: VerifyReport, out: string | null): JsonFields {
       };
     case 'table-rows':
       return { proved: report.proved && tableRowsDocument(report.proved) };
+    case 'statement':
+      return { proved: report.proved && statementDocument(report.proved) };
     case 'table-history':
       return { proved: report.proved, faults: report.faults };
     case 'answer-proof':

@@ -8,6 +8,7 @@ import { frontVersion } from '../../protocol/receipt/magic.ts';
 import { isAnswerProof } from '../../protocol/receipt/state/answer-proof.ts';
 import { isTableHistory } from '../../protocol/receipt/table/history-proof.ts';
 import { isTableProof } from '../../protocol/receipt/table/proof.ts';
+import { statementMagic } from '../../protocol/receipt/table/statement.ts';
 import { envelopeKind } from '../engines/python/receipt/envelope.ts';
 
 /** The kinds of files that `verify` accepts. */
@@ -17,6 +18,7 @@ export type FileKind =
   | 'staged'
   | 'state-proof'
   | 'table-proof'
+  | 'statement'
   | 'table-history'
   | 'answer-proof'
   | 'attestation';
@@ -77,6 +79,12 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
     matches: isTableProof,
     noun: 'a proof about a table',
     accepts: ['input', 'program', 'reexecute'],
+    hasResult: false,
+  },
+  statement: {
+    matches: (bytes) => frontVersion(bytes, statementMagic) !== null,
+    noun: 'the statement of a row',
+    accepts: ['program'],
     hasResult: false,
   },
   'table-history': {

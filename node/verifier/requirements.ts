@@ -119,6 +119,7 @@ function timeOf(report: VerifyReport): number {
     case 'table-proof':
       return (report.proved!.kind === 'row' ? report.history!.final : report.proved!.record).timeMs;
     case 'table-rows':
+    case 'statement':
       return report.proved!.untilMs ?? report.proved!.fromMs!;
     case 'state-proof':
     case 'table-history':

@@ -27,7 +27,16 @@ export async function tableRowsEvidence(
   const signed = { title: '', findings, parts, fields: { kind: 'table-rows', proved } as const };
   if (proved === null) return { ...signed, bounds: [], question: [], outcome: null };
   const table = oneLine(`${JSON.stringify(proved.entry.name)}, ${hex(proved.table)}`);
-  const compared = await compareRowCopies(proved.entry, request);
+  // A later edit or failed transition does not name the program that this version had.
+  const { entry } = proved;
+  const isUnknown =
+    proved.fromMs === null &&
+    'outcome' in entry &&
+    (entry.isEdit || entry.outcome.kind === 'failed');
+  const compared = await compareRowCopies(
+    isUnknown ? { program: null, isUnknown } : entry,
+    request,
+  );
   return {
     ...signed,
     findings: [...findings, ...compared.findings],
@@ -41,28 +50,36 @@ export async function tableRowsEvidence(
   };
 }
 
-function rowsOutcome({ version, root, rows, fromMs, untilMs }: ProvedRows): ProvedOutcome {
-  const isDated = fromMs !== null && untilMs !== null;
+type ShownRows = Pick<ProvedRows, 'version' | 'rows' | 'fromMs' | 'untilMs'> & {
+  readonly root: Uint8Array | null;
+};
+
+export function rowsOutcome({ version, root, rows, fromMs, untilMs }: ShownRows): ProvedOutcome {
   const what =
     rows.length > 1 ? `${rows.length} rows` : rows[0]!.value === null ? 'absence of a row' : 'row';
   return {
     title: `${what} in version ${version}`,
     summary: 'This is what the table contained in that version. It may have changed since.',
     facts: [
-      { name: 'version', text: `${version}, root ${idText(root)}` },
+      { name: 'version', text: root === null ? `${version}` : `${version}, root ${idText(root)}` },
       ...rows.flatMap(({ key, value }) => [
         { name: 'key', text: oneLine(JSON.stringify(key)) },
         { name: 'value', text: oneLine(value ?? 'none: the table has no such row') },
       ]),
-      isDated
-        ? {
-            name: 'current',
-            text: `from ${dateText(fromMs)} until at least ${dateText(untilMs)}`,
-            details: ['a transition that was running at a given time may or may not be included'],
-          }
-        : { name: 'current', text: 'the file does not show at what time' },
+      {
+        name: 'current',
+        text: currentText(fromMs, untilMs),
+        details: ['it may have changed since'],
+      },
     ],
   };
+}
+
+function currentText(fromMs: number | null, untilMs: number | null): string {
+  if (fromMs === null) return `at ${dateText(untilMs!)}`;
+  return untilMs === null || untilMs <= fromMs
+    ? `at ${dateText(fromMs)}`
+    : `from ${dateText(fromMs)} until at least ${dateText(untilMs)}`;
 }
 
 export function tableRowsDocument({

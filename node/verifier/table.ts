@@ -69,7 +69,11 @@ type TableCopies = {
   readonly notes: readonly string[];
 };
 
-type ProgramHolder = { readonly program: Uint8Array | null; readonly isEdit?: boolean };
+type ProgramHolder = {
+  readonly program: Uint8Array | null;
+  readonly isEdit?: boolean;
+  readonly isUnknown?: boolean;
+};
 
 const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
 
@@ -132,14 +136,16 @@ export function compareBlob(
 }
 
 function programRow(
-  { program, isEdit = false }: ProgramHolder,
+  { program, isEdit = false, isUnknown = false }: ProgramHolder,
   details: readonly string[],
   copy: FileContent | undefined,
 ): Fact | Dependency {
   const description = isEdit
     ? 'none: the owner edited the rows directly'
     : program === null
-      ? 'none'
+      ? isUnknown
+        ? 'not shown by this proof'
+        : 'none'
       : idText(program);
   if (copy === undefined && (isEdit || program === null))
     return { name: 'program', text: description };

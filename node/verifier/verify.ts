@@ -29,6 +29,7 @@ import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts'
 import { conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { requirementFindings, validateRequirements } from './requirements.ts';
+import { statementEvidence } from './row-statement.ts';
 import { stateEvidence } from './state.ts';
 import { tableEvidence } from './table.ts';
 import { tableHistoryEvidence } from './table-history.ts';
@@ -70,6 +71,8 @@ async function readEvidence(
       return stateEvidence(bytes, request);
     case 'table-proof':
       return isRowsProof(bytes) ? tableRowsEvidence(bytes, request) : tableEvidence(bytes, request);
+    case 'statement':
+      return statementEvidence(bytes, request);
     case 'table-history':
       return tableHistoryEvidence(bytes, request);
     case 'answer-proof':

@@ -14,9 +14,10 @@ import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { tableHistoryCodec } from '../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 import { rowsProofCodec } from '../../protocol/receipt/table/rows-proof.ts';
+import { statementFileCodec } from '../../protocol/receipt/table/statement.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust/trust.ts';
 
-/** The first receipt or state proof in each kind of file. */
+/** The first part with a genesis in each kind of file. */
 const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined> = {
   receipt: withoutEnvelope,
   bundle: (bytes) => readBundle(withoutEnvelope(bytes)).value?.segments[0]?.receipt,
@@ -24,6 +25,7 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
   'state-proof': (bytes) => bytes,
   'table-proof': (bytes) =>
     (tryDecode(tableProofCodec, bytes) ?? tryDecode(rowsProofCodec, bytes))?.state,
+  statement: (bytes) => bytes,
   'table-history': (bytes) => tryDecode(tableHistoryCodec, bytes)?.head,
   'answer-proof': (bytes) => tryDecode(answerProofCodec, bytes)?.proofs[0],
   attestation: (bytes) => {
@@ -36,7 +38,11 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
 export function claimedNetwork(bytes: Uint8Array): Trust | null {
   const kind = fileKindOf(bytes);
   const first = kind && firstParts[kind](bytes);
-  const part = first && (tryDecode(receiptCodec, first) ?? tryDecode(stateProofCodec, first));
+  const part =
+    first &&
+    (tryDecode(receiptCodec, first) ??
+      tryDecode(stateProofCodec, first) ??
+      tryDecode(statementFileCodec, first)?.seats);
   const genesis = part && tryDecode(genesisCodec, part.genesis);
   return genesis ? checkpointOf(genesis, { ...devPolicy, tiers }) : null;
 }

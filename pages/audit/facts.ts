@@ -63,6 +63,7 @@ export function factsView(
   // The key and the value of a table's row have a section of their own.
   const isOneRow =
     report.kind === 'table-proof' ||
+    report.kind === 'statement' ||
     (report.kind === 'table-rows' && report.proved?.rows.length === 1);
   const facts = report.facts.filter(
     ({ name }) => !isOneRow || (name !== 'key' && name !== 'value'),

@@ -122,6 +122,8 @@ export function claimView(claimed: VerifyReport): readonly HTMLElement[] {
 function outcomeView(report: VerifyReport, file: string | null): HTMLElement | null {
   if (report.kind === 'table-proof' && report.proved?.kind === 'row')
     return rowView(report.proved.key, report.proved.value);
+  if (report.kind === 'statement' && report.proved)
+    return rowView(report.proved.key, report.proved.value);
   if (report.kind === 'table-rows' && report.proved?.rows.length === 1)
     return rowView(report.proved.rows[0]!.key, report.proved.rows[0]!.value);
   const rows = 'outputs' in report ? report.proved?.rows : null;

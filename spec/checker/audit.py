@@ -558,8 +558,11 @@ def audited(data, trust):
         proof = kind(types[name].read(data), trust)
     except Refused as why:
         return None, [(first, 'failed', f'V6: {why}')], 'REFUTED'
-    findings = [(first, 'ok', f'a {name} of {len(data)} bytes')]
-    for check in kind.checks:
+    return run_checks(proof, [(first, 'ok', f'a {name} of {len(data)} bytes')])
+
+
+def run_checks(proof, findings):
+    for check in proof.checks:
         try:
             findings.append((check, 'ok', getattr(proof, check)()))
         except Untold as why:

@@ -419,6 +419,15 @@ rows_proof = struct(
     magic=text(19), version=uint(3, 3), state=carried_state, later=maybe(carried_state),
     tableVersion=count, pageCount=uint(2**18, 1), keys=many(utf8(200, 1), 64, 1),
     pages=many(struct(page=page, index=uint(2**18 - 1), path=path, lines=data(65_536, 0)), 64, 1))
+statement_claim = struct(
+    seatSet=digest, **table_terms, program=maybe(cid), isEdit=flag,
+    control=maybe(struct(ownerCount=uint(16, 1), threshold=maybe(uint(16, 1)), since=count)),
+    version=count, fromMs=time, untilMs=time, count=uint(1_024, 1), root=digest)
+row_statement = struct(
+    magic=text(17), version=uint(1, 1),
+    seats=extended(dict(version=uint(2**32), genesis=data(2**20, 0), final=header,
+                        votes=final_votes), handovers),
+    claim=statement_claim, signatures=final_votes, leaf=data(65_536, 0), index=uint(1_023), path=path)
 
 
 method, entry_key, context = utf8(32, 1), utf8(80, 1), utf8(256)
@@ -489,6 +498,7 @@ types = {
     'table history with eras': Type(table_history, 2**28),
     'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
     'rows proof': Type(rows_proof, 2 * (9 * 2**20 + 2**18) + 2**23),
+    'statement of a row': Type(row_statement, 9 * 2**20 + 2**18),
     'capability': Type(capability, 4_096),
     'message': Type(machine_message, 131_072),
     'update': Type(machine_update, 131_072),

@@ -13,6 +13,7 @@ from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list
                      vrf_output, vrf_prove)
 from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
                      partitions_sum)
+from .statement import salted_tree
 from .table import canonical, holders, pages_of, parsed
 from .values import Refused, encode, plain, types
 
@@ -173,6 +174,13 @@ FUNCTIONS = {
         'address': lambda network, owner, name: tagged('table', raw(network), raw(owner), name),
         'value': lambda text: canonical(parsed(text)),
         'pages': table_pages,
+        'statementTree': lambda seed, lines: salted_tree(raw(seed), [line.encode() for line in lines]),
+        'statementMessage': lambda network, claim: message('statement', raw(network), encode([
+            raw(claim['seatSet']), raw(claim['owner']), claim['name'].encode(), claim['lossExponent'],
+            ['max', '1/20', '1/10', '1/5'].index(claim['adversary']),
+            claim['program'] and raw(claim['program']), claim['isEdit'],
+            claim['control'] and list(claim['control'].values()), claim['version'],
+            claim['fromMs'], claim['untilMs'], claim['count'], raw(claim['root'])])),
         'holders': lambda table, prefix, seats, adversarial: holders(
             raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
     },

@@ -45,6 +45,7 @@ import { scene } from '../support/receipt/scene.ts';
 import { everyKind } from '../support/released/every-kind.ts';
 import { fixtures } from '../support/released/released.ts';
 import { tableScene } from '../support/tables/scene.ts';
+import { statementScene } from '../support/tables/statement-scene.ts';
 
 /**
  * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
@@ -215,6 +216,11 @@ describe('the page', () => {
     expect(await report(page, file(honest.earlier))).toMatch(
       /^VERIFIED\n.*nobody.*until at least/s,
     );
+    const statements = statementScene();
+    expect(await report(page, file(statements.honest.row))).toMatch(
+      /^VERIFIED\n.*\nRow key\na\ncents\n70\n.*neither shared nor sealed/s,
+    );
+    expect(await report(page, file(statements.forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     await page.close();
   });

@@ -1,6 +1,7 @@
 // Goal: mirrors in both databases equal a model while they, their node and the database are killed. The
 // guide works as written. A firm proves an old balance after its whole network has stopped.
 // Method: real processes on a closed network, and a PostgreSQL server that the test starts.
+import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -169,7 +170,19 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     await pay();
     const { version } = await tables.get('bank', 'ama');
     await reaches(postgres.url, 'bank', version);
+    const closing = new Date(closingMs).toISOString();
+    await cli(
+      'a',
+      `table get bank ama --mirror ${postgres.url} --trust trust.json --at ${closing} --statement ama.statement`,
+    );
     await Promise.all([...founders, 'e'].map((name) => stop(name)));
+    expect((await cli('auditor', 'verify ama.statement --trust trust.json')).out).toContain(
+      '{"cents":500}',
+    );
+    const checker = [join(packageRoot, 'spec/check.py'), 'ama.statement', '--trust', 'trust.json'];
+    expect(`${execFileSync('python3', checker, { cwd: path() })}`).toMatch(
+      /4 of 5 seats.*"cents":500.*\nVERIFIED/s,
+    );
 
     const get = `table get bank ama --mirror ${postgres.url} --trust trust.json --proof ama.proof --at`;
     expect(await json('auditor', `${get} ${version}`)).toMatchObject({ value: { cents: 2_000 } });

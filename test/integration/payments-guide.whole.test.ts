@@ -53,7 +53,7 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
   onTestFinished(() => void server.kill('SIGKILL'));
   const ended = once(server, 'exit');
   await Promise.race([once(server.stdout, 'data'), ended]);
-  expect(uses).toHaveLength(2);
+  expect(uses).toHaveLength(4);
   for (const block of uses) await run(block);
   server.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);

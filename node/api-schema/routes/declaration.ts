@@ -23,6 +23,8 @@ export type RouteDeclaration = {
   readonly problems: readonly number[];
   /** Returns inputs or output files, which a token with the scope `read` may not get. */
   readonly servesFiles?: boolean;
+  /** Allows a token with the scope `read`, although the request has a body. */
+  readonly changesNothing?: boolean;
   /** For a static page: anyone who reaches the node may open it, without a token. */
   readonly isPublic?: boolean;
   /** Only responds to browsers that request a page (`Accept: text/html`); other clients get a 404. */

@@ -19,6 +19,7 @@ import { chainDeclarations } from './chain.ts';
 import { jobDeclarations } from './jobs.ts';
 import { machineDeclarations } from './machines.ts';
 import { nodeDeclarations } from './node.ts';
+import { statementDeclarations } from './statements.ts';
 import { tableDeclarations } from './tables.ts';
 
 export const routes = {
@@ -30,4 +31,5 @@ export const routes = {
   ...machineDeclarations,
   ...blobDeclarations,
   ...attestationDeclarations,
+  ...statementDeclarations,
 };

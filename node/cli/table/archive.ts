@@ -11,7 +11,10 @@ export const versionOptions = {
     'N|before|TIME',
     'Version to read. A time such as 2026-06-30T23:59Z needs --mirror. Default: the latest.',
   ),
-  mirror: textOption('DATABASE', 'Read from this mirror, without a node. Needs a trust file.'),
+  mirror: textOption(
+    'DATABASE',
+    'Read the rows from this mirror instead of a node. Needs a trust file.',
+  ),
 } as const;
 
 type VersionValues = {

@@ -3,6 +3,7 @@
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
+import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import {
@@ -14,7 +15,14 @@ import {
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
 import type { ManyRows } from '../../client/tables/many-rows.ts';
-import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
+import {
+  batchText,
+  endText,
+  howMany,
+  otherRowsWarnings,
+  stageText,
+  versionText,
+} from '../../client/tables/text.ts';
 import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import {
   type AdminChanges,
@@ -41,11 +49,16 @@ import {
 } from './open.ts';
 import { ownerLines } from './owners.ts';
 
+type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
+
+const oneRow = ({ rows, ...rest }: ManyRows): ProvedRow => ({ value: rows[0]!.value, ...rest });
+
 const get = defineCommand({
   name: 'table get',
   summary: 'Print a row after checking its proof; null if there is none.',
   examples: [
     ['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.'],
+    ['anwansi table get bank acct-0001 --statement ama.statement', 'For a customer.'],
     ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
     ['anwansi table get bank acct-0001 --mirror bank.db --at 2026-06-30T23:59Z', 'Offline.'],
   ],
@@ -54,31 +67,47 @@ const get = defineCommand({
     ...provingOptions,
     ...versionOptions,
     proof: proofOption,
+    statement: {
+      ...proofOption,
+      describe: 'Output file for a statement, which shows only this row. Validators sign it.',
+    },
   },
   run: async (context, values) => {
     const { key, mirror } = values;
-    if (values.proof !== undefined) await checkTarget(values.proof);
-    const report = async ({
-      proof,
-      ...row
-    }: {
-      proof?: Uint8Array;
-      value: unknown;
-    }): Promise<void> => {
-      if (values.proof !== undefined) await saveProof(values.proof, proof!, context.output);
+    const { output } = context;
+    for (const path of [values.proof, values.statement])
+      if (path !== undefined) await checkTarget(path);
+    const report = async ({ proof, ...row }: ProvedRow, statement?: Uint8Array): Promise<void> => {
+      if (statement !== undefined) await saveProof(values.statement!, statement, output);
+      if (values.proof !== undefined) {
+        await saveProof(values.proof, proof, output);
+        const advice = 'To pass on only this row, use --statement.';
+        otherRowsWarnings(values.proof, proof, Number(row.value !== null), advice).forEach(
+          output.warn,
+        );
+      }
       printResult(context, { key, ...row }, [JSON.stringify(row.value)]);
     };
-    const reportOne = ({ rows, ...rest }: ManyRows) => report({ value: rows[0]!.value, ...rest });
-    if (mirror !== undefined) {
-      checkedKey(key, null);
-      return reportOne(await (await archivedVersion(context, mirror, values)).prove([key]));
-    }
-    const at = parseAt(values.at);
-    return withTables(context, values, true, async ({ tables, table }) =>
-      at === undefined
-        ? report(await tables.get(table, key))
-        : reportOne(await tables.getMany(table, [key], { at })),
-    );
+    checkedKey(key, null);
+    const archived =
+      mirror === undefined ? undefined : await archivedVersion(context, mirror, values);
+    const known = archived && oneRow(await archived.prove([key]));
+    if (known && values.statement === undefined) return report(known);
+    const at = archived ? undefined : parseAt(values.at);
+    const named = { ...values, table: archived ? hex(archived.table) : values.table };
+    return withTables(context, named, true, async ({ tables, table, session }) => {
+      const row =
+        known ??
+        (at === undefined
+          ? await tables.get(table, key)
+          : oneRow(await tables.getMany(table, [key], { at })));
+      if (values.statement === undefined) return report(row);
+      const { statementOfProof } = await import('../../client/tables/statements.ts');
+      return report(
+        row,
+        (await statementOfProof(session, tables.address(table), row.version, row.proof)).statement,
+      );
+    });
   },
 });
 

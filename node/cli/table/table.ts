@@ -48,6 +48,7 @@ import {
 import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
 import { batchProgress } from './progress.ts';
 import { tableLines, tableReadCommands } from './read.ts';
+import { tableStatements } from './statements.ts';
 
 const restore = defineCommand({
   name: 'table restore',
@@ -476,6 +477,7 @@ export const tableCommands = [
   create,
   apply,
   ...tableReadCommands,
+  tableStatements,
   tableWatch,
   tableMirror,
   restore,

@@ -8,15 +8,15 @@ import {
   type ProvedRows,
   pagesOfKeys,
   provedKeyCountMax,
-  type RowsProofPieces,
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { mapLimit } from '../../base/async.ts';
 import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../verifier/tables/pages.ts';
-import { type TableVersion, wrongAnswer } from './read.ts';
+import { provedRecord, provedVersion, type TableVersion, wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
 
 const concurrentPageCount = 8;
@@ -39,17 +39,46 @@ export function checkKeys(keys: readonly string[]): void {
 /** The state proof inside a row proof or a receipt that has been verified. */
 export const stateProofIn = (proof: Uint8Array): Uint8Array => tableProofCodec.decode(proof).state;
 
+/** A version with one or two state proofs: of its root, and of a later time at which it was current. */
+export type ProvableVersion = Pick<TableVersion, 'version' | 'pages' | 'page'> & {
+  readonly table: Uint8Array;
+  readonly states: readonly Uint8Array[];
+};
+
+export async function provableVersion(
+  session: TableSession,
+  table: Uint8Array,
+  at?: number | 'before',
+): Promise<ProvableVersion & Freshness> {
+  const { proof, ...opened } = await provedVersion(session, table, at);
+  const { state, about } = tableProofCodec.decode(proof);
+  if (about.kind === 'row' || !opened.version) return { ...opened, table, states: [state] };
+  // The transition that made the version shows its program, and since when it was current.
+  const filter = { version: `${opened.version - 1}` };
+  const [last] = (await session.ask.transitions(table, { limit: 1 }, filter)).data;
+  const made = last && (await provedRecord(session, table, last.number));
+  const states =
+    made?.record.outcome.kind === 'done' ? [stateProofIn(made.receipt), state] : [state];
+  return { ...opened, table, states };
+}
+
 /** Makes a proof, and returns only what its audit shows. */
 export async function proveRows<Value>(
   { trust, suite }: Pick<TableSession, 'trust' | 'suite'>,
-  table: Uint8Array,
-  { version, pages, page }: Pick<TableVersion, 'version' | 'pages' | 'page'>,
-  pieces: Pick<RowsProofPieces, 'state' | 'later' | 'keys'>,
+  { table, version, pages, page, states: [state, later] }: ProvableVersion,
+  keys: readonly string[],
 ): Promise<ManyRows<Value> & { readonly proved: ProvedRows }> {
-  const indexes = pagesOfKeys(pages, pieces.keys);
+  const indexes = pagesOfKeys(pages, keys);
   const found = await mapLimit(indexes, concurrentPageCount, (index) => page(index));
   const linesOf = (index: number): Uint8Array => found[indexes.indexOf(index)]!;
-  const proof = issueRowsProof({ ...pieces, tableVersion: version, pages, linesOf });
+  const proof = issueRowsProof({
+    state: state!,
+    later: later ?? null,
+    keys,
+    tableVersion: version,
+    pages,
+    linesOf,
+  });
   const { proved, code, findings } = auditRowsProof(proof, trust, { suite, nowMs: Date.now() });
   if (proved === null)
     throw new TableError(code!, findings.find((one) => one.code === code)!.because);

@@ -4,8 +4,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { InvalidRow } from '../../../protocol/table/row.ts';
 import { type BuiltVersion, buildVersion } from '../../client/feed/replica.ts';
-import { type ManyRows, proveRows } from '../../client/tables/many-rows.ts';
-import type { TableVersion } from '../../client/tables/read.ts';
+import { type ManyRows, type ProvableVersion, proveRows } from '../../client/tables/many-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { MirrorDatabase } from './database.ts';
@@ -90,7 +89,8 @@ export async function rebuild(
 }
 
 /** A version whose root is proved. `prove` can be called for any number of rows. */
-export type ArchivedVersion = Pick<TableVersion, 'version' | 'root' | 'pages' | 'page'> & {
+export type ArchivedVersion = ProvableVersion & {
+  readonly root: string;
   readonly prove: (keys: readonly string[]) => Promise<ManyRows>;
 };
 
@@ -134,17 +134,10 @@ export async function openArchived(
   const { blobs, pages } = await rebuild(linesAt(database, prefix, version), stored);
   const page = async (index: number): Promise<Uint8Array> =>
     blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
-  const proofs = {
-    state: new Uint8Array(state),
-    later: later?.proof ? new Uint8Array(later.proof) : null,
-  };
+  const states = [state, later?.proof].flatMap((proof) => (proof ? [new Uint8Array(proof)] : []));
+  const opened = { table: unhex(address) ?? new Uint8Array(0), version, pages, page, states };
   const prove = async (keys: readonly string[]): Promise<ManyRows> => {
-    const { proved, ...rows } = await proveRows(
-      request,
-      unhex(address) ?? new Uint8Array(0),
-      { version, pages, page },
-      { ...proofs, keys },
-    );
+    const { proved, ...rows } = await proveRows(request, opened, keys);
     const { entry, fromMs, untilMs } = proved;
     const isCovered =
       date === null || (fromMs !== null && untilMs !== null && fromMs <= +at! && +at! <= untilMs);
@@ -155,5 +148,5 @@ export async function openArchived(
   };
   // Any key will do to verify the root.
   await prove(['-']);
-  return { version, root, pages, page, prove };
+  return { ...opened, root, prove };
 }

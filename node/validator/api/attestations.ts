@@ -1,10 +1,11 @@
-/** The routes for attestations and signer lists. */
+/** The routes for attestations, signer lists and statements. */
 import {
   attestBodyCodec,
   seatAnswersCodec,
   signedListsCodec,
 } from '../../api-schema/routes/attestations.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { statementAnswersCodec } from '../../api-schema/routes/statements.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import type { Attester } from '../runtime/node-interface.ts';
 import { places } from './body.ts';
@@ -17,6 +18,7 @@ const requestCountMax = 4;
 
 export function attestationRoutes({ node }: ApiParts): readonly Route[] {
   const requests = places(requestCountMax, 'attestations');
+  const statements = places(requestCountMax, 'statements');
   const attester = (): Attester => {
     if (node.attester === undefined) throw new ApiServerError({ code: 'API_NOT_FOUND' });
     return node.attester;
@@ -29,6 +31,12 @@ export function attestationRoutes({ node }: ApiParts): readonly Route[] {
           seatAnswersCodec.encode(await attester().collect(asked, request.signal)),
           cborType,
         );
+      }),
+    ),
+    route(routes.statements, ({ body, request }) =>
+      statements(async () => {
+        const answers = await attester().collectStatement(await body(), request.signal);
+        return bytesResponse(statementAnswersCodec.encode(answers), cborType);
       }),
     ),
     route(routes.signerLists, ({ query }) => {

@@ -67,7 +67,7 @@ export function route<R extends RouteDeclaration>(
   { deadlineMs = answerMsMax }: RouteOptions = {},
 ): Route {
   const { method, path, params, query, body } = declaration;
-  const needsSubmit = method !== 'get' || declaration.servesFiles;
+  const needsSubmit = (method !== 'get' && !declaration.changesNothing) || declaration.servesFiles;
   return {
     method,
     path,

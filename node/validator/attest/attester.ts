@@ -8,6 +8,7 @@
  *   verifies one subject at a time, in a separate process (`check.ts`).
  * - The *signer list* of an epoch is stored together with its first block. Validators sign it unasked,
  *   and all nodes fetch their signatures (`lists.ts`). `address.ts` publishes the seat's address.
+ * - `row-statements.ts` uses the same stream to sign the statements of rows, for anyone.
  *
  * `wire.ts` has the messages. The rules are in spec/protocol/attestations.md.
  */
@@ -21,6 +22,7 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { statementAnswerCodec } from '../../api-schema/routes/statements.ts';
 import { backoffMs, turns, wait } from '../../base/async.ts';
 import { attestAnswerCountMax } from '../network/limits.ts';
 import { targetOf } from '../network/route.ts';
@@ -30,6 +32,7 @@ import { type AttestPlugin, type Parts, tell } from '../runtime/resources.ts';
 import { addressKeeper } from './address.ts';
 import { subjectHolder } from './asking.ts';
 import { listBook, listChange } from './lists.ts';
+import { statementCollector, statementSigner } from './row-statements.ts';
 import { type SubjectSource, signHandler } from './signing.ts';
 import { type AttestHost, attestMessageCodec, pieceBytes, seatAnswerCodec } from './wire.ts';
 
@@ -50,6 +53,8 @@ const strangerCountMax = attestAnswerCountMax / 2;
 const roundMs = { first: 500, most: 600_000 };
 const introductionMs = 2_000;
 const pieceSilenceMs = 20_000;
+/** Milliseconds for fetching a request for statements, during which others of its sender wait. */
+const requestMsMax = 10_000;
 
 export function attestPlugin(settings: AttestSettings): AttestPlugin {
   const { genesis } = settings;
@@ -126,7 +131,7 @@ function hostOf(
 function handlers(
   host: AttestHost,
   lists: Attester['lists'],
-): Pick<Attester, 'collect' | 'answer'> {
+): Pick<Attester, 'collect' | 'collectStatement' | 'answer'> {
   const { network } = host;
   const pieceOf: SubjectSource = async ({ holder, ticket }, index, signal) => {
     if (holder === network.self) return subjects.piece(ticket, index);
@@ -140,10 +145,13 @@ function handlers(
   };
   const sign = signHandler(host, pieceOf);
   const subjects = subjectHolder(host, sign);
+  const signRows = statementSigner(host);
+  const statements = statementCollector(host, signRows);
   const senders = turns();
   let strangerCount = 0;
   return {
     collect: subjects.collect,
+    collectStatement: statements.collect,
     answer: async (body, seat) => {
       // Peer ids cost nothing, so all peers without a seat share one quota.
       if (seat === null && strangerCount === strangerCountMax) return new Uint8Array();
@@ -153,7 +161,13 @@ function handlers(
       if (seat === null) strangerCount--;
       const message = attestMessageCodec.decode(body);
       if (message.kind === 'sign') return seatAnswerCodec.encode(await sign(message.request));
-      if (message.kind === 'piece') return subjects.piece(message.ticket, message.index);
+      if (message.kind === 'piece')
+        return statements.held(message.ticket) ?? subjects.piece(message.ticket, message.index);
+      if (message.kind === 'statement') {
+        const fetch = () =>
+          pieceOf(message, 0, AbortSignal.any([host.signal, AbortSignal.timeout(requestMsMax)]));
+        return statementAnswerCodec.encode(await signRows(seat ?? 'other peers', fetch));
+      }
       const found = lists().findLast(({ list }) => list.epoch === message.epoch);
       return found === undefined ? new Uint8Array() : signedListCodec.encode(found);
     },

@@ -30,7 +30,7 @@ const fetchMsMax = 15 * 60_000;
 type RequestClass = 'listed' | 'job' | 'row';
 
 export type SubjectSource = (
-  request: AttestRequest,
+  request: Pick<AttestRequest, 'holder' | 'ticket'>,
   index: number,
   signal: AbortSignal,
 ) => Promise<Uint8Array>;

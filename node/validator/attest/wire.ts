@@ -1,5 +1,5 @@
 /** The messages of the stream `attest`, and what the parts of this folder share. */
-import { attestRequestShape, ticketBytes } from '../../../protocol/attest/formats.ts';
+import { attestRequestShape, holderShape, ticketBytes } from '../../../protocol/attest/formats.ts';
 import type { EvmSigner } from '../../../protocol/attest/signatures.ts';
 import type { Hex } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
@@ -28,6 +28,8 @@ export const attestMessageCodec = codec(
     sign: struct({ request: attestRequestShape }),
     piece: struct({ ticket: fixedBytes(ticketBytes), index: number }),
     list: struct({ epoch: number }),
+    /** The request is piece 0 of the ticket. */
+    statement: struct({ holder: holderShape, ticket: fixedBytes(ticketBytes) }),
   }),
 );
 

@@ -17,6 +17,7 @@ import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
 import type { ForgetView } from '../../api-schema/forget-view.ts';
 import type { AttestBody, SeatAnswers } from '../../api-schema/routes/attestations.ts';
+import type { StatementAnswers } from '../../api-schema/routes/statements.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import type { BlobUser } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
@@ -84,6 +85,11 @@ export type Attester = {
   readonly peerId: string;
   /** Asks all validators to sign. Their answers are not checked. */
   readonly collect: (body: AttestBody, signal: AbortSignal) => Promise<SeatAnswers>;
+  /** Asks the current seats to sign an encoded request for statements of rows. */
+  readonly collectStatement: (
+    request: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<StatementAnswers>;
   /** Oldest first. */
   readonly lists: () => readonly SignedList[];
   /** Answers a peer. `seat` is the key of its seat, if it has one. */

@@ -9,7 +9,7 @@ export function controlText({
   threshold,
   reservesBulk,
   since,
-}: ControlView | TableControl): string {
+}: Omit<TableControl, 'owners'> & { readonly owners: { readonly length: number } }): string {
   const who = owners.length === 1 ? 'one owner' : `${threshold} of ${owners.length} owners`;
   const power =
     threshold === null ? `sealed at version ${since}: nobody` : `since version ${since}, ${who}`;

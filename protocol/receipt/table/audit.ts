@@ -12,7 +12,7 @@
  * table's error bound with the reader's policy (`../state/terms.ts`).
  *
  * `history.ts` audits a sequence of records, to show that only programs changed a table.
- * `rows-proof.ts` proves rows of earlier versions.
+ * `rows-proof.ts` proves rows of earlier versions, and `statement.ts` shows one row without its page.
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -247,27 +247,31 @@ function checkRow(
   } as CheckOutcome<ProvedOfTable>;
 }
 
-/** Finds the value of a key in a page that must be under a root. */
-export function checkPage(
+type RowInPage = Omit<Extract<TableProof['about'], { kind: 'row' }>, 'kind'>;
+
+export function checkPageUnder(
   { root, pages: size }: Pick<TableHead, 'root' | 'pages'>,
-  { key, page, index, path, lines }: Omit<Extract<TableProof['about'], { kind: 'row' }>, 'kind'>,
-): CheckOutcome<{ readonly value: string | null }> {
-  mark('Z52');
-  if (
-    !isCid(root) ||
-    !verifyInclusion({
-      root: cidDigest(root),
-      size,
-      index,
-      leaf: pageCodec.encode(page),
-      proof: path,
-    })
-  )
+  { page, index, path: proof, lines }: Omit<RowInPage, 'key'>,
+): CheckOutcome<true> {
+  const leaf = pageCodec.encode(page);
+  if (!isCid(root) || !verifyInclusion({ root: cidDigest(root), size, index, leaf, proof }))
     return fails('AUDIT_ROW', "the page in the proof does not match the table's root hash");
-  if (!isUnder(pathOf(key), page.prefix))
-    return fails('AUDIT_ROW', 'the key belongs to a different page from the one in the proof');
   if (!sameBytes(blobCid(lines), page.cid))
     return fails('AUDIT_ROW', "the rows in the proof do not match the page's hash");
+  return holds(`page ${index} belongs to the version`, true);
+}
+
+/** Finds the value of a key in a page that must be under a root. */
+export function checkPage(
+  version: Pick<TableHead, 'root' | 'pages'>,
+  about: RowInPage,
+): CheckOutcome<{ readonly value: string | null }> {
+  mark('Z52');
+  const { key, page, index, lines } = about;
+  const under = checkPageUnder(version, about);
+  if (under.value === null) return { ...under, value: null };
+  if (!isUnder(pathOf(key), page.prefix))
+    return fails('AUDIT_ROW', 'the key belongs to a different page from the one in the proof');
   try {
     const value = rowInPage(lines, key);
     if (value !== null && valueText(parseJsonText(value)) !== value)

@@ -16,6 +16,7 @@ import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { genesisCodec, seatSetHash } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { tableHeadCodec } from '../../../protocol/ledger/tables/store.ts';
+import { listRoot } from '../../../protocol/merkle/list.ts';
 import { encodeBundle, readBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import {
@@ -27,6 +28,12 @@ import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { issueTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
+import {
+  claimMessage,
+  deriveClaim,
+  statementFileCodec,
+  statementMagic,
+} from '../../../protocol/receipt/table/statement.ts';
 import { devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
@@ -153,6 +160,37 @@ function asRowsProof(later: (state: Uint8Array) => Uint8Array): Request {
       ...fields,
       keys: [key],
       pages: [page],
+    }),
+  ];
+}
+
+/** The genesis seats sign the released row, under a header of theirs. The trust file knows that one has left. */
+function statementOfRow(): Request {
+  const { state, about } = tableProofCodec.decode(read('row.proof'));
+  const { version, genesis, final, votes, key, value } = stateProofCodec.decode(
+    byFormerKeys(state),
+  );
+  const head = tableHeadCodec.decode(value!);
+  const { kind: _, key: row, ...page } = about as Extract<typeof about, { kind: 'row' }>;
+  const asked = { seed: renewed.network, pageCount: head.pages, page, key: row };
+  const { claim: derived, leaves } = deriveClaim(head.version, asked, [{ ...final, key, value }])
+    .value!;
+  const claim = { ...derived, seatSet: final.seatSetHash, root: listRoot(leaves) };
+  const signatures = votes.map(({ seat }) => ({
+    seat,
+    signature: devSeatKeys(seat).sign(claimMessage(renewed.network, claim)),
+  }));
+  const seats = { version, genesis, final, votes };
+  return [
+    statementFileCodec.encode({
+      magic: statementMagic,
+      version: 1,
+      seats,
+      claim,
+      signatures,
+      leaf: leaves[0]!,
+      index: 0,
+      path: [],
     }),
   ];
 }
@@ -304,6 +342,15 @@ const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Ro
       ...onePart,
       honest: asRowsProof((state) => state),
       former: asRowsProof(byFormerKeys),
+      open: ['program'],
+      copies: { right: { program: bankProgram }, wrong: [otherProgram] },
+    },
+  },
+  statement: {
+    row: {
+      ...onePart,
+      honest: statementOfRow(),
+      former: statementOfRow(),
       open: ['program'],
       copies: { right: { program: bankProgram }, wrong: [otherProgram] },
     },

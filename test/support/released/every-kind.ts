@@ -1,8 +1,11 @@
-/** One released file of every kind. The type requires an entry for a new kind. */
+/** One released file of every kind. The type requires an entry for a new kind, once a release has it. */
 import type { FileKind } from '../../../node/client/index.ts';
 import { released3, released4, released5 } from './stored-files.ts';
 
-export const everyKind: Record<FileKind, readonly [typeof released3, file: string]> = {
+export const everyKind: Record<
+  Exclude<FileKind, 'statement'>,
+  readonly [typeof released3, file: string]
+> = {
   receipt: [released3, 'early.receipt'],
   bundle: [released3, 'orders.receipts'],
   staged: [released4, 'join.receipt'],

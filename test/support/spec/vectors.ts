@@ -43,6 +43,7 @@ import { type MapProof, proveKey, verifyMapProof } from '../../../protocol/merkl
 import { ratio } from '../../../protocol/ratio.ts';
 import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { parseReceipt } from '../../../protocol/receipt/job/receipt.ts';
+import { claimMessage, saltedLeaves } from '../../../protocol/receipt/table/statement.ts';
 import { devSeat } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { genesisHeader } from '../../../protocol/receipt/trust/genesis-header.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
@@ -430,6 +431,44 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
         '{"\\ufb33":1,"\\ud83d\\ude00":0.000001}',
       ],
       (text) => valueText(parseJsonText(text)),
+    ),
+    statementTree: vectors(
+      'Z93',
+      [['["nobody",null]'], ['["a",1]', '["b",{"cents":2}]', '["é",[]]']].map((lines) => ({
+        seed: some('seed'),
+        lines,
+      })),
+      ({ seed, lines }) => {
+        const leaves = saltedLeaves(seed, lines.map(utf8));
+        return { leaves, root: listRoot(leaves) };
+      },
+    ),
+    statementMessage: vectors(
+      'Z94',
+      [
+        {
+          program: blobCid(utf8('program')),
+          isEdit: false,
+          control: { ownerCount: 3, threshold: null, since: 5 },
+        },
+        { program: null, isEdit: true, control: null },
+      ].map((terms) => ({
+        network: some('network'),
+        claim: {
+          seatSet: some('seats'),
+          owner: some('owner'),
+          name: 'bänk',
+          lossExponent: 9,
+          adversary: '1/5' as const,
+          ...terms,
+          version: 7,
+          fromMs: 1_800_000_000_000,
+          untilMs: 1_800_000_060_000,
+          count: 3,
+          root: some('root'),
+        },
+      })),
+      ({ network, claim }) => claimMessage(network, claim),
     ),
     holders: vectors(
       'Z20, Z21',

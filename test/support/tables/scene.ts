@@ -132,5 +132,5 @@ export function tableScene() {
     ['a key without its page', altered(({ pages }) => ({ pages: pages.slice(0, 1) })), 'AUDIT_ROW'],
     ['a page without a key', altered(() => ({ keys: ['a'] })), 'AUDIT_ROW'],
   ];
-  return { world, table, honest, forged };
+  return { world, table, honest, forged, rowsProof, recordState, headState: a.state };
 }

@@ -60,8 +60,12 @@ function validator(accounts: string[], block = { height: 5, hash: chain.hash }) 
     history: { start: () => 5 },
     block: async (height: number) => (height < 5 ? null : { block: chain }),
   };
-  const fetch = vi.fn(async ({ holder, ticket }: AttestRequest) =>
-    holder === 'slow' ? new Promise<never>(() => {}) : ticket,
+  const fetch = vi.fn(
+    async ({
+      holder,
+      ticket,
+    }: Pick<AttestRequest, 'holder' | 'ticket'> & Partial<AttestRequest>) =>
+      holder === 'slow' ? new Promise<never>(() => {}) : ticket,
   );
   const check = vi.fn(async () => ({ statement, blocks: [block] }));
   const signer = { keys: devSeatKeys(0), evm: () => evmSigner(id(0)) };

@@ -1,0 +1,203 @@
+/**
+ * Statements: files that show one row of a table, and no other.
+ *
+ * A page is hashed as a whole, so the proof of a row contains its neighbors. For a statement, each validator
+ * checks such a proof, and signs a *claim*: the table, the version, and the root of a tree of salted rows.
+ * A file has the claim, the signatures of a quorum, and one leaf. `statement-audit.ts` verifies it.
+ */
+import { mark } from '../../assert.ts';
+import { compareBytes, concatBytes, utf8 } from '../../bytes.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import {
+  bool,
+  bytesUpTo,
+  extended,
+  fixedBytes,
+  list,
+  nullable,
+  type ShapeOf,
+  struct,
+  text,
+  uint,
+} from '../../codec/schema.ts';
+import { hash } from '../../crypto/hash.ts';
+import { signedMessage } from '../../crypto/signature.ts';
+import { genesisCodec } from '../../ledger/genesis.ts';
+import { headerShape } from '../../ledger/header.ts';
+import { addressShape, sizedText } from '../../machine/value.ts';
+import { listProofShape } from '../../merkle/list.ts';
+import { mapProofShape } from '../../merkle/proof.ts';
+import { digestBytes, heightMax, timeMsMax } from '../../params.ts';
+import { ownerCountMax, tableNameShape, tableTermFields } from '../../table/change.ts';
+import { pageLimits } from '../../table/page.ts';
+import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
+import { keyText, rowKeyBytesMax } from '../../table/row.ts';
+import { handoverCountMax, handoverShape } from '../handover.ts';
+import { stateProofBytesMax } from '../state/proof.ts';
+import { type CheckOutcome, fails, holds } from '../verdict.ts';
+import { finalVotesShape } from '../votes.ts';
+import { checkPage, checkPageUnder } from './audit.ts';
+import { checkVersion, type DatedEntry, pageProofShape } from './rows-proof.ts';
+
+export const statementMagic = 'anwansi-statement';
+export const statementVersion = 1;
+export const statementSeedBytes = 32;
+export const statementSaltBytes = 16;
+
+/** It has no root of the table, which would confirm a guess of the other rows. */
+const claimShape = struct({
+  seatSet: fixedBytes(digestBytes),
+  owner: addressShape,
+  name: tableNameShape,
+  ...tableTermFields,
+  /** The program and the terms of control at `fromMs`. An owner's edit has no program. */
+  program: nullable(cidShape),
+  isEdit: bool,
+  control: nullable(
+    struct({
+      ownerCount: uint(ownerCountMax, 1),
+      threshold: nullable(uint(ownerCountMax, 1)),
+      since: countShape,
+    }),
+  ),
+  version: countShape,
+  fromMs: uint(timeMsMax),
+  untilMs: uint(timeMsMax),
+  /** The number of leaves, and their root. */
+  count: uint(pageLimits.rows, 1),
+  root: fixedBytes(digestBytes),
+});
+export type StatementClaim = ShapeOf<typeof claimShape>;
+const claimCodec = /* @__PURE__ */ codec('claim of a statement', 512, claimShape);
+
+export function claimMessage(network: Uint8Array, claim: StatementClaim): Uint8Array {
+  return signedMessage('statement', network, claimCodec.encode(claim));
+}
+
+const statementShape = struct({
+  magic: text(statementMagic.length),
+  version: uint(statementVersion, statementVersion),
+  /** A final header of the seats that have signed, as in a state proof. */
+  seats: extended(
+    {
+      version: uint(2 ** 32),
+      genesis: bytesUpTo(genesisCodec.bytesMax),
+      final: headerShape,
+      votes: finalVotesShape,
+    },
+    { handovers: list(handoverShape, handoverCountMax, 1) },
+  ),
+  claim: claimShape,
+  signatures: finalVotesShape,
+  leaf: bytesUpTo(pageLimits.bytes),
+  index: uint(pageLimits.rows - 1),
+  path: listProofShape,
+});
+export type StatementFile = ShapeOf<typeof statementShape>;
+export const statementFileCodec: Codec<StatementFile> = /* @__PURE__ */ codec(
+  'statement of a row',
+  stateProofBytesMax,
+  statementShape,
+  2 ** 20,
+);
+
+/** A proof of rows without headers and votes, because a validator has the blocks itself. */
+const requestShape = struct({
+  claim: claimShape,
+  seed: fixedBytes(statementSeedBytes),
+  entries: list(
+    struct({
+      height: uint(heightMax),
+      key: bytesUpTo(64),
+      value: bytesUpTo(8_192),
+      mapProof: mapProofShape,
+    }),
+    2,
+    1,
+  ),
+  pageCount: uint(pageCountMax, 1),
+  page: pageProofShape,
+  /** Null for all rows of the page. */
+  key: nullable(sizedText(rowKeyBytesMax, 1)),
+});
+export type StatementRequest = ShapeOf<typeof requestShape>;
+export const statementRequestCodec: Codec<StatementRequest> = /* @__PURE__ */ codec(
+  'request for statements',
+  2 * pageLimits.bytes,
+  requestShape,
+);
+
+/** They are sorted by their salts, so that an index says nothing about the other keys. */
+export function saltedLeaves(
+  seed: Uint8Array,
+  lines: readonly Uint8Array[],
+): readonly Uint8Array[] {
+  mark('Z93');
+  return lines
+    .map((line) =>
+      concatBytes(hash('statement-salt', seed, line).subarray(0, statementSaltBytes), line),
+    )
+    .sort(compareBytes);
+}
+
+export type DerivedClaim = {
+  readonly claim: Omit<StatementClaim, 'seatSet' | 'root'>;
+  readonly leaves: readonly Uint8Array[];
+};
+
+/** @param entries - Those of the request, once they are known to be final. */
+export function deriveClaim(
+  version: number,
+  request: Omit<StatementRequest, 'claim' | 'entries'>,
+  entries: readonly DatedEntry[],
+): CheckOutcome<DerivedClaim> {
+  mark('Z94');
+  const shown = checkVersion(version, entries);
+  if (shown.value === null) return { ...shown, value: null };
+  const { entry, root, fromMs, untilMs } = shown.value;
+  // A failed transition names the program that its writer asked for, which need not be the table's.
+  if (fromMs === null)
+    return fails('AUDIT_TABLE', `the transition that made version ${version} is not proved`);
+  const lines = provedLines(root, request);
+  if (lines.value === null) return { ...lines, value: null };
+  const { owner, name, lossExponent, adversary, program, control } = entry;
+  const claim = {
+    owner,
+    name,
+    lossExponent,
+    adversary,
+    program,
+    isEdit: 'isEdit' in entry && entry.isEdit,
+    control: control
+      ? { ownerCount: control.owners.length, threshold: control.threshold, since: control.since }
+      : null,
+    version,
+    fromMs,
+    untilMs: Math.max(fromMs, untilMs ?? 0),
+    count: lines.value.length,
+  };
+  return holds('the rows are proved', { claim, leaves: saltedLeaves(request.seed, lines.value) });
+}
+
+function provedLines(
+  root: Uint8Array,
+  { pageCount: pages, page, key }: Pick<StatementRequest, 'pageCount' | 'page' | 'key'>,
+): CheckOutcome<readonly Uint8Array[]> {
+  if (key !== null) {
+    const row = checkPage({ root, pages }, { ...page, key });
+    if (row.value === null) return { ...row, value: null };
+    return holds(row.because, [utf8(`[${keyText(key)},${row.value.value ?? 'null'}]`)]);
+  }
+  const under = checkPageUnder({ root, pages }, page);
+  if (under.value === null) return { ...under, value: null };
+  const lines: Uint8Array[] = [];
+  for (
+    let at = 0, end = page.lines.indexOf(10);
+    end >= 0;
+    at = end + 1, end = page.lines.indexOf(10, at)
+  )
+    lines.push(page.lines.subarray(at, end));
+  return lines.length > 0 && lines.length <= pageLimits.rows
+    ? holds(under.because, lines)
+    : fails('AUDIT_ROW', `the page has ${lines.length} rows`);
+}
