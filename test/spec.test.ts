@@ -22,6 +22,7 @@ const letters: Readonly<Record<string, string>> = {
   legacy: 'AFJLNQRSUV',
   machine: 'UF',
   orders: 'Z',
+  statements: 'Z',
   receipt: 'VF',
   sampling: 'SF',
   upgrades: 'F',
