@@ -6,7 +6,7 @@ import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import type { AuditedTable } from '../../client/tables/audit.ts';
-import { loadStepProgram } from '../../extras/authoring/load-program.ts';
+import { earlierBuildsOf, loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Fact } from '../../verifier/evidence.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -52,7 +52,9 @@ export const tableAudit = defineCommand({
         'missing --since',
         'Add --since VERSION, the last version that you accept as it is. `anwansi table log` lists the versions.',
       );
-    const programs = await Promise.all(values.program.map((one) => programId(one, context)));
+    const programs = (
+      await Promise.all(values.program.map((one) => programIds(one, context)))
+    ).flat();
     const { printReport, verdictCode } = await import('../verify/print-report.ts');
     let exitCode: number | undefined;
     await withTables(context, values, true, async ({ tables, table }) => {
@@ -72,8 +74,11 @@ export const tableAudit = defineCommand({
   },
 });
 
-async function programId(given: string, { resolvePath }: Context): Promise<Uint8Array> {
-  return parseCid(given) ?? blobCid(tableProgram(await loadStepProgram(given, resolvePath)));
+async function programIds(given: string, { resolvePath }: Context): Promise<Uint8Array[]> {
+  const id = parseCid(given);
+  if (id !== null) return [id];
+  const program = await loadStepProgram(given, resolvePath);
+  return [blobCid(tableProgram(program)), ...earlierBuildsOf(program).map((one) => parseCid(one)!)];
 }
 
 function editFact({ version, changed }: AuditedTable['edits'][number]): Fact {

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { compareProgram, isSameExample } from '../../../protocol/receipt/job/question.ts';
+import { compareProgram, identify, isSameExample } from '../../../protocol/receipt/job/question.ts';
 import { recipesDiffer } from '../../engines/python/recipe.ts';
 import { programOrigin } from '../../engines/wasi/origin.ts';
 import { readCommand } from '../../engines/wasi/read-command.ts';
 import { buildProgram } from '../../extras/authoring/build.ts';
-import { loadProgram } from '../../extras/authoring/load-program.ts';
+import { earlierBuildsOf, loadProgram } from '../../extras/authoring/load-program.ts';
 import { openProject } from '../../extras/authoring/project.ts';
 import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
 import { AuthoringError } from '../../program/error.ts';
@@ -35,8 +35,11 @@ export async function programCopy(
     return { name, bytes: asRun(command) };
   }
   if (!existsSync(join(folder, projectFile))) {
-    const { bytes, bundled } = await loadProgram(name, resolvePath);
-    return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : asRun(bytes) };
+    const program = await loadProgram(name, resolvePath);
+    const isExample =
+      (program.bundled && isSameExample(program.bytes, ran)) ||
+      earlierBuildsOf(program).includes(identify(ran).id);
+    return { name, bytes: isExample ? ran : asRun(program.bytes) };
   }
   const project = await openProject(folder);
   const kept = await loadProgram(project.target, resolvePath).catch(() => null);

@@ -84,6 +84,16 @@ export async function buildExample(name: string): Promise<Uint8Array> {
 const tableExamples: readonly string[] = ['bank', 'ledger'];
 const builtExamples = new Map<string, Promise<Program>>();
 
+/** The content ids of table examples in earlier releases. Rows are never removed. */
+const earlierTableExamples: Readonly<Record<string, readonly string[]>> = {
+  bank: ['bafyreif5fc6glflcv55h6utylqgha222djdkfpphhohpkfynwsuh2ifydm'],
+};
+
+/** In a check, the name of a table example also stands for these builds, which tables may still run. */
+export function earlierBuildsOf({ name, bundled }: Program): readonly string[] {
+  return (bundled && earlierTableExamples[name]) || [];
+}
+
 function loadTableExample(name: string): Promise<Program> {
   const build = async (): Promise<Program> => {
     const parts = admittedParts(await buildExample(name), (detail) => rejected(name, detail));
