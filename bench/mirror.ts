@@ -116,7 +116,7 @@ async function journalCost(
   const journal = await openTableJournal({
     directory,
     bytesMax: Infinity,
-    blobs: { claim: () => {}, release: () => {} },
+    blobs: { claim: () => {}, release: () => {}, size: async () => 0 },
   });
   const before = selfCpuMs();
   for (const [number, entry] of entries.entries())

@@ -101,6 +101,7 @@ const verifyValues = [
   ...['receiptBytesMax', 'receiptCodec', 'renewTrust', 'confirmTrust'],
   ...['stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
   ...['unhex', 'auditTableProof', 'isTableProof'],
+  ...['auditRowsProof', 'isRowsProof', 'auditStatement'],
 ].sort();
 
 test('the core entry point exports exactly the listed names', () => {

@@ -69,7 +69,10 @@ export function rowsOutcome({ version, root, rows, fromMs, untilMs }: ShownRows)
       {
         name: 'current',
         text: currentText(fromMs, untilMs),
-        details: ['it may have changed since'],
+        details: [
+          'it may have changed since',
+          'a batch that was running at that time may or may not be included',
+        ],
       },
     ],
   };

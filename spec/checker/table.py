@@ -141,6 +141,8 @@ def shown_version(state, version):
     if kind == 'table':
         need(entry.version == version and not entry.isDeleted, 'Z91: the head of another version')
         return address, entry, entry.root, state.carried.final.timeMs, state.carried.final.timeMs
+    need(entry.outcome.kind == 'done' or entry.outcome.failure.code != 'TABLE_DELETED',
+         'Z91: a record that a deletion has ended')
     if entry.version == version:
         return address, entry, entry.root, None, entry.timeMs
     need(entry.version + 1 == version and entry.outcome.kind == 'done',

@@ -2,7 +2,7 @@
 // guide works as written. A firm proves an old balance after its whole network has stopped.
 // Method: real processes on a closed network, and a PostgreSQL server that the test starts.
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
@@ -11,7 +11,7 @@ import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/data
 import { portableKeys } from '../../protocol/index.ts';
 import { packageRoot, type Started, startAnwansi } from '../support/cli/anwansi-process.ts';
 import { founders, newConsortium } from '../support/nodes/consortium.ts';
-import { checkMirror, startHistory, stepKinds } from '../support/tables/history.ts';
+import { checkMirror, oddKeys, startHistory, stepKinds } from '../support/tables/history.ts';
 import { lacksPostgres, postgresPassword, startPostgres } from '../support/tables/postgres.ts';
 import { until } from '../support/until.ts';
 
@@ -29,11 +29,22 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
 
   const startMirror = (table: string, target: string, ...more: string[]): Started => {
     const environment = {
-      ANWANSI_DATA_DIR: path('a'),
+      ANWANSI_DATA_DIR: path('mirror'),
       ANWANSI_API: `http://127.0.0.1:${firms.a!.apiPort}`,
     };
     const started = startAnwansi(
-      ['table', 'mirror', table, target, ...key.split(' '), '--trust', 'trust.json', ...more],
+      [
+        'table',
+        'mirror',
+        table,
+        target,
+        ...key.split(' '),
+        '--token-file',
+        'mirror.token',
+        '--trust',
+        'trust.json',
+        ...more,
+      ],
       { place, environment },
     );
     running.add(started);
@@ -69,6 +80,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     await found('--closed --epoch 15s');
     await Promise.all(founders.map((name) => start(name)));
     await advances(...founders);
+    writeFileSync(path('mirror.token'), (await cli('a', 'node token mirror --scope read')).out);
   });
   afterAll(async () => {
     for (const { child } of running) child.kill('SIGKILL');
@@ -140,6 +152,12 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
       expect(
         await inDatabase(target, (database) => checkMirror(database, 'random', versions)),
       ).toBe(versions.length - 1);
+    const notes = await inDatabase(postgres.url, (database) =>
+      database.query<{ note: string }>("select data ->> 'note' as note from random_rows"),
+    );
+    expect(notes.map(({ note }) => note)).toEqual(
+      expect.arrayContaining(oddKeys.map((key) => key.replace('\0', '\ufffd'))),
+    );
     expect(killCount).toBeGreaterThan(5);
     for (const { child } of mirrors) child.kill('SIGKILL');
   });

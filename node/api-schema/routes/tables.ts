@@ -141,6 +141,14 @@ export const tableDeclarations = {
     answers: { 200: { description: 'The bytes that the record names.', content: bytesContent } },
     problems: [404, 503],
   },
+  transitionProgram: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/program',
+    summary: 'The program that a completed transition ran',
+    params: ofTransition,
+    answers: { 200: { description: 'The bytes that the record names.', content: bytesContent } },
+    problems: [404, 503],
+  },
   orderReceipt: {
     method: 'get',
     path: '/v1/tables/{address}/orders/{writer}/{tag}',

@@ -69,7 +69,10 @@ export async function archivedVersion(
     import('../../job-host/host.ts'),
   ]);
   const database = await databaseOpener(mirror, 'read', context)();
-  return openArchived(database, { table: values.table, at, trust, suite: fastestSuite() }).finally(
-    database.close,
-  );
+  const request = { table: values.table, at, trust, suite: fastestSuite() };
+  const archived = await openArchived(database, request).finally(database.close);
+  // Anyone can give a table this name.
+  if (!/^[\da-f]{64}($|\/)/i.test(values.table))
+    context.output.note(`the owner of this table is ${archived.owner}`);
+  return archived;
 }

@@ -9,26 +9,36 @@
  * - `replica.ts` holds the pages, fetches those that a transition reads, and compares two versions.
  * - `replay.ts` runs a transition, which gives the outcome of each order and the rows that it wrote.
  * - `start.ts` finds the record at which to begin.
+ * - `one-version.ts` replays a single version, for `table log` and the explorer.
  * - `watch.ts` is the public form of the feed, with parsed values. The mirror uses the text directly.
  *
  * Failed transitions make no version. A deletion makes one without a record (Z57).
  */
-import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import { emptyTableList } from '../../../protocol/table/page.ts';
 import { wait } from '../../base/async.ts';
-import type { TableBlobs, TableSandbox } from '../../program/local-table.ts';
+import type { TableBlobs } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { wrongAnswer } from '../tables/read.ts';
 import type { TableSession } from '../tables/session.ts';
-import { netChanges, type ReplayedVersion, type ReplayParts, replayRecord } from './replay.ts';
+import {
+  netChanges,
+  programLoader,
+  type ReplayedVersion,
+  type ReplayParts,
+  replayRecord,
+} from './replay.ts';
 import { Replica } from './replica.ts';
-import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';
+import { type FeedHead, type FeedRecord, type FeedSource, gapError, isGap } from './source.ts';
 import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
 
 /** Milliseconds between two looks at a quiet table. */
 const idleMs = 400;
 /** A node that has just started may need a moment to get something from its peers. */
 const gapRetries = { count: 3, ms: 1_000 };
+
+/** The `next` of a position whose records the node does not have. */
+export const unknownRecord = -1;
 
 /** `proof` is a state proof that names the root. A deletion has none, and no time. */
 export type FeedVersion = FeedPosition &
@@ -52,9 +62,6 @@ export type FeedOptions = {
   /** Called when the last version that was yielded is that of this head. */
   readonly onCurrent?: ((head: FeedHead) => unknown) | undefined;
 };
-
-const isGap = (error: unknown): boolean =>
-  error instanceof TableError && error.code === 'TABLE_FEED_GAP';
 
 export async function* followFeed(
   session: TableSession,
@@ -130,6 +137,7 @@ async function nextStep(
   { head }: FeedHead,
 ): Promise<FeedVersion | (FeedPosition & { readonly kind: 'failed' })> {
   const { version, root, next } = position;
+  if (next === unknownRecord) throw gapError(`a record of version ${version}`);
   const found: FeedRecord | null = next < head.transitions ? await parts.source.record(next) : null;
   if (found === null && next < head.transitions) throw gapError(`the record of transition ${next}`);
   // Between two consecutive records, only deletions make versions.
@@ -151,25 +159,4 @@ async function nextStep(
     throw gapError(`the input or the program of transition ${next}`);
   const known = made ?? (await netChanges(parts.replica, record, outcome.root));
   return { ...known, version: version + 1, root: outcome.root, next: next + 1, timeMs, proof };
-}
-
-/** Keeps the current program in the sandbox's files. */
-function programLoader(session: TableSession, source: FeedSource) {
-  let loaded: { readonly name: string; readonly sandbox: TableSandbox } | null = null;
-  const close = async (): Promise<void> => {
-    const path = loaded?.sandbox.programPath;
-    loaded = null;
-    if (path !== undefined) await (await session.executor()).files.remove(path);
-  };
-  const sandboxFor = async (cid: Uint8Array): Promise<TableSandbox | null> => {
-    if (loaded?.name === hex(cid)) return loaded.sandbox;
-    const module = await source.program(cid);
-    if (module === null) return null;
-    await close();
-    const executor = await session.executor();
-    const programPath = await executor.files.write(module);
-    loaded = { name: hex(cid), sandbox: { executor, programPath, signal: session.signal } };
-    return loaded.sandbox;
-  };
-  return { sandboxFor, close };
 }

@@ -15,6 +15,7 @@ import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { refusalsIn, type TableRefusal } from '../tables/read.ts';
+import type { TableSession } from '../tables/session.ts';
 import type { Replica, TextChange } from './replica.ts';
 import type { FeedSource } from './source.ts';
 
@@ -41,7 +42,7 @@ export type ReplayParts = {
   readonly source: FeedSource;
   readonly replica: Replica;
   /** Null if the node lacks the program. */
-  readonly sandboxFor: (program: Uint8Array) => Promise<TableSandbox | null>;
+  readonly sandboxFor: (record: TransitionRecord) => Promise<TableSandbox | null>;
 };
 
 /**
@@ -55,7 +56,7 @@ export async function replayRecord(
   root: Uint8Array,
 ): Promise<ReplayedVersion | null> {
   const input = await parts.source.input(record);
-  const sandbox = record.program && (await parts.sandboxFor(record.program));
+  const sandbox = record.program && (await parts.sandboxFor(record));
   if (input === null || (record.program !== null && sandbox === null)) return null;
   const run = { ...parts, record, root, input, sandbox };
   try {
@@ -156,4 +157,28 @@ export async function netChanges(
     refusals: [],
   };
   return { kind: isEdit ? 'edit' : 'batch', orders: [order], changes };
+}
+
+/** Keeps the current program in the sandbox's files. */
+export function programLoader(session: TableSession, source: FeedSource) {
+  let loaded: { readonly name: string; readonly sandbox: TableSandbox } | null = null;
+  const close = async (): Promise<void> => {
+    const path = loaded?.sandbox.programPath;
+    loaded = null;
+    if (path !== undefined) await (await session.executor()).files.remove(path);
+  };
+  const sandboxFor = async (record: TransitionRecord): Promise<TableSandbox | null> => {
+    if (loaded?.name === hex(record.program!)) return loaded.sandbox;
+    const module = await source.program(record);
+    if (module === null) return null;
+    await close();
+    const executor = await session.executor();
+    const programPath = await executor.files.write(module);
+    loaded = {
+      name: hex(record.program!),
+      sandbox: { executor, programPath, signal: session.signal },
+    };
+    return loaded.sandbox;
+  };
+  return { sandboxFor, close };
 }

@@ -31,7 +31,7 @@ export type FeedSource = {
   readonly record: (number: number) => Promise<FeedRecord | null>;
   /** The log or the batch that a record names. */
   readonly input: (record: TransitionRecord) => Promise<Uint8Array | null>;
-  readonly program: (cid: Uint8Array) => Promise<Uint8Array | null>;
+  readonly program: (record: TransitionRecord) => Promise<Uint8Array | null>;
   readonly list: (version: number, root: Uint8Array) => Promise<Uint8Array | null>;
   readonly page: (version: number, index: number, page: TablePage) => Promise<Uint8Array | null>;
 };
@@ -41,6 +41,9 @@ const missingCodes = ['API_TABLE_UNKNOWN', 'API_TABLE_UNAVAILABLE', 'TABLE_NOT_R
 export function gapError(what: string): TableError {
   return new TableError('TABLE_FEED_GAP', `the node no longer has ${what}`);
 }
+
+export const isGap = (error: unknown): boolean =>
+  error instanceof TableError && error.code === 'TABLE_FEED_GAP';
 
 export function nodeSource(session: TableSession, table: Uint8Array): FeedSource {
   const { ask, node, signal, trust, suite, network } = session;
@@ -85,8 +88,17 @@ export function nodeSource(session: TableSession, table: Uint8Array): FeedSource
       batch === null
         ? new Uint8Array(0)
         : blob('a batch', batch.cid, () => ask.batch(table, number)),
-    program: (cid) =>
-      blob('a program', cid, () => fetchBlob(session, 'program', cid, programBytesMax)),
+    // A node of release 0.4 has only the route for all blobs, which a token with the scope `read` cannot use.
+    program: ({ number, program }) =>
+      blob('a program', program!, () =>
+        ask
+          .program(table, number)
+          .catch((error: unknown) =>
+            Object(error).code === 'API_NOT_FOUND'
+              ? fetchBlob(session, 'program', program!, programBytesMax)
+              : Promise.reject(error),
+          ),
+      ),
     list: async (version, root) => {
       const bytes = await optional(() => ask.list(table, version));
       if (bytes === null || verifyListBlob(root, bytes) !== null) return bytes;

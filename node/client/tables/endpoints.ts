@@ -1,6 +1,7 @@
 /** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
 import { hex } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
@@ -45,6 +46,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
     batch: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionBatch, at(table, { number }), roundBytesMax, asking),
+    program: (table: Uint8Array, number: number) =>
+      download(transport, routes.transitionProgram, at(table, { number }), programBytesMax, asking),
     /** Empty if the order is still waiting. */
     order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
       const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };

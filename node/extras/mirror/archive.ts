@@ -19,7 +19,6 @@ export type MirroredVersion = {
   readonly kind: string;
   readonly time: string | Date | null;
   readonly root: string;
-  readonly next: number;
   readonly proof: Uint8Array | null;
 };
 type StoredChange = {
@@ -91,6 +90,7 @@ export async function rebuild(
 /** A version whose root is proved. `prove` can be called for any number of rows. */
 export type ArchivedVersion = ProvableVersion & {
   readonly root: string;
+  readonly owner: string;
   readonly prove: (keys: readonly string[]) => Promise<ManyRows>;
 };
 
@@ -117,7 +117,7 @@ export async function openArchived(
   const wanted = at === 'before' ? last - 1 : (at ?? last);
   const stored = await (date === null
     ? numbered(wanted as number)
-    : select('versions where time <= ? order by time desc, version desc', date));
+    : select('versions where time <= ? order by version desc', date));
   if (stored === undefined)
     throw unknown(`the mirror has no version ${date === null ? wanted : `from before ${date}`}`);
   const { version, root } = stored;
@@ -148,5 +148,5 @@ export async function openArchived(
   };
   // Any key will do to verify the root.
   await prove(['-']);
-  return { ...opened, root, prove };
+  return { ...opened, root, owner, prove };
 }

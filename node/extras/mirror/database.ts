@@ -77,11 +77,11 @@ async function openPostgres(url: string): Promise<MirrorDatabase> {
       code?: string;
       message: string;
     };
-    // These classes of SQLSTATE are lost connections, rolled back transactions, and a server that stops.
+    // These classes of SQLSTATE are lost connections, rolled back transactions, locks, and a server that stops.
     const isLasting =
       severity === undefined
         ? /SASL|SSL|certificate/.test(`${code} ${message}`)
-        : !/^(08|40|53|57)/.test(code!);
+        : !/^(08|40|53|55P03|57)/.test(code!);
     const text = `PostgreSQL at ${parsed.host}${parsed.pathname}: ${message || systemCode(cause)}`;
     return new TableError(isLasting ? 'MIRROR_DATABASE' : 'MIRROR_UNREACHABLE', text);
   };
@@ -91,6 +91,8 @@ async function openPostgres(url: string): Promise<MirrorDatabase> {
     connectionString: url,
     connectionTimeoutMillis: connectMsMax,
     keepAlive: true,
+    keepAliveInitialDelayMillis: connectMsMax,
+    lock_timeout: lockMsMax,
     types: { getTypeParser },
   });
   // The next query reports a connection that has broken while it was idle.

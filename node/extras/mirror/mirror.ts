@@ -10,10 +10,16 @@
  *
  * The only evidence that is stored is one state proof for each version, and a proved head every hour.
  */
+import { sameBytes } from '../../../protocol/bytes.ts';
 import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { backoffMs, wait } from '../../base/async.ts';
-import { type FeedOptions, type FeedVersion, followFeed } from '../../client/feed/feed.ts';
-import { type FeedHead, type FeedSource, nodeSource } from '../../client/feed/source.ts';
+import {
+  type FeedOptions,
+  type FeedVersion,
+  followFeed,
+  unknownRecord,
+} from '../../client/feed/feed.ts';
+import { type FeedHead, type FeedSource, isGap, nodeSource } from '../../client/feed/source.ts';
 import { positionAt } from '../../client/feed/start.ts';
 import { messagesOf } from '../../client/feed/watch.ts';
 import type { TableSession } from '../../client/tables/session.ts';
@@ -90,7 +96,7 @@ async function follow(
   const { head } = await source.head();
   const entry = await openEntry(database, table, head);
   const { prefix } = entry;
-  const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix));
+  const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix, source));
   let progress: MirrorProgress = {
     prefix,
     version: after?.version ?? -1,
@@ -138,13 +144,22 @@ async function follow(
 async function checkpointOf(
   database: MirrorDatabase,
   prefix: string,
+  source: FeedSource,
 ): Promise<FeedOptions['after']> {
   const [last] = await database.query<MirroredVersion>(
     `select * from ${prefix}_versions order by version desc limit 1`,
   );
   if (last === undefined) return undefined;
   const { blobs } = await rebuild(currentLines(database, prefix), last);
-  return { version: last.version, root: parseCid(last.root)!, next: last.next, blobs };
+  const { version } = last;
+  const root = parseCid(last.root)!;
+  // Without a record of this version, the feed meets the same gap, and can only replace all rows that differ.
+  const proved = await positionAt(source, version).catch((error: unknown) =>
+    isGap(error) ? null : Promise.reject(error),
+  );
+  if (proved !== null && !sameBytes(proved.root, root))
+    throw new TableError('MIRROR_DAMAGED', `the rows are not those of version ${version}`);
+  return { version, root, next: proved?.next ?? unknownRecord, blobs };
 }
 
 function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {
@@ -185,7 +200,7 @@ async function store(
   const time = timeMs === null ? null : new Date(timeMs).toISOString();
   const writer = orders.length === 1 ? orders[0]!.writer : null;
   await insert('versions', [
-    [version, kind, time, writer, formatCid(next.root as Cid), next.next, next.proof],
+    [version, kind, time, writer, formatCid(next.root as Cid), next.proof],
   ]);
   for (const chunk of chunksOf(messageRows(next))) await insert('messages', chunk);
   if (kind === 'delete') {

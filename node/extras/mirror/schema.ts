@@ -30,7 +30,7 @@ function statements({ dialect }: MirrorDatabase, prefix: string): readonly strin
   const clustered = isPostgres ? '' : 'without rowid';
   // `value` keeps the exact bytes. A cast to jsonb fails on U+0000, so one such row would stop the mirror.
   const data = isPostgres
-    ? "jsonb generated always as (replace(value, E'\\\\u0000', E'\\\\ufffd')::jsonb) stored"
+    ? String.raw`jsonb generated always as (replace(replace(value, E'\\\\', E'\\u005c'), E'\\u0000', E'\\ufffd')::jsonb) stored`
     : 'text generated always as (value) virtual';
   return [
     `table ${prefix}_rows (key ${key} primary key, value text not null, version bigint not null, data ${data}) ${clustered}`,
@@ -40,7 +40,7 @@ function statements({ dialect }: MirrorDatabase, prefix: string): readonly strin
       writer text not null, tag text not null, key ${key}, message text not null, failure text, refusal text)`,
     `index ${prefix}_messages_version on ${prefix}_messages (version)`,
     `table ${prefix}_versions (version bigint primary key, kind text not null, time ${time}, writer text,
-      root text not null, next bigint not null, proof ${bytes})`,
+      root text not null, proof ${bytes})`,
     `index ${prefix}_versions_time on ${prefix}_versions (time)`,
     `table ${prefix}_heads (version bigint not null, time ${time} primary key, proof ${bytes} not null)`,
   ];
@@ -102,8 +102,14 @@ export function openEntry(
 /** @param table - NAME, OWNER/NAME with a hexadecimal owner, or an address. */
 export async function findEntry(database: MirrorDatabase, table: string): Promise<MirrorEntry> {
   const entries = await entriesOf(database);
+  // A name can look like an address, so the form of the text decides what it is compared with.
+  const [, key, rest] = /^(?:([\da-f]{64})(?:$|\/))?(.*)$/is.exec(table)!;
   const found = entries.filter(({ address, name, owner }) =>
-    [address, name, `${owner}/${name}`].includes(table),
+    key === undefined
+      ? name === rest
+      : rest === ''
+        ? address === key.toLowerCase()
+        : owner === key.toLowerCase() && name === rest,
   );
   if (found.length === 1) return checked(found[0]!);
   const known = (found.length > 1 ? found : entries)

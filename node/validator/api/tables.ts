@@ -24,6 +24,7 @@ import {
   issueOrderReceipt,
   issueRowProof,
   issueTransitionReceipt,
+  tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
 import { rowInPage } from '../../../protocol/table/page.ts';
 import { pathOf } from '../../../protocol/table/row.ts';
@@ -42,7 +43,7 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { orderWaiter } from './order-waiters.ts';
-import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
+import { acceptsGzip, bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { workView } from './table-work-view.ts';
@@ -143,9 +144,9 @@ function tableView({
 }
 
 /** A group's log also lists the orders that it left waiting, so a follower would pay several times for each. */
-async function batchResponse(bytes: Uint8Array, { headers }: Request): Promise<Response> {
-  const acceptsGzip = /(^|,) *gzip *(,|$)/.test(headers.get('accept-encoding') ?? '');
-  if (!acceptsGzip || bytes.length > compressedBytesMax) return bytesResponse(bytes, bytesType);
+async function batchResponse(bytes: Uint8Array, request: Request): Promise<Response> {
+  if (!acceptsGzip(request) || bytes.length > compressedBytesMax)
+    return bytesResponse(bytes, bytesType);
   return bytesResponse(new Uint8Array(await promisify(gzip)(bytes)), bytesType, {
     'content-encoding': 'gzip',
     vary: 'accept-encoding',
@@ -203,6 +204,17 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       const { cid } = recordAt(params).batch ?? unknown(`no batch in transition ${params.number}`);
       const bytes = await reader.blob(unhex(params.address)!, cid, request.signal);
       return batchResponse(bytes, request);
+    }),
+    route(routes.transitionProgram, async ({ params, request }) => {
+      const table = unhex(params.address)!;
+      const kept = await node.tables.journal.receipt(table, params.number);
+      const { program, outcome } = kept
+        ? transitionCodec.decode(stateProofCodec.decode(tableProofCodec.decode(kept).state).value!)
+        : recordAt(params);
+      // Only a completed transition shows that the blob is a program, and not someone's input file.
+      if (program === null || outcome.kind !== 'done')
+        unknown(`no program that transition ${params.number} ran`);
+      return bytesResponse(await reader.blob(table, program, request.signal), bytesType);
     }),
     route(routes.transitionRefusals, async ({ params, request }) => {
       const { refusals } = recordAt(params);

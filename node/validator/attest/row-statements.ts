@@ -25,7 +25,7 @@ import {
   type StatementAnswers,
   statementAnswerCodec,
 } from '../../api-schema/routes/statements.ts';
-import { limit, turns, wait } from '../../base/async.ts';
+import { limit, poll, turns, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
 import { shortAnswer, transfer } from '../network/silence.ts';
 import { ownHeader } from './check.ts';
@@ -35,8 +35,9 @@ import { type AttestHost, attestMessageCodec } from './wire.ts';
 const restFactor = 3;
 /** The requests that can wait: of each seat, of all other peers together, and of this node's clients. */
 const waitingCountMax = 8;
-/** Milliseconds that a seat may be silent. It can first wait for a block. */
+/** Milliseconds that a seat may be silent, and that it waits for a block that the client's node already has. */
 const silenceMs = 15_000;
+const behindMsMax = 200;
 const headerCountMax = 64;
 
 function refused(reason: string, isTransient = false): StatementAnswer {
@@ -59,12 +60,12 @@ export function statementSigner(
   const inTurn = limit(1);
   let restedMs = 0;
 
-  const paced = <T>(work: () => T): Promise<T> =>
+  const paced = <T>(work: () => Promise<T>): Promise<T> =>
     inTurn(signal, async () => {
       if (restedMs > performance.now()) await wait(restedMs - performance.now(), signal);
       const startMs = performance.now();
       try {
-        return work();
+        return await work();
       } finally {
         restedMs = performance.now() + restFactor * (performance.now() - startMs);
       }
@@ -76,16 +77,19 @@ export function statementSigner(
     const { network, seatSet } = node.rules;
     if (!sameBytes(request.claim.seatSet, seatSet))
       return refused('the validators have just changed', true);
-    const entries: DatedEntry[] = [];
-    for (const { height, key, value, mapProof } of request.entries) {
-      const header = headers.get(`${height}`) ?? (await ownHeader(host, height));
-      headers.set(`${height}`, header);
-      const { stateRoot, timeMs } = header;
-      if (!verifyMapProof(stateRoot, key, value, mapProof))
-        return refused(`block ${height} of the proof is not in its chain`);
-      entries.push({ network, key, value, timeMs });
-    }
-    return paced(() => {
+    const latest = Math.max(...request.entries.map(({ height }) => height));
+    const isFinal = async () => latest <= node.state().final.header.height || undefined;
+    if (!(await poll(isFinal, { intervalMs: 10, timeoutMs: behindMsMax, signal })))
+      return refused(`it has not reached block ${latest}`, true);
+    return paced(async () => {
+      const entries: DatedEntry[] = [];
+      for (const { height, key, value, mapProof } of request.entries) {
+        const header = headers.get(`${height}`) ?? (await ownHeader(host, height));
+        headers.set(`${height}`, header);
+        if (!verifyMapProof(header.stateRoot, key, value, mapProof))
+          return refused(`block ${height} of the proof is not in its chain`);
+        entries.push({ network, key, value, timeMs: header.timeMs });
+      }
       const { value, because } = deriveClaim(request.claim.version, request, entries);
       if (value === null) return refused(because);
       const claim = { ...value.claim, seatSet, root: listRoot(value.leaves) };

@@ -14,6 +14,7 @@ import { gunzip, gzip } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { mark } from '../../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, unhex } from '../../../protocol/bytes.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
 import { turns } from '../../base/async.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { isMissing, systemCode } from '../../base/system-error.ts';
@@ -25,6 +26,8 @@ const series = { summary: 0, record: 1, batch: 2 } as const;
 type Series = 'record' | 'batch';
 /** The number of entries of a series that one write removes. */
 const removedCountMax = 256;
+/** A smaller program counts as this large, which bounds the number of pinned programs. */
+const programBytesMin = 1024 * 1024;
 
 export type JournalEntry = {
   readonly number: number;
@@ -54,7 +57,8 @@ export type TableJournal = {
   readonly add: (table: Uint8Array, entry: JournalEntry) => Promise<void>;
   readonly receipt: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
   readonly input: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
-  readonly dropBatches: (table: Uint8Array) => Promise<void>;
+  /** Removes the table's uploaded batches, and releases its programs. */
+  readonly noteDeletion: (table: Uint8Array) => Promise<void>;
   readonly expire: (timeMs: number) => Promise<void>;
   readonly close: () => Promise<void>;
 };
@@ -65,7 +69,7 @@ export type TableJournalOptions = {
   readonly bytesMax: number;
   /** The retention time of blobs, if there is one. */
   readonly batchMs?: number | undefined;
-  readonly blobs: Pick<Blobs, 'claim' | 'release'>;
+  readonly blobs: Pick<Blobs, 'claim' | 'release' | 'size'>;
 };
 
 function keyOf(kind: keyof typeof series, table: Hex, ...numbers: readonly number[]): Buffer {
@@ -197,6 +201,15 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
       input: end < value.length ? value.subarray(end) : null,
     };
   };
+  /** Only the journal pins a replaced program, so its size counts toward the record that replaces it. */
+  const replacedBytes = async (
+    programs: JournalSummary['programs'],
+    program: Uint8Array | null,
+  ): Promise<number> => {
+    const [last] = Object.entries(programs).sort((a, b) => b[1] - a[1])[0] ?? [];
+    if (last === undefined || program === null || last === hex(program)) return 0;
+    return Math.max(programBytesMin, (await blobs.size(unhex(last)!)) ?? programBytesMax);
+  };
   /** A file that is being written, or that a crash has cut, is shorter than its entry says. */
   const batchOf = async (table: Hex, number: number): Promise<Uint8Array | null> => {
     const range = { gt: keyOf('batch', table, number), lt: keyOf('batch', table, number + 1) };
@@ -220,31 +233,24 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         const table = hex(address);
         const length = Buffer.alloc(4);
         length.writeUInt32BE(receipt.length);
-        const values: [Series, Uint8Array][] = [
-          [
-            'record',
-            concatBytes(
-              length,
-              receipt,
-              ...(input && !isUpload ? [await promisify(gzip)(input)] : []),
-            ),
-          ],
-        ];
-        if (input && isUpload) values.push(['batch', input]);
+        const value = concatBytes(
+          length,
+          receipt,
+          ...(input && !isUpload ? [await promisify(gzip)(input)] : []),
+        );
         const { bytes = 0, programs = {} } = summaries.get(table) ?? {};
+        const recordBytes = value.length + (await replacedBytes(programs, program));
+        const changes: [Buffer, Uint8Array][] = [
+          [keyOf('record', table, number, timeMs, recordBytes), value],
+        ];
+        if (input && isUpload)
+          changes.push([keyOf('batch', table, number, timeMs, input.length), Buffer.alloc(0)]);
         const summary = {
           next: number + 1,
-          bytes: values.reduce((sum, [, value]) => sum + value.length, bytes),
+          bytes: changes.reduce((sum, [key]) => sum + entryKeyOf(key).bytes, bytes),
           programs: program ? { ...programs, [hex(program)]: number } : programs,
         };
-        await write(
-          table,
-          summary,
-          values.map(([kind, value]) => [
-            keyOf(kind, table, number, timeMs, value.length),
-            kind === 'record' ? value : Buffer.alloc(0),
-          ]),
-        );
+        await write(table, summary, changes);
         if (input && isUpload) {
           await makeFolder(batchPath(table), 0o700);
           await writeFile(batchPath(table, number), input, { mode: 0o600 });
@@ -261,7 +267,13 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
           )
         : batchOf(hex(table), number);
     },
-    dropBatches: (table) => exclusive('', () => removeBefore(hex(table), 'batch', Infinity)),
+    noteDeletion: (address) =>
+      exclusive('', async () => {
+        const table = hex(address);
+        await removeBefore(table, 'batch', Infinity);
+        if (summaries.has(table))
+          await write(table, { ...summaries.get(table)!, programs: {} }, []);
+      }),
     expire: (timeMs) =>
       exclusive('', async () => {
         for (const table of summaries.keys()) {

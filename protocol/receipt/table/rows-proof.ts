@@ -203,6 +203,9 @@ function shownVersion(proved: DatedEntry, version: number): ShownVersion | null 
   if (found === null) return null;
   const { record } = found;
   const common = { table: found.table, entry: record, version };
+  // Such a record has the version after the deletion, but a time before it.
+  if (record.outcome.kind === 'failed' && record.outcome.failure.code === 'TABLE_DELETED')
+    return null;
   if (record.version === version)
     return { ...common, root: record.root, fromMs: null, untilMs: record.timeMs };
   if (record.version + 1 !== version || record.outcome.kind !== 'done') return null;

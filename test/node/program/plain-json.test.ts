@@ -41,7 +41,7 @@ test.each<[string, unknown, (string | null)[]]>([
     Object.assign([1], { *[Symbol.iterator]() {} }),
     everywhere('[1]'),
   ],
-  ['an undefined field', { a: undefined }, [null, '{}', null]],
+  ['an undefined field', { a: undefined }, [null, '{}', '{}']],
   ['a hole', new Array(1), refused],
   ['a hole and a named field', Object.assign(new Array(1), { a: 1 }), refused],
   ['inherited fields', Object.create({ a: 1 }), refused],

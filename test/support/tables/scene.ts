@@ -21,6 +21,7 @@ import {
   rowsProofCodec,
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableFailure } from '../../../protocol/table/failure.ts';
 import { pageFinder } from '../../../protocol/table/page.ts';
 import { pathOf } from '../../../protocol/table/row.ts';
 import { devWorld } from '../ledger/world.ts';
@@ -90,6 +91,11 @@ export function tableScene() {
     tableKeys.transition(tableAddress(world.rules.network, other.owner, other.name), 1),
     transitionCodec.encode(other),
   );
+  const outcome = { kind: 'failed', failure: tableFailure('TABLE_DELETED') } as const;
+  const deleted = planted(
+    tableKeys.transition(table, 1),
+    transitionCodec.encode({ ...world.records(table)[1]!, outcome }),
+  );
   const forged: readonly (readonly [name: string, bytes: Uint8Array, code: string])[] = [
     ['other lines', issueRowProof({ ...a, lines: linesOf([['a', { cents: 9 }]]) }), 'AUDIT_ROW'],
     [
@@ -128,6 +134,7 @@ export function tableScene() {
       rowsProof({ state: recordState(2), later: null, tableVersion: 3 }, head),
       'AUDIT_TABLE',
     ],
+    ['rows dated by a record that a deletion ended', rowsProof({ later: deleted }), 'AUDIT_TABLE'],
     ['rows dated by another table', rowsProof({ later: otherRecord }), 'AUDIT_TABLE'],
     ['a key without its page', altered(({ pages }) => ({ pages: pages.slice(0, 1) })), 'AUDIT_ROW'],
     ['a page without a key', altered(() => ({ keys: ['a'] })), 'AUDIT_ROW'],

@@ -73,8 +73,8 @@ export function sharedScene() {
       'TABLE_PROOF_MALFORMED',
     ],
     [
-      'an order in format 3',
-      honest.order.with(tableProofMagic.length + 2, 3),
+      'an order in format 4',
+      honest.order.with(tableProofMagic.length + 2, 4),
       'TABLE_PROOF_VERSION',
     ],
     [

@@ -1,5 +1,5 @@
 /** Adds each final transition to the node's journal, in the background. */
-import { type Hex, hex, unhex } from '../../../../protocol/bytes.ts';
+import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { isGroup, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
 import {
@@ -55,7 +55,10 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     if (record?.number !== number) return false;
     const { batch, timeMs, outcome } = record;
     const isDone = outcome.kind === 'done';
-    const isUpload = !isGroup(record) && orderStore(cursor(), table).order(record).get() === null;
+    const order = orderStore(cursor(), table).order(record).get();
+    const isOrder =
+      order?.kind === 'ended' && batch !== null && sameBytes(order.record.batch!.cid, batch.cid);
+    const isUpload = !isGroup(record) && !isOrder;
     const input = isDone && batch ? await parts.readInput(table, batch.cid, batch.bytes) : null;
     const receipt = issueTransitionReceipt(state);
     await journal.add(table, {
@@ -74,7 +77,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     if (head === null) return true;
     const { transitions, createdHeight } = head;
     if ((createdHeights.get(name) ?? createdHeight) !== createdHeight)
-      await journal.dropBatches(table);
+      await journal.noteDeletion(table);
     createdHeights.set(name, createdHeight);
     const first = Math.max(
       0,
@@ -83,7 +86,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     );
     for (let number = first; number < transitions; number++)
       if (signal.aborted || !(await add(table, number))) return false;
-    if (head.isDeleted) await journal.dropBatches(table);
+    if (head.isDeleted) await journal.noteDeletion(table);
     return true;
   };
   const work = scheduleTables(signal, {

@@ -28,7 +28,12 @@ const audit = (bytes: Uint8Array, trust = devTrust) =>
 
 function validator(start = 0) {
   const block = async (height: number) => (height < start ? null : { block: world.chains[height] });
-  const node = { rules: world.rules, history: { start: () => start }, block };
+  const node = {
+    rules: world.rules,
+    history: { start: () => start },
+    block,
+    state: () => ({ final: world.tip }),
+  };
   return statementSigner({
     node,
     signer: { keys: world.keys.seat(0) },
@@ -87,6 +92,7 @@ test.each<[string, Partial<StatementRequest>, RegExp]>([
   ['another page', { page: { ...request.page, lines: utf8('["a",1]\n') } }, /do not match/],
   ['a key of another page', { key: 'nobody' }, /different page/],
   ['an entry of another block', { entries: [{ ...made!, height: 1 }] }, /not in its chain/],
+  ['a block of the future', { entries: [{ ...made!, height: 1e6 }] }, /has not reached/],
   ['an altered entry', { entries: [{ ...made!, value: later!.value }] }, /not in its chain/],
   ['another version', { claim: { ...request.claim, version: 2 } }, /not for version 2/],
   ['only a later transition', { entries: [later!] }, /that made version 1/],

@@ -127,7 +127,8 @@ test('the leases of pages are flushed when their write buffer is nearly full', a
   watchWrites((sync) => flushed.push(sync));
   const name = '00'.repeat(32);
   const lease = { table: name, name, isPage: true, isHeld: true, runMs: null, untilMs: 0 };
-  const write = () => leases.write([{ ...lease, bytes: 1, file: 1, offset: 0 } as never]);
+  const write = () =>
+    leases.write([{ ...lease, bytes: 1, file: 1, offset: 0, difference: null } as never]);
   await write();
   vi.spyOn(ClassicLevel.prototype, 'getProperty').mockReturnValue(`${16 * 1024 * 1024 - 100}`);
   await write();

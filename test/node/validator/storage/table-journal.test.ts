@@ -39,7 +39,7 @@ async function newJournal(batchMs?: number) {
       directory,
       bytesMax: 100_000,
       batchMs,
-      blobs: { claim: count(1), release: count(-1) },
+      blobs: { claim: count(1), release: count(-1), size: async () => 1 },
     });
   const site = {
     journal: await open(),
@@ -103,7 +103,7 @@ test.each(['deletion', 'retention'])(
     await journal.add(quiet, entry(1));
     await journal.expire(1_000);
     expect([await journal.input(quiet, 0), hasOnDisk(inputOf(0))]).toEqual([inputOf(0), true]);
-    await (cause === 'deletion' ? journal.dropBatches(quiet) : journal.expire(1_002));
+    await (cause === 'deletion' ? journal.noteDeletion(quiet) : journal.expire(1_002));
     expect([await journal.input(quiet, 0), hasOnDisk(inputOf(0))]).toEqual([null, false]);
     expect([await journal.receipt(quiet, 0), await journal.input(quiet, 1)]).toEqual([
       receipt,
@@ -111,3 +111,14 @@ test.each(['deletion', 'retention'])(
     ]);
   },
 );
+
+test('replaced programs count toward the limit, and a deletion releases the last', async () => {
+  const { journal, claims } = await newJournal();
+  const pinned = () => [...claims.values()].filter(Boolean).length;
+  for (let number = 0; number < 10; number++)
+    await journal.add(busy, { ...entry(number), program: hash('dev', number) });
+  expect(pinned()).toBeLessThan(2);
+  await journal.add(quiet, entry(0));
+  await journal.noteDeletion(quiet);
+  expect(claims.get(hex(program))).toBe(0);
+});

@@ -24,7 +24,13 @@ import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { centsOf } from '../../../support/tables/model.ts';
 import { bankId, endOf, TableWorld } from '../../../support/tables/world.ts';
 
-reachEveryLine('table', linesElsewhere('table', [[60, 79]]));
+reachEveryLine(
+  'table',
+  linesElsewhere('table', [
+    [60, 73],
+    [77, 79],
+  ]),
+);
 
 let world: TableWorld;
 let table: Uint8Array;
