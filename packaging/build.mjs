@@ -3,13 +3,13 @@
  * files in dist/, the data that they read, and a package.json whose exports point to them. The
  * repository's own package.json is restored after packing.
  *
- *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | console-page
+ *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | explorer-page
  *
  * - `pack` runs before `npm pack`, and also writes the library reference. `packed` runs after it.
  * - `verifier` and `replicate` run before anwansi-verify/ and anwansi-replicate/ are packed.
  * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
  *   Anywhere else, it only repairs the link to the project's Node.
- * - `audit-page` and `console-page` write a page to standard output.
+ * - `audit-page` writes that page to standard output, and `explorer-page` the explorer's files as JSON.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -82,7 +82,10 @@ async function build() {
   writeFileSync(at('dist/worker-source.js'), `export const workerSource = ${worker};\n`);
   mkdirSync(at('dist/pages'));
   writeFileSync(at('dist/pages/audit.html'), (await bundles()).auditPageText());
-  writeFileSync(at('dist/pages/console.html'), await (await bundles()).consolePageText());
+  writeFileSync(
+    at('dist/pages/explorer.json'),
+    JSON.stringify(await (await bundles()).explorerFiles()),
+  );
   writeFileSync(at('dist/worker-source.d.ts'), 'export declare const workerSource: string;\n');
 }
 
@@ -144,8 +147,8 @@ switch (process.argv[2]) {
   case 'audit-page':
     process.stdout.write((await bundles()).auditPageText());
     break;
-  case 'console-page':
-    process.stdout.write(await (await bundles()).consolePageText());
+  case 'explorer-page':
+    process.stdout.write(JSON.stringify(await (await bundles()).explorerFiles()));
     break;
   case 'copy': {
     linkNode();

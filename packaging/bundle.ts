@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { type BuildOptions, buildSync } from 'esbuild';
+import { type BuildOptions, build, buildSync, type Plugin } from 'esbuild';
 import { codeCatalogue } from '../node/base/codes.ts';
 import { sqlEngine } from '../node/engines/sql/engine.ts';
 import { bundleOptions } from './bundle-options.ts';
@@ -15,15 +15,10 @@ const verdictPattern =
   /^((AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF|ANSWER_PROOF)_|TABLE_ROWS_NEEDED$)/;
 const verdictCodes = codeCatalogue.filter(({ code }) => verdictPattern.test(code));
 
+const common = { absWorkingDir: root, bundle: true, minify: true, write: false } as const;
+
 function bundle(options: BuildOptions): string {
-  const { outputFiles } = buildSync({
-    absWorkingDir: root,
-    bundle: true,
-    minify: true,
-    ...options,
-    write: false,
-  });
-  return outputFiles![0]!.text;
+  return buildSync({ ...common, ...options }).outputFiles![0]!.text;
 }
 
 /** The worker of `anwansi/browser`, as one classic script. */
@@ -52,37 +47,67 @@ export function verifierText(): string {
 
 /** The audit page: one self-contained HTML file that may not use the network. */
 export function auditPageText(): string {
-  return pageText('audit', {
-    define: {
-      codes: codesOf(verdictPattern),
-      workerSource: quoted(workerText()),
-    },
-    policy: ["connect-src 'none'"],
-  });
+  const define = { codes: codesOf(verdictPattern), workerSource: quoted(workerText()) };
+  return pageText('audit', bundle({ ...bundleOptions.page('audit'), define }), [
+    "connect-src 'none'",
+  ]);
 }
 
-/** The console: one HTML file, which connects only to the node that served it. */
-export async function consolePageText(): Promise<string> {
-  const sqlEngineText = quoted(Buffer.from(await sqlEngine()).toString('base64'));
-  return pageText('console', {
-    define: { codes: codesOf(/^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API)_/), sqlEngineText },
-    // With trusted types, the browser refuses to interpret a string as markup.
-    policy: ["connect-src 'self'", "require-trusted-types-for 'script'", 'trusted-types worker'],
-  });
-}
-
-type PageParts = {
-  readonly define: Readonly<Record<string, string>>;
-  /** Additional directives for the content security policy. */
-  readonly policy: readonly string[];
+/** esbuild can drop the unused parts of zod, which are half of the page, only from a namespace import. */
+const smallerZod: Plugin = {
+  name: 'smaller zod',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /node.(api-schema|client).+\.ts$/ }, ({ path }) => ({
+      loader: 'ts',
+      contents: readFileSync(path, 'utf8').replace(
+        /^import \{ z \} from '(zod|@hono\/zod-openapi)';$/m,
+        "import * as z from 'zod';",
+      ),
+    })),
 };
 
-/** One HTML file of the folder `pages/NAME`, with a policy that allows its own script only. */
-function pageText(name: string, { define, policy: own }: PageParts): string {
-  const script = bundle({ ...bundleOptions.page(name), define }).replaceAll(
-    '</script',
-    '<\\/script',
-  );
+async function explorerScript(
+  entry: string,
+  define: Readonly<Record<string, string>>,
+): Promise<string> {
+  const options = {
+    ...bundleOptions.page('explorer'),
+    entryPoints: [`pages/explorer/${entry}.ts`],
+    define,
+  };
+  const { outputFiles } = await build({ ...common, ...options, plugins: [smallerZod] });
+  return outputFiles![0]!.text;
+}
+
+/** The explorer, which connects only to the node that served it. Its page pins the hashes of its workers. */
+export async function explorerFiles(): Promise<Record<string, string>> {
+  const sqlEngineText = quoted(Buffer.from(await sqlEngine()).toString('base64'));
+  const scripts = {
+    'tables.js': await explorerScript('workers/tables', {}),
+    'jobs.js': await explorerScript('workers/jobs', { sqlEngineText }),
+  };
+  const digests = Object.entries(scripts).map(([name, text]) => [name, digestOf(text)]);
+  const script = await explorerScript('main', {
+    codes: codesOf(
+      /^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API|STATEMENT)_|^TABLE_(ANSWER|VERSION)/,
+    ),
+    scriptDigests: quoted(Object.fromEntries(digests)),
+  });
+  // With trusted types, the browser refuses to interpret a string as markup.
+  const policy = [
+    "connect-src 'self'",
+    "require-trusted-types-for 'script'",
+    'trusted-types worker',
+  ];
+  return { 'index.html': pageText('explorer', script, policy), ...scripts };
+}
+
+/**
+ * One HTML file of the folder `pages/NAME`, with a policy that allows its own script only.
+ * @param own - Additional directives for the content security policy.
+ */
+function pageText(name: string, source: string, own: readonly string[]): string {
+  const script = source.replaceAll('</script', '<\\/script');
   const style = bundle({ entryPoints: [`pages/${name}/${name}.css`], target: 'es2022' });
   const policy = [
     "default-src 'none'",

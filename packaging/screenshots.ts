@@ -15,14 +15,14 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { createClient, openTables } from '../node/client/index.ts';
+import { buildExample } from '../node/extras/authoring/load-program.ts';
+import { links } from '../pages/explorer/links.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = resolve(process.argv[2] ?? join(root, 'docs/images'));
 const longTimeout = { timeout: 180_000 };
 const size = { width: 1200, height: 840 };
-/** Jobs that may end before the browser has shown their lanes. */
-const triesMax = 5;
 
 /** Starts a development network. @returns The address of its first node, and how to stop it */
 async function startNetwork() {
@@ -42,21 +42,6 @@ async function startNetwork() {
   throw new Error('the network did not start');
 }
 
-/** A job while it runs, with its lanes. */
-async function showLanes(page: Page): Promise<void> {
-  await page.selectOption('#program', 'primes');
-  await page.getByLabel('To', { exact: true }).fill('200000000');
-  for (let tries = 1; ; tries++) {
-    await page.click('#start[aria-disabled=false], #start:not([aria-disabled])');
-    // The verdict of the previous job stays until the next one is submitted.
-    await page.locator('#job .verdict').waitFor({ ...longTimeout, state: 'detached' });
-    const lanes = page.locator('#job .lane-list');
-    await lanes.or(page.locator('#job .verdict')).waitFor(longTimeout);
-    if (await lanes.isVisible()) return;
-    if (tries === triesMax) throw new Error(`${tries} jobs ended before their lanes were shown`);
-  }
-}
-
 if (chromiumPath === null) throw new Error('Chromium is missing: apt-get install chromium');
 mkdirSync(folder, { recursive: true });
 const temporary = await mkdtemp(join(tmpdir(), 'anwansi-screenshots-'));
@@ -68,20 +53,20 @@ try {
     await page.screenshot({ path: join(folder, name) });
   };
   const tables = await openTables({ node: createClient({ url: network.api }) });
-  const rows = Object.entries({ cocoa: 120, coffee: 45, tea: 80 }).map(([key, bags]) => ({
-    key,
-    value: { bags },
-  }));
-  await tables.create('stock', { rows });
+  const balances = { ama: 50_000, jonas: 12_000, mei: 31_500, sam: 800 };
+  const rows = Object.entries(balances).map(([key, cents]) => ({ key, value: { cents } }));
+  const { address } = await tables.create('bank', { program: await buildExample('bank'), rows });
+  const pay = (key: string, to: string, cents: number) => ({ key, message: { to, cents } });
+  const { version } = await tables.apply('bank', {
+    messages: [pay('ama', 'jonas', 2_500), pay('sam', 'mei', 9_000)],
+  });
   const page = await browser.context.newPage();
-  await page.setViewportSize(size);
-  await page.goto(network.api);
-  await page.locator('#seats .agreed').nth(6).waitFor(longTimeout);
-  await showLanes(page);
-  await shoot(page, 'console.png');
-  await page.locator('#job .verdict').waitFor(longTimeout);
+  await page.setViewportSize({ ...size, height: 1_040 });
+  await page.goto(`${network.api}/${links.version(address, version)}`);
+  await page.getByLabel('List of changed rows').waitFor(longTimeout);
+  await shoot(page, 'explorer.png');
 
-  await page.selectOption('#program', 'SQL');
+  await page.goto(`${network.api}/#/run`);
   await page.fill(
     '#query',
     "select strftime('%Y', date) as year, max(temp_max) as hottest from weather group by 1",
@@ -89,8 +74,6 @@ try {
   await page.setInputFiles('#file', join(root, 'programs/data/seattle-weather.csv'));
   await page.click('#start[aria-disabled=false]');
   await page.locator('#job .question', { hasText: 'SQLite' }).waitFor(longTimeout);
-  await page.emulateMedia({ colorScheme: 'dark' });
-  await shoot(page, 'console-dark.png');
 
   const saved = page.waitForEvent('download');
   await page.click('text=Save the receipt');

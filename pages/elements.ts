@@ -25,15 +25,6 @@ export function byId(id: string): HTMLElement {
   return found;
 }
 
-/** Sets the rows of a list. Rows that remain are not touched, so they keep the focus. */
-export function arrange(list: HTMLElement, rows: readonly HTMLElement[]): void {
-  for (const row of [...list.children]) if (!rows.includes(row as HTMLElement)) row.remove();
-  for (const [at, row] of rows.entries()) {
-    const there = list.children[at] ?? null;
-    if (there !== row) list.insertBefore(row, there);
-  }
-}
-
 /** Escapes the invisible characters in untrusted text, so that they cannot mislead the reader. */
 export function visible(text: string): string {
   return text.replace(
@@ -45,4 +36,16 @@ export function visible(text: string): string {
 /** `1 file`, `3 files`. */
 export function count(number: number, one: string, many = `${one}s`): string {
   return `${number} ${number === 1 ? one : many}`;
+}
+
+/** Copies text, and marks the button for a moment. Pages without HTTPS have no `navigator.clipboard`. */
+export function copyText(text: string, button: HTMLElement): void {
+  const fill = (event: ClipboardEvent): void => {
+    event.preventDefault();
+    event.clipboardData?.setData('text/plain', text);
+  };
+  document.addEventListener('copy', fill);
+  button.classList.toggle('copied', document.execCommand('copy'));
+  document.removeEventListener('copy', fill);
+  setTimeout(() => button.classList.remove('copied'), 1_500);
 }

@@ -253,7 +253,7 @@ function sources(): string[] {
     )
     .filter(
       (path) =>
-        /\.m?[tj]s$/.test(path) && !/^programs\/[^/]+\/source\/|\/node_modules\//.test(path),
+        /\.(m?[tj]s|tsx)$/.test(path) && !/^programs\/[^/]+\/source\/|\/node_modules\//.test(path),
     );
 }
 

@@ -1,4 +1,4 @@
-/** Describes chain time that is catching up, for the status, the doctor, the console and waiting clients. */
+/** Describes chain time that is catching up, for the status, the doctor, the explorer and waiting clients. */
 import { spanText } from '../base/text.ts';
 import type { Status } from './schemas.ts';
 

@@ -1,4 +1,4 @@
-/** Describes which seats are ready for new rules, for both the command line and the console. */
+/** Describes which seats are ready for new rules, for both the command line and the explorer. */
 import type { EpochView } from './schemas.ts';
 
 /** Maximum number of seats that are listed individually. */

@@ -145,6 +145,8 @@ export const buckets = {
   use: 27,
   /** The lists of signers for contracts, with their signatures, by epoch. */
   signers: 28,
+  /** The height and the outcome of each transaction, by its id. */
+  transaction: 29,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -6,7 +6,7 @@ import type { VerifyReport } from '../../node/verifier/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sourceOf } from '../../protocol/receipt/job/question.ts';
-import { count, element, section, visible } from '../elements.ts';
+import { copyText, count, element, section, visible } from '../elements.ts';
 import { textView } from './result.ts';
 
 /** Details that only identify something by its hash. They are collapsed. */
@@ -30,6 +30,32 @@ function briefText({ name, text }: Fact, job: JobReport | null): string {
     .replace(/, (root )?[a-z\d]{59,64}(?=(,[^"]*)?$)/, '')
     .replace(/^[a-z\d]{59}[,;] /, '')
     .replace(/^([a-z\d]{24})[a-z\d]{40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
+}
+
+/** A button for the key at the end of a text, if there is one. */
+function copyButton(text: string): HTMLElement | null {
+  const [key] = /\b[\da-f]{64}$/.exec(text) ?? [];
+  if (key === undefined) return null;
+  const button = element('button', {
+    type: 'button',
+    className: 'copy',
+    ariaLabel: `Copy the key ${key.slice(0, 8)}`,
+    title: key,
+  });
+  button.addEventListener('click', () => copyText(key, button));
+  return button;
+}
+
+function ownersView(details: readonly string[]): HTMLElement {
+  const lines = details.map((line) =>
+    element(
+      'div',
+      { className: 'hint' },
+      line.replace(/([\da-f]{24})[\da-f]{40}$/, '$1…'),
+      copyButton(line),
+    ),
+  );
+  return element('details', {}, element('summary', { className: 'hint' }, 'The owners'), ...lines);
 }
 
 function identifiersView(facts: readonly Fact[], job: JobReport | null): HTMLElement | null {
@@ -70,8 +96,8 @@ export function factsView(
   );
   const cells = facts
     .filter((fact) => !isRoutine(fact))
-    .map((fact) => ({ ...fact, text: briefText(fact, job) }))
-    .flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
+    .map((fact) => ({ ...fact, text: briefText(fact, job), whole: fact.text }))
+    .flatMap(({ name, text, whole, details = [], lines, doubtful, give }) => [
       element('dt', {}, capitalized(name)),
       element(
         'dd',
@@ -81,9 +107,12 @@ export function factsView(
           { className: doubtful === true ? 'doubtful' : '' },
           visible(give === undefined || howToGive === null ? text : `${text}; ${howToGive}`),
         ),
-        ...details
-          .filter((one) => name === 'query' || !isIdentifier(one))
-          .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
+        accountRows.test(name) ? copyButton(whole) : null,
+        ...(name === 'control' && details.length > 0
+          ? [ownersView(details)]
+          : details
+              .filter((one) => name === 'query' || !isIdentifier(one))
+              .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one))),
         lines === undefined
           ? null
           : element(

@@ -245,6 +245,15 @@ function trustWords({ name, trust: trusted }: NonNullable<typeof trust>): string
   );
 }
 
+/** The explorer passes a file in the fragment, which no server sees. A link can never choose the trust file. */
+async function takeFromLink(): Promise<void> {
+  const [, name, text] = /^#([\w.+-]{1,200})=([\w+/]+=*)$/.exec(location.hash) ?? [];
+  if (name === undefined) return;
+  history.replaceState(null, '', location.pathname);
+  const bytes = Uint8Array.from(atob(text!), (character) => character.charCodeAt(0));
+  if (fileKindOf(bytes) !== null) await take([new File([bytes], name)]);
+}
+
 function chooseWith(id: string, use: (files: readonly File[]) => Promise<void>): void {
   const input = byId(id) as HTMLInputElement;
   input.addEventListener('change', () => {
@@ -285,3 +294,4 @@ if (builtInTrust !== '') {
   byId('trust-title').textContent = 'The network that this page trusts';
 }
 showTrust();
+void takeFromLink();

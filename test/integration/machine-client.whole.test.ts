@@ -235,7 +235,7 @@ test('the routes match their OpenAPI document, even during a turn', async () => 
   await expect(node.turns(owner.address)).rejects.toMatchObject({ code: 'API_MACHINE_UNKNOWN' });
 });
 
-test('the console shows state, inbox, turns and holders, live and as text', async (context) => {
+test('the explorer shows state, inbox, turns and holders, live and as text', async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is missing: apt-get install chromium');
   const browser = await startChromium(chromiumPath);
   context.onTestFinished(() => browser.close());
@@ -245,19 +245,18 @@ test('the console shows state, inbox, turns and holders, live and as text', asyn
   await page.route('**/inbox?*', (route) => route.fulfill({ json: { data: [batch], next: null } }));
   await page.goto(api.address);
   const address = hex(await owner.locate('counter'));
-  await page.getByLabel('Address').fill(address.slice(0, 8).toUpperCase());
-  await expect.poll(() => page.locator('#machines a').count(), slow).toBe(1);
-  await page.locator('#machines a').press('Enter');
+  await page.getByLabel('Search').fill(address.slice(0, 8).toUpperCase());
+  await page.keyboard.press('Enter');
   await owner.send('counter.admin', 'edit', { key: '<b>key', text: '"<b>text"' });
   const shown = {
-    State: '<b>key = "<b>text"',
-    Inbox: '<b>add from',
-    Turns: 'settled',
-    Holders: 'only add, through',
+    entries: '<b>key\t\n"<b>text"',
+    batches: '<b>add',
+    turns: 'settled',
+    holders: 'only add, through',
   };
   for (const [name, text] of Object.entries(shown))
-    await expect.poll(() => page.getByRole('list', { name }).innerText(), slow).toContain(text);
-  expect(await page.locator('#machine b').count()).toBe(0);
+    await expect.poll(() => page.getByLabel(`List of ${name}`).innerText(), slow).toContain(text);
+  expect(await page.locator('main b').count()).toBe(0);
   await page.setViewportSize({ width: 360, height: 640 });
   expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
 });

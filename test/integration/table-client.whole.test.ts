@@ -17,7 +17,6 @@ import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
-import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { type Document, deviations, testApi } from '../support/nodes/api.ts';
 import { all as allOf } from '../support/nodes/client-answers.ts';
 
@@ -313,34 +312,4 @@ test('the routes match their OpenAPI document', async () => {
   const rest = await tables.log('bank', { cursor: first.next! });
   const numbers = [...first.data, ...rest.data].map(({ number }) => number);
   expect(numbers).toEqual([...numbers.keys()].reverse());
-});
-
-test('the console shows the rounds and the pages of a transition', async (context) => {
-  if (chromiumPath === null) return context.skip('Chromium is missing: apt-get install chromium');
-  const browser = await startChromium(chromiumPath);
-  context.onTestFinished(() => browser.close());
-  const page = await browser.context.newPage();
-  const view = await tables.status('bank');
-  // Mock a running stage, because a real one may not last long enough to be seen.
-  const { data } = await tables.log('bank', { limit: 1 });
-  const run = { ...data[0], expected: null, budget: '1', stage: 'step', parts: 5, stored: null };
-  await page.route(`**/tables/${view.address}`, (route) =>
-    route.fulfill({ json: { ...view, name: '<b>bank', run: { ...run, job: view.address } } }),
-  );
-  await page.goto(api.address);
-  await page.getByLabel('Find a table').fill(view.address.slice(0, 8));
-  await expect.poll(() => page.locator('#tables a').count(), slow).toBe(1);
-  await page.locator('#tables a').press('Enter');
-  await page.click('text=History and storage');
-  const rounds = () => page.getByRole('list', { name: 'Rounds' }).innerText();
-  await expect.poll(rounds, slow).toBe('Sorting: done\nRound 1: done\nRound 2: running 5 parts');
-  const changed = () => page.locator('#table .cell.accepted').count();
-  expect(await page.locator('#table .cell').count()).toBe(view.pages);
-  expect([1, 2]).toContain(await changed());
-  await page.getByRole('link', { name: 'Transition 2' }).click();
-  await expect.poll(rounds, slow).toContain('version 3: 3,999 messages in 2 rounds, 1 refused');
-  expect(await changed()).toBe(view.pages);
-  expect(await page.locator('#table b').count()).toBe(0);
-  await page.setViewportSize({ width: 360, height: 640 });
-  expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
 });

@@ -217,7 +217,7 @@ describe('one history', () => {
     ['sends another log', replacing(/2\/batch/, () => '1/batch'), wrong],
     ['cuts a log', altering(/2\/batch/, (bytes) => bytes.slice(0, -1)), wrong],
     ['withholds a log', replacing(/2\/batch/, () => '999/batch'), gap],
-    ['alters the program', altering(/\/blobs\//, flipped), /WRONG|MISMATCH|NOT_RUN|GAP/],
+    ['alters the program', altering(/\/program/, flipped), wrong],
     ['alters the head', altering(/\/state\//, flipped), unsigned],
     ['sends the head of another table', replacing(/.*\/state\/.*/, otherTable), wrong],
   ])('a node that %s changes nothing in the mirror', async (name, lie, code) => {
@@ -388,6 +388,43 @@ describe('one history', () => {
       database.query(`update bank_rows set value = '1' where key = 'a'`),
     );
     await expect(site.mirror('bank', 'twice.db')).rejects.toMatchObject({ code: 'MIRROR_DAMAGED' });
+  });
+
+  test('a mirror does not continue from the rows and the root of another version', async () => {
+    copyFileSync(join(directory, 'early.db'), join(directory, 'shifted.db'));
+    await inDatabase('shifted.db', (database) =>
+      database.query('update bank_versions set version = 3 where version = 2'),
+    );
+    await expect(site.mirror('bank', 'shifted.db')).rejects.toMatchObject({
+      code: 'MIRROR_DAMAGED',
+    });
+  });
+
+  test('a table whose name is the address of another does not stand in for it', async () => {
+    const address = hex(site.tables.address('bank'));
+    copyFileSync(join(directory, 'bank.db'), join(directory, 'named.db'));
+    await inDatabase('named.db', (database) =>
+      database.query('update anwansi_mirrors set name = address, address = owner'),
+    );
+    const { document } = await command(`get ${address} a --mirror named.db --trust dev --json`);
+    expect(document.errors[0].code).toBe('TABLE_UNKNOWN');
+  });
+
+  test('the log of a version shows its messages and its rows, and no group as an account', async () => {
+    const { out } = await command('log bank --at 3 --json');
+    const { messages, changes } = JSON.parse(out).data;
+    expect(messages[0]).toMatchObject({
+      writer: hex(site.tables.account),
+      message: { cents: expect.any(Number) },
+    });
+    const last = Object.fromEntries(
+      changes.map(({ key, after }: { key: string; after: unknown }) => [key, after]),
+    );
+    expect({ ...history.versions[2], ...last }).toEqual(history.versions[3]);
+    const lines = (await command('log bank')).out
+      .split('\n')
+      .filter((line) => line.includes('group of orders'));
+    expect(lines).toEqual(lines.map(() => expect.stringMatching(/Z {2}- +group/)));
   });
 
   test.each([

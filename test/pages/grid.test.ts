@@ -10,7 +10,7 @@ import {
   type GridShape,
   gridShape,
   paintGrid,
-} from '../../pages/console/grid.ts';
+} from '../../pages/explorer/grid.ts';
 
 const states: readonly CellState[] = [
   'waiting',

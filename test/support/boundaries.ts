@@ -137,7 +137,7 @@ export const boundaries = {
       // Bundles the sandbox, in a clone.
       'esbuild',
     ],
-    linesMax: 83_000,
+    linesMax: 84_000,
   },
   'attestation process': {
     builds: [nodeProcess('node/validator/attest/check-child.ts')],

@@ -108,11 +108,19 @@ export const nodeDeclarations = {
   consolePage: {
     method: 'get',
     path: '/',
-    summary: 'The console: a page that shows the network and runs jobs; only for browsers',
+    summary: 'The explorer: pages that show the network and run jobs; only for browsers',
     isPublic: true,
     isForBrowsers: true,
     answers: pageAnswer,
     problems: [404, 503],
+  },
+  explorerScript: {
+    method: 'get',
+    path: '/scripts/{name}',
+    summary: 'A script that the explorer loads when it needs it',
+    params: z.strictObject({ name: z.enum(['tables.js', 'jobs.js']) }),
+    answers: { 200: { description: 'The script.', content: { 'text/javascript': z.string() } } },
+    problems: [503],
   },
   auditPage: {
     method: 'get',

@@ -16,6 +16,7 @@ import { accountDeclarations } from './accounts.ts';
 import { attestationDeclarations } from './attestations.ts';
 import { blobDeclarations } from './blobs.ts';
 import { chainDeclarations } from './chain.ts';
+import { explorerDeclarations } from './explorer.ts';
 import { jobDeclarations } from './jobs.ts';
 import { machineDeclarations } from './machines.ts';
 import { nodeDeclarations } from './node.ts';
@@ -32,4 +33,5 @@ export const routes = {
   ...blobDeclarations,
   ...attestationDeclarations,
   ...statementDeclarations,
+  ...explorerDeclarations,
 };

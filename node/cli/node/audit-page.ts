@@ -1,7 +1,7 @@
 /** The command `node audit-page`: exports the audit page with a trust file built in. */
 import { hex } from '../../../protocol/bytes.ts';
 import { writeWhole } from '../../base/files.ts';
-import { readPage, withTrust } from '../../validator/api/page-text.ts';
+import { readPageFiles, withTrust } from '../../validator/api/page-text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -28,7 +28,7 @@ export const nodeAuditPage = defineCommand({
     const trust = await readTrust(trustFile ?? null, context);
     if (trust?.kind !== 'checkpoint')
       throw usageError('the page needs a trust file', 'Give yours with --trust FILE.');
-    const page = await readPage('audit').catch(() => {
+    const { 'index.html': page = '' } = await readPageFiles('audit').catch(() => {
       throw catalogued('API_PAGE_MISSING', 'the audit page cannot be built');
     });
     await writeWhole(file, withTrust(page, trust));

@@ -17,7 +17,6 @@ import { withoutControls } from '../../base/text.ts';
 import type { ManyRows } from '../../client/tables/many-rows.ts';
 import {
   batchText,
-  endText,
   howMany,
   otherRowsWarnings,
   stageText,
@@ -28,7 +27,6 @@ import {
   type AdminChanges,
   adminChangeLine,
   adminLogNote,
-  logPrefix,
   readAdminChanges,
 } from '../connection/admin-log.ts';
 import { latestList, shortened } from '../connection/connect.ts';
@@ -48,6 +46,7 @@ import {
   withTables,
 } from './open.ts';
 import { ownerLines } from './owners.ts';
+import { printVersion, transitionLine } from './version-lines.ts';
 
 type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
 
@@ -191,10 +190,6 @@ async function writeRows(
   if (output.json) output.result(summary, '');
 }
 
-function transitionLine(one: TransitionView): string {
-  return `${one.number}  ${logPrefix(one.timeMs, one.writer)}  ${batchText(one)}  ${endText(one)}`;
-}
-
 /** Merges transitions and administrative changes by height, the latest first. */
 function logLines(
   transitions: readonly TransitionView[],
@@ -215,11 +210,16 @@ const log = defineCommand({
   summary: 'List the transitions and administrative changes of a table, or fetch a receipt.',
   examples: [
     ['anwansi table log bank', 'Includes failed batches, with the reason.'],
+    ['anwansi table log bank --at 7', 'Its messages, and its rows before and after.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
   ],
   arguments: { table },
   options: {
-    ...tableOptions,
+    ...provingOptions,
+    at: countOption(
+      'VERSION',
+      'Show who sent which messages in this version, and the rows that changed. Verified.',
+    ),
     limit: {
       ...countOption('N', 'Maximum number of transitions, and of changes.', 1, 8_192),
       default: 20,
@@ -228,7 +228,19 @@ const log = defineCommand({
     receipt: fileOption('Output file for that receipt.'),
   },
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table }) => {
+    withTables(context, values, true, async ({ tables, table, session }) => {
+      if (values.at !== undefined) {
+        if ((values.number ?? values.receipt) !== undefined)
+          throw usageError(
+            '--at shows a version, and --number a transition',
+            'Give only one of them.',
+          );
+        const { versionDetails } = await import('../../client/feed/one-version.ts');
+        return printVersion(
+          context,
+          await versionDetails(session, tables.address(table), values.at),
+        );
+      }
       if (values.number !== undefined) {
         const { transition, receipt } = await tables.receipt(table, values.number);
         if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);

@@ -1,4 +1,4 @@
-/** Formats a capability for the command line and the console. */
+/** Formats a capability for the command line and the explorer. */
 import { hex } from '../../../protocol/bytes.ts';
 import { builtInAddress } from '../../../protocol/machine/capability.ts';
 import type { EntryView } from '../../api-schema/schemas.ts';

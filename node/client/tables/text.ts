@@ -1,4 +1,4 @@
-/** Formats tables and their transitions for the command line and the console. */
+/** Formats tables and their transitions for the command line and the explorer. */
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText } from '../../base/text.ts';
@@ -71,4 +71,18 @@ export function otherRowsWarnings(
     : [
         `${file} also contains ${howMany(count, 'other row')} of the table, in plain text. ${advice}`,
       ];
+}
+
+export function outcomeOfMessage({
+  failure,
+  refusal,
+}: {
+  readonly failure: string | null;
+  readonly refusal: string | null;
+}): string {
+  return failure !== null
+    ? `failed with ${failure}`
+    : refusal !== null
+      ? `refused: ${refusal}`
+      : 'applied';
 }

@@ -35,6 +35,7 @@ import { outputRoutes } from './outputs.ts';
 import { pageRoutes } from './pages.ts';
 import { type GuardOptions, guard } from './request-guard.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
+import { searchRoute } from './search.ts';
 import { statusRoutes } from './status.ts';
 import { tableRoutes } from './tables.ts';
 
@@ -70,6 +71,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...blobRoutes(parts),
     ...chainRoutes(parts),
     ...attestationRoutes(parts),
+    searchRoute(parts),
     ...pageRoutes(),
   ];
   const app = guardedApp(parts, parts.log, routes);

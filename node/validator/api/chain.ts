@@ -19,6 +19,8 @@ import {
 } from '../../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
 import { HistoryError } from '../storage/history-limit.ts';
+import { transactionsIn } from '../storage/transaction-index.ts';
+import { actionView } from './action-view.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -72,6 +74,32 @@ function blockRoutes({ node }: ApiParts): readonly Route[] {
     ),
     route(routes.block, async ({ params }) =>
       json(blockView(await finalBlock(node, params.block))),
+    ),
+    route(routes.blockTransactions, ({ params, query: { id, cursor = '0', limit } }) =>
+      lists(async () => {
+        const all = transactionsIn((await finalBlock(node, params.block)).block.items);
+        const hasId = (one: (typeof all)[number]): boolean =>
+          hex(one.id) === id ||
+          one.transaction.actions.some((action) => actionView(action).decision === id);
+        const matching = id === undefined ? all : all.filter(hasId);
+        const end = Number(cursor) + limit;
+        const views = matching
+          .slice(Number(cursor), end)
+          .map(async ({ id: own, transaction: { account, actions } }) => {
+            const indexed = await node.indexedTransaction(own);
+            const outcome = indexed && { failure: indexed.charge?.failure ?? null };
+            return {
+              id: hex(own),
+              account: hex(account),
+              ...outcome,
+              actions: actions.map(actionView),
+            };
+          });
+        return json({
+          data: await Promise.all(views),
+          next: end < matching.length ? `${end}` : null,
+        });
+      }),
     ),
     route(routes.header, async ({ params }) => {
       const header = await finalHeader(node, params.block);

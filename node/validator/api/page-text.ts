@@ -9,16 +9,23 @@ import { type Checkpoint, formatTrust } from '../../../protocol/receipt/trust/tr
 
 const builder = fileURLToPath(new URL('../../../packaging/build.mjs', import.meta.url));
 const buildMsMax = 25_000;
-const pageBytesMax = 4 * 1024 * 1024;
+const pageBytesMax = 8 * 1024 * 1024;
 
-/** Reads the page from the package. In a clone of the repository, builds it instead. */
-export async function readPage(name: string): Promise<string> {
-  const built = fileURLToPath(new URL(`../../../pages/${name}.html`, import.meta.url));
-  if (existsSync(built)) return readFile(built, 'utf8');
+/** The texts of a page's files by their names. The page itself is `index.html`. */
+export type WebFiles = Readonly<Record<string, string>>;
+
+/** Reads a page from the package. In a clone of the repository, builds it instead. */
+export async function readPageFiles(name: 'audit' | 'explorer'): Promise<WebFiles> {
+  const built = (file: string): string =>
+    fileURLToPath(new URL(`../../../pages/${file}`, import.meta.url));
+  const path = built(name === 'audit' ? 'audit.html' : 'explorer.json');
   // Use a separate process, because bundling would block this one for a second.
   const args = ['--no-warnings', builder, `${name}-page`];
   const limits = { timeout: buildMsMax, maxBuffer: pageBytesMax };
-  return (await promisify(execFile)(process.execPath, args, limits)).stdout;
+  const text = existsSync(path)
+    ? await readFile(path, 'utf8')
+    : (await promisify(execFile)(process.execPath, args, limits)).stdout;
+  return name === 'audit' ? { 'index.html': text } : JSON.parse(text);
 }
 
 const trustTag = (content: string): string =>

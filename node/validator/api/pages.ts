@@ -1,33 +1,50 @@
-/** The routes for the web pages: the console at `/`, and the audit page. */
+/** The routes for the web pages: the explorer at `/`, and the audit page. */
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { ApiServerError } from './error.ts';
-import { readPage } from './page-text.ts';
-import { type Route, route } from './route.ts';
+import { readPageFiles, type WebFiles } from './page-text.ts';
+import { acceptsGzip, bytesResponse, type Route, route } from './route.ts';
 
 /** The routes of the pages that a node serves. */
 export function pageRoutes(): readonly Route[] {
-  const consolePage = pageAnswers('console', "frame-ancestors 'none'");
+  const explorer = fileAnswers('explorer', "frame-ancestors 'none'");
   // The sandbox gives the page its own origin, so that it cannot make requests to the node.
-  const alone = "frame-ancestors 'none'; sandbox allow-scripts allow-downloads";
-  const auditPage = pageAnswers('audit', alone);
-  return [route(routes.consolePage, consolePage), route(routes.auditPage, auditPage)];
+  const audit = fileAnswers(
+    'audit',
+    "frame-ancestors 'none'; sandbox allow-scripts allow-downloads",
+  );
+  return [
+    route(routes.consolePage, ({ request }) => explorer('index.html', request)),
+    route(routes.explorerScript, ({ params, request }) => explorer(params.name, request)),
+    route(routes.auditPage, ({ request }) => audit('index.html', request)),
+  ];
 }
 
-/** Serves a page, which is read or built on the first request. */
-function pageAnswers(name: 'audit' | 'console', policy: string): () => Promise<Response> {
-  let page: Promise<string> | null = null;
-  return async () => {
-    page ??= readPage(name);
-    const text = await page.catch((cause: unknown) => {
-      page = null;
+/** Serves the files of a page, which are read or built on the first request. */
+function fileAnswers(
+  page: 'audit' | 'explorer',
+  policy: string,
+): (name: string, request: Request) => Promise<Response> {
+  let files: Promise<WebFiles> | null = null;
+  const compressed = new Map<string, Promise<Buffer>>();
+  return async (name, request) => {
+    files ??= readPageFiles(page);
+    const all = await files.catch((cause: unknown) => {
+      files = null;
       throw new ApiServerError({ code: 'API_PAGE_MISSING' }, { cause });
     });
-    return new Response(text, {
-      headers: {
-        'content-type': 'text/html; charset=utf-8',
-        'content-security-policy': `${ownPolicy(text)}; ${policy}`,
-        vary: 'accept',
-      },
+    const text = all[name]!;
+    const type = `text/${name.endsWith('.js') ? 'javascript' : 'html'}; charset=utf-8`;
+    const headers = {
+      'content-security-policy': `${ownPolicy(all['index.html']!)}; ${policy}`,
+      vary: 'accept, accept-encoding',
+    };
+    if (!acceptsGzip(request)) return bytesResponse(new TextEncoder().encode(text), type, headers);
+    if (!compressed.has(name)) compressed.set(name, promisify(gzip)(text));
+    return bytesResponse(new Uint8Array(await compressed.get(name)!), type, {
+      ...headers,
+      'content-encoding': 'gzip',
     });
   };
 }

@@ -309,3 +309,9 @@ export function problemResponse(error: unknown): Response {
 export function isUnexpected(error: unknown): boolean {
   return statusOf(error) === 500;
 }
+
+export function acceptsGzip({ headers }: Request): boolean {
+  return (headers.get('accept-encoding') ?? '')
+    .split(',')
+    .some((coding) => coding.trim() === 'gzip');
+}

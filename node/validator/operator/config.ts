@@ -148,7 +148,7 @@ export const configSchema = z.strictObject({
     open_to_read: z
       .boolean()
       .default(false)
-      .describe('Allow reading without a token, for a public console. This includes job results.'),
+      .describe('Allow reading without a token, for a public explorer. This includes job results.'),
   }),
   metrics: z.strictObject({
     port: port.default(defaultPorts.metrics).describe('Port of the metrics, on loopback.'),

@@ -4,6 +4,7 @@ import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts'
 import type { Network, Store } from '../../base/interfaces.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import { pruneHistory, readHistoryStart } from '../storage/history-limit.ts';
+import { pruneTransactions } from '../storage/transaction-index.ts';
 import { type SnapshotCatchUp, type SnapshotHost, snapshotCatchUp } from './snapshots/catch-up.ts';
 import { type SnapshotServer, snapshotServer } from './snapshots/serve.ts';
 
@@ -63,6 +64,7 @@ export function nodeHistory(
       try {
         await pruneHistory(store, final, { keepMs, firstServedHeight, startMoved, signal });
         await parts.adminLog.prune(start);
+        await pruneTransactions(store, start);
       } catch (error) {
         if (!signal.aborted) throw error;
       } finally {

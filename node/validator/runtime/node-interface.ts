@@ -22,6 +22,7 @@ import type { AdminLog } from '../storage/admin-log.ts';
 import type { BlobUser } from '../storage/blob-uses.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
+import type { IdKind, IndexedTransaction } from '../storage/transaction-index.ts';
 import type { DamageCounts } from './damage.ts';
 import type { ExpiryAnswer } from './expiry.ts';
 import type { NodeHistory } from './history.ts';
@@ -165,6 +166,10 @@ export type AnwansiNode = {
   readonly block: (height: number) => Promise<FinalBlock | null>;
   /** The height of a final block by its hash; null for others. */
   readonly heightOf: (hash: Uint8Array) => Promise<number | null>;
+  /** A transaction in a block that this node has applied; null for others. */
+  readonly indexedTransaction: (id: Uint8Array) => Promise<IndexedTransaction | null>;
+  /** The ids that begin with these hexadecimal digits. */
+  readonly completeId: (kind: IdKind, digits: string, limit: number) => Promise<readonly string[]>;
   readonly fetch: (
     cid: Uint8Array,
     bytesMax: number,

@@ -59,6 +59,7 @@ import {
 import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
+import { transactionChanges } from '../storage/transaction-index.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
 import { answerForget } from './forget.ts';
@@ -406,13 +407,14 @@ type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 function derive(
   parts: Parts,
   before: ChainState,
-  { blocks, chain, chains = [], ended, events = [] }: Finalize,
+  { blocks, chain, chains = [], ended, charges, events = [] }: Finalize,
 ): readonly StoreChange[] {
   const { rules, options } = parts;
   const { seat, keys } = options;
   const lists = [
     ...orderedChanges(blocks),
     ...jobLogChanges(blocks),
+    ...transactionChanges(blocks, charges),
     ...endedChanges(ended),
     ...endedUseChanges(ended, Date.now()),
     ...events.flatMap((some, index) => parts.adminLog.changes(blocks[index]!.header, some)),

@@ -25,6 +25,7 @@ import {
   submissionChanges,
 } from '../storage/jobs.ts';
 import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
+import { completeId, readTransaction } from '../storage/transaction-index.ts';
 import type { Driver } from './driver.ts';
 import { expiryProofOf } from './expiry.ts';
 import { forgetEverywhere } from './forget.ts';
@@ -110,6 +111,8 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       return block === null ? null : { block, certificate: await readCertificate(store, height) };
     },
     heightOf: (hash) => readHeight(store, hash),
+    indexedTransaction: (id) => readTransaction(store, id),
+    completeId: (...request) => completeId(store, ...request),
     fetch: (cid, bytesMax, signal, stalledMsMax) =>
       fetch(parts, cid, bytesMax, AbortSignal.any([signal, stopped.signal]), { stalledMsMax }),
     uplink: uplinkMeter(parts.network, () =>

@@ -67,7 +67,14 @@ export function newConsortium() {
   /** Starts a node, or restarts it with other settings. */
   const start = async (
     name: string,
-    { flags = [], peers = founders, network, blobs = {}, nodeOptions = [] }: Start = {},
+    {
+      flags = [],
+      peers = founders,
+      network,
+      blobs = {},
+
+      nodeOptions = [],
+    }: Start = {},
   ) => {
     await stop(name);
     const firm = firms[name]!;

@@ -69,6 +69,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     readyFor: notForViews,
     failure: () => options.failure ?? null,
     machines: createMachineIndex(() => undefined),
+    indexedTransaction: async () => null,
+    completeId: async () => [],
     tables: {
       evictedMs: () => 0,
       journal: { receipt: async () => null, input: async () => null },

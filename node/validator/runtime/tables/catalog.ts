@@ -23,7 +23,7 @@ export type TableIndex = {
   readonly restore: (map: StateMap) => readonly Uint8Array[];
   /** Returns the tables whose head, queue or run has changed. */
   readonly follow: (map: StateMap) => readonly Uint8Array[];
-  /** The tables that are not deleted. */
+  /** The tables that are not deleted. The one that changed most recently is last. */
   readonly list: () => readonly ListedTable[];
   /** Table addresses in ascending order from `least`, optionally for one owner. All are hexadecimal. */
   readonly addresses: (least: string, owner?: string) => Iterable<string>;
@@ -62,8 +62,8 @@ export function createTableIndex(): TableIndex {
       if (head === null) continue;
       const name = hex(address);
       noteMember(ofOwner, hex(head.owner), name, !head.isDeleted);
+      listed.delete(name);
       if (head.isDeleted) {
-        listed.delete(name);
         all.delete(name);
       } else {
         listed.set(name, { address, owner: head.owner, name: head.name });

@@ -1,0 +1,43 @@
+/** Prints a transition in one line, and a version with its messages and changed rows. */
+import { parseJson } from '../../../protocol/json.ts';
+import type { TransitionView } from '../../api-schema/table-views.ts';
+import type { VersionDetails } from '../../client/feed/one-version.ts';
+import { batchText, endText, outcomeOfMessage } from '../../client/tables/text.ts';
+import { logPrefix } from '../connection/admin-log.ts';
+import { shortened } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
+import { printResult } from './open.ts';
+
+export function transitionLine(one: TransitionView): string {
+  // The writer in the record of a group is no account.
+  const prefix = logPrefix(one.timeMs, one.group ? '-'.padEnd(64) : one.writer);
+  return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one)}`;
+}
+
+export function printVersion(context: Context, details: VersionDetails): void {
+  const { version, transition, messages, changes, omitted } = details;
+  if (omitted !== null) context.output.warn(`its messages and changes are not shown: ${omitted}`);
+  const data = {
+    ...details,
+    messages: messages.map((one) => ({ ...one, message: parseJson(one.message) })),
+    changes: changes.map(({ key, before, after, place }) => ({
+      key,
+      before: parseJson(before ?? 'null'),
+      after: parseJson(after ?? 'null'),
+      order: place,
+    })),
+  };
+  printResult(context, data, [
+    transition
+      ? transitionLine(transition)
+      : `version ${version}: the table ${version ? 'was deleted' : 'is empty'}`,
+    ...messages.map(
+      (one) =>
+        `message  ${shortened(one.writer)} to ${one.key === null ? 'every row' : JSON.stringify(one.key)}: ${one.message}  ${outcomeOfMessage(one)}`,
+    ),
+    ...changes.map(
+      ({ key, before, after }) =>
+        `row      ${JSON.stringify(key)}: ${before ?? 'none'} -> ${after ?? 'none'}`,
+    ),
+  ]);
+}

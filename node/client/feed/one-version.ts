@@ -1,0 +1,80 @@
+/** Finds out what one version of a table did, for people to read. */
+import { type TransitionView, transitionView } from '../../api-schema/table-views.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { TableSession } from '../tables/session.ts';
+import { netChanges, programLoader, type ReplayedVersion, replayRecord } from './replay.ts';
+import { Replica, type TextChange } from './replica.ts';
+import { gapError, isGap, nodeSource } from './source.ts';
+import { positionAt } from './start.ts';
+import { messagesOf, type WatchedMessage } from './watch.ts';
+
+/** A larger transition would read most pages of a large table. This covers the largest group. */
+const messageCountMax = 8_192;
+
+/** `message` is JSON. `failure` is the code of an order that had no effect. */
+export type SentMessage = WatchedMessage<string> & {
+  readonly order: number;
+  readonly writer: string;
+  readonly failure: string | null;
+};
+
+/** Everything in it is verified. */
+export type VersionDetails = {
+  readonly version: number;
+  /** The transition that made it; null for version 0, and for a deletion. */
+  readonly transition: TransitionView | null;
+  readonly messages: readonly SentMessage[];
+  readonly changes: readonly TextChange[];
+  /** Why the messages and the changes are missing, if they are. */
+  readonly omitted: string | null;
+};
+
+/** @throws TableError TABLE_VERSION_UNKNOWN, or the code of a wrong response */
+export async function versionDetails(
+  session: TableSession,
+  table: Uint8Array,
+  version: number,
+): Promise<VersionDetails> {
+  const source = nodeSource(session, table);
+  const { next, root, proof } = await positionAt(source, version).catch((error: unknown) => {
+    if (!isGap(error)) throw error;
+    throw new TableError('TABLE_VERSION_UNKNOWN', `the node no longer has version ${version}`);
+  });
+  const found = next > 0 && proof !== null ? await source.record(next - 1) : undefined;
+  if (found === null)
+    throw new TableError(
+      'TABLE_VERSION_UNKNOWN',
+      `the node no longer has the transition that made version ${version}`,
+    );
+  const empty = { version, transition: null, messages: [], changes: [], omitted: null };
+  if (found?.record.version !== version - 1 || found.record.outcome.kind !== 'done') return empty;
+  const { record } = found;
+  const known = { ...empty, transition: transitionView(record) };
+  if (record.messages > messageCountMax)
+    return {
+      ...known,
+      omitted: `it has more than ${messageCountMax.toLocaleString('en')} messages`,
+    };
+  const { sandboxFor, close } = programLoader(session, source);
+  const replica = new Replica(source);
+  try {
+    const made: ReplayedVersion | null =
+      (await replayRecord({ table, source, replica, sandboxFor }, record, root)) ??
+      (record.isEdit ? await netChanges(replica, record, root) : null);
+    if (made === null) throw gapError('its messages');
+    const messages = made.orders.flatMap((order) =>
+      [...messagesOf(order)].map((one) => ({
+        ...one,
+        order: order.place,
+        writer: order.writer,
+        failure: order.failure,
+      })),
+    );
+    return { ...known, messages, changes: [...made.changes] };
+  } catch (error) {
+    if (!isGap(error)) throw error;
+    return { ...known, omitted: (error as Error).message };
+  } finally {
+    await close();
+  }
+}

@@ -1,0 +1,127 @@
+/** The search route. It reads only indexes, and a bounded number of pages. */
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { headerHash } from '../../../protocol/ledger/header.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { tableStore } from '../../../protocol/ledger/tables/store.ts';
+import { rowInPage } from '../../../protocol/table/page.ts';
+import { linesOfBytes, pathOf, rowKeyBytesMax, textAt } from '../../../protocol/table/row.ts';
+import type { SearchResult } from '../../api-schema/routes/explorer.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
+import type { ListedTable } from '../runtime/tables/catalog.ts';
+import { places } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
+import { json, type Route, route } from './route.ts';
+import { tableReader } from './table-pages.ts';
+
+const searchCountMax = 2;
+/** The number of matches of each kind. */
+const matchCountMax = 20;
+const idDigitCountMin = 4;
+/** A key is looked up in this many tables, which are the most recently changed, for this many milliseconds. */
+const rowSearch = { tableCountMax: 16, prefixCountMax: 4, msMax: 3_000 };
+
+const tableResult = ({ address, name, owner }: ListedTable): SearchResult => ({
+  kind: 'table',
+  id: hex(address),
+  name,
+  owner: hex(owner),
+});
+
+export function searchRoute({ node }: ApiParts): Route {
+  const searches = places(searchCountMax, 'searches');
+  const reader = tableReader(node);
+
+  /** Keys often begin with their kind, as in `transfer/ID`. The first page shows which kinds a table has. */
+  const rowsIn = async (
+    table: ListedTable,
+    text: string,
+    signal: AbortSignal,
+  ): Promise<readonly SearchResult[]> => {
+    const { address } = table;
+    const head = tableStore(new StateCursor(node.state().final.map)).head(address).get()!;
+    const { pages, find } = await reader.list(address, head.root, signal);
+    const sample = linesOfBytes(await reader.page(address, pages[0]!, signal));
+    const prefixes = new Set(
+      sample.flatMap((line) => /^[^/:]{1,32}[/:]/.exec(textAt(line))?.[0] ?? []),
+    );
+    const found: SearchResult[] = [];
+    for (const prefix of ['', ...[...prefixes].slice(0, rowSearch.prefixCountMax)]) {
+      const key = prefix + text;
+      if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
+      const lines = await reader.page(address, pages[find(pathOf(key))]!, signal);
+      if (rowInPage(lines, key) !== null) found.push({ ...tableResult(table), kind: 'row', key });
+    }
+    return found;
+  };
+
+  return route(routes.search, ({ query: { text }, request }) =>
+    searches(async () => {
+      const tables = node.tables.list().toReversed();
+      const lower = text.toLowerCase();
+      const named = tables.filter(({ name }) => name.toLowerCase().includes(lower));
+      const exact = named.filter(({ name }) => name.length === text.length);
+      const matches = [...new Set([...exact, ...named])].slice(0, matchCountMax).map(tableResult);
+      if (text === '') return json({ data: matches, isPartial: false });
+      const signal = AbortSignal.any([request.signal, AbortSignal.timeout(rowSearch.msMax)]);
+      const rows = await Promise.all(
+        tables
+          .slice(0, rowSearch.tableCountMax)
+          .map((table) => rowsIn(table, text, signal).catch(() => null)),
+      );
+      const data = [
+        ...(await idResults(node, lower.replace(/^0x/, ''), tables)),
+        ...matches,
+        ...rows.flatMap((some) => some ?? []),
+      ];
+      return json({ data, isPartial: rows.includes(null) || rows.length < tables.length });
+    }),
+  );
+}
+
+async function idResults(
+  node: AnwansiNode,
+  digits: string,
+  tables: readonly ListedTable[],
+): Promise<readonly SearchResult[]> {
+  const height = /^[1-9]\d{0,14}$/.test(digits) ? Number(digits) : Infinity;
+  const block = height <= node.state().final.header.height ? await node.block(height) : null;
+  const found: SearchResult[] = block
+    ? [{ kind: 'block', id: hex(headerHash(block.block.header)), height }]
+    : [];
+  if (!/^[\da-f]{0,64}$/.test(digits) || digits.length < idDigitCountMin) return found;
+  const complete = (kind: 'block' | 'job' | 'transaction') =>
+    node.completeId(kind, digits, matchCountMax);
+  for (const id of await complete('block'))
+    found.push({ kind: 'block', id, height: (await node.heightOf(unhex(id)!)) ?? 0 });
+  for (const id of await complete('transaction'))
+    found.push({
+      kind: 'transaction',
+      id,
+      height: (await node.indexedTransaction(unhex(id)!))?.height ?? 0,
+    });
+  for (const id of await complete('job')) found.push({ kind: 'job', id });
+  const starting = (sorted: Iterable<string>): readonly string[] => {
+    const ids: string[] = [];
+    for (const id of sorted) if (!id.startsWith(digits) || ids.push(id) === matchCountMax) break;
+    return ids;
+  };
+  for (const id of starting(node.machines.addresses(digits))) found.push({ kind: 'machine', id });
+  const addresses = starting(node.tables.addresses(digits));
+  if (addresses.length > 0)
+    found.push(
+      ...tables.filter(({ address }) => addresses.includes(hex(address))).map(tableResult),
+    );
+  // The state has accounts only under the hashes of their keys, so few can be found by their first digits.
+  const known = [
+    ...node.rules.seats.map(({ publicKey }) => publicKey),
+    ...tables.slice(0, 1_000).map(({ owner }) => owner),
+  ].map(hex);
+  const isKey =
+    digits.length === 64 &&
+    (found.length === 0 || new StateCursor(node.state().final.map).tokens(unhex(digits)!) > 0n);
+  const accounts = starting(
+    new Set([...known.filter((key) => key.startsWith(digits)), ...(isKey ? [digits] : [])]),
+  );
+  return [...found, ...accounts.map((id) => ({ kind: 'account', id }) as const)];
+}

@@ -1,0 +1,13 @@
+/** How the page and its workers reach the node. */
+import { type Client, createClient } from '../../node/client/http/http.ts';
+
+/** `trust` is the text of the reader's own trust file. Without it, the node's is used. */
+export type NodeAccess = {
+  readonly url: string;
+  readonly token: string | null;
+  readonly trust: string | null;
+};
+
+export function clientOf({ url, token }: NodeAccess): Client {
+  return createClient({ url, ...(token === null ? {} : { token }) });
+}

@@ -1,0 +1,195 @@
+/** The frame of the explorer, and the page that each URL shows. */
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { Route, Router, Switch } from 'wouter-preact';
+import { useHashLocation } from 'wouter-preact/use-hash-location';
+import { routes } from '../../node/api-schema/routes/routes.ts';
+import { visible } from '../elements.ts';
+import { links, textOf } from './links.ts';
+import { access, storageKeys, useNetwork } from './network.ts';
+import { Page, trustName } from './parts.tsx';
+import { AccountPage } from './views/account.tsx';
+import { BlockPage, BlocksPage, TransactionPage } from './views/blocks.tsx';
+import { JobPage, JobsPage } from './views/jobs.tsx';
+import { MachinePage, MachinesPage } from './views/machines.tsx';
+import { OverviewPage } from './views/overview.tsx';
+import { RowPage } from './views/row.tsx';
+import { RunPage } from './views/run.tsx';
+import { SearchPage } from './views/search.tsx';
+import { TablePage, TablesPage } from './views/table.tsx';
+import { TokenForm } from './views/token.tsx';
+import { ValidatorsPage } from './views/validators.tsx';
+import { VersionPage, VersionsPage } from './views/version.tsx';
+
+const sections = {
+  '': 'Overview',
+  tables: 'Tables',
+  blocks: 'Blocks',
+  jobs: 'Jobs',
+  machines: 'Machines',
+  validators: 'Validators',
+  run: 'Run a job',
+};
+
+type Parts = Readonly<Record<number, string | undefined>>;
+const numberOf = (text: string | undefined): number | undefined =>
+  text === undefined ? undefined : Number(text);
+const [id, number, text] = ['([\\da-f]{64})', '(\\d{1,14})', '([^/]+)'];
+
+const pages = Object.entries({
+  '/': () => <OverviewPage />,
+  [`/search/${text}`]: (at: Parts) => <SearchPage text={textOf(at[0]!)} />,
+  [`/blocks(?:/from/${number})?`]: (at: Parts) => <BlocksPage from={at[0]} />,
+  [`/blocks/${number}(?:/from/${number})?`]: (at: Parts) => (
+    <BlockPage height={Number(at[0])} from={at[1]} />
+  ),
+  [`/transactions/${id}`]: (at: Parts) => <TransactionPage id={at[0]!} />,
+  [`/accounts/${id}`]: (at: Parts) => <AccountPage id={at[0]!} />,
+  '/validators': () => <ValidatorsPage />,
+  [`/jobs(?:/from/${text})?`]: (at: Parts) => <JobsPage from={at[0] && textOf(at[0])} />,
+  [`/jobs/${id}`]: (at: Parts) => <JobPage id={at[0]!} />,
+  '/run': () => <RunPage />,
+  [`/machines(?:/from/${id})?`]: (at: Parts) => <MachinesPage from={at[0]} />,
+  [`/machines/${id}`]: (at: Parts) => <MachinePage address={at[0]!} />,
+  [`/tables(?:/from/${id})?`]: (at: Parts) => <TablesPage from={at[0]} />,
+  [`/tables/${id}(?:/from/${number})?`]: (at: Parts) => (
+    <TablePage address={at[0]!} from={Number(at[1] ?? 0)} />
+  ),
+  [`/tables/${id}/versions(?:/from/${number})?`]: (at: Parts) => (
+    <VersionsPage address={at[0]!} from={at[1]} />
+  ),
+  [`/tables/${id}/versions/${number}`]: (at: Parts) => (
+    <VersionPage address={at[0]!} version={Number(at[1])} />
+  ),
+  [`/tables/${id}(?:/versions/${number})?/rows/${text}`]: (at: Parts) => (
+    <RowPage address={at[0]!} at={numberOf(at[1])} rowKey={textOf(at[2]!)} />
+  ),
+}).map(([path, view]) => ({ path: new RegExp(`^${path}$`), view }));
+
+export function App() {
+  const [path] = useHashLocation();
+  const { status, isRefused, lost } = useNetwork();
+  const main = useRef<HTMLElement>(null);
+  const firstPath = useRef<string | null>(path);
+  useEffect(() => {
+    if (firstPath.current === path) return;
+    firstPath.current = null;
+    // As after loading a new document, the keyboard and screen readers continue at the content.
+    main.current!.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [path]);
+  return (
+    <>
+      <Header section={path.split('/')[1]!} />
+      <main ref={main} tabIndex={-1}>
+        <p id="notice" role="alert">
+          {lost}
+        </p>
+        {isRefused && (
+          <Page title="This node asks for a token">
+            <TokenForm wasRefused={access.token !== null} />
+          </Page>
+        )}
+        {!isRefused && status === null && <p class="hint waiting">Connecting …</p>}
+        {!isRefused && status !== null && (
+          <Router hook={useHashLocation} key={path}>
+            <Switch>
+              {pages.map((page) => (
+                <Route key={page.path.source} path={page.path}>
+                  {page.view}
+                </Route>
+              ))}
+              <Route>
+                <Page title="There is no such page" />
+              </Route>
+            </Switch>
+          </Router>
+        )}
+      </main>
+      <Footer />
+    </>
+  );
+}
+
+function Header({ section }: { readonly section: string }) {
+  const search = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const wanted = `${new FormData(event.target as HTMLFormElement).get('text')}`.trim();
+    (event.target as HTMLFormElement).reset();
+    if (wanted !== '') location.hash = links.search(wanted);
+  };
+  return (
+    <header>
+      <div class="bar">
+        <a class="brand" href="#/">
+          <svg viewBox="0 0 22 22" aria-hidden="true">
+            {[0, 1, 2, 3].map((at) => (
+              <rect key={at} x={12 * (at % 2)} y={12 * (at >> 1)} width="10" height="10" rx="2" />
+            ))}
+          </svg>
+          Anwansi
+        </a>
+        <search>
+          <form onSubmit={search}>
+            <input
+              name="text"
+              type="search"
+              aria-label="Search"
+              placeholder="Table, row key, block, hash or account"
+              maxLength={200}
+              spellcheck={false}
+              autocapitalize="off"
+              autocomplete="off"
+            />
+            <button type="submit" class="main">
+              Search
+            </button>
+          </form>
+        </search>
+      </div>
+      <nav aria-label="Sections">
+        {Object.entries(sections).map(([name, title]) => (
+          <a key={name} href={`#/${name}`} aria-current={name === section ? 'page' : undefined}>
+            {title}
+          </a>
+        ))}
+        <a href={routes.auditPage.path}>Check a file</a>
+      </nav>
+    </header>
+  );
+}
+
+function Footer() {
+  const { status } = useNetwork();
+  const [problem, setProblem] = useState('');
+  const choose = async ({
+    currentTarget,
+  }: {
+    readonly currentTarget: HTMLInputElement;
+  }): Promise<void> => {
+    const file = currentTarget.files![0]!;
+    const trust = file.size > 2_000_000 ? '' : await file.text();
+    if (!trust.includes('"headerHash"'))
+      return setProblem(`${visible(file.name)} is not a trust file.`);
+    sessionStorage.setItem(storageKeys.trust, trust);
+    sessionStorage.setItem(storageKeys.trustName, file.name);
+    location.reload();
+  };
+  return (
+    <footer class="hint">
+      <p>
+        Whatever is marked as verified was checked in this browser against {trustName}. Everything
+        else, including the names of validators, is only this node’s word. The node also serves this
+        page, so if you distrust it, save a file and check it with your own offline copy of the
+        audit page.
+      </p>
+      <p>
+        <label class="link">
+          Use your own trust file
+          <input type="file" accept=".json,application/json" onChange={choose} />
+        </label>
+        {status && ` · Network ${status.network.slice(0, 12)} · ${visible(status.software)}`}{' '}
+        <span role="alert">{problem}</span>
+      </p>
+    </footer>
+  );
+}

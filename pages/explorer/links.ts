@@ -1,0 +1,33 @@
+/** The URLs of the explorer's pages. They are fragments, so they survive a reload without any route of the node. */
+
+/** Any text as one segment of a path. The router would decode percent signs, so they become tildes. */
+export function segment(text: string): string {
+  return encodeURIComponent(text.toWellFormed()).replaceAll('~', '%7E').replaceAll('%', '~');
+}
+
+export function textOf(encoded: string): string {
+  try {
+    return decodeURIComponent(encoded.replaceAll('~', '%'));
+  } catch {
+    return encoded;
+  }
+}
+
+export const links = {
+  search: (text: string) => `#/search/${segment(text)}`,
+  block: (height: number) => `#/blocks/${height}`,
+  transaction: (id: string) => `#/transactions/${id}`,
+  account: (key: string) => `#/accounts/${key}`,
+  job: (id: string) => `#/jobs/${id}`,
+  machine: (address: string) => `#/machines/${address}`,
+  table: (address: string) => `#/tables/${address}`,
+  version: (address: string, version: number) => `#/tables/${address}/versions/${version}`,
+  row: (address: string, key: string, version?: number) =>
+    `#/tables/${address}${version === undefined ? '' : `/versions/${version}`}/rows/${segment(key)}`,
+};
+
+/** Bookmarks of earlier releases have the form `#job=ID`. */
+export function currentPath(hash: string): string {
+  const [, kind, id] = /^#(job|table|machine)=([\da-f]{64})/.exec(hash) ?? [];
+  return kind === undefined ? hash.slice(1) || '/' : `/${kind}s/${id}`;
+}

@@ -1,0 +1,250 @@
+/** The components that all pages share. Text from the network goes through `visible` before it is shown. */
+import type { ComponentChildren } from 'preact';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { cutText } from '../../node/base/text.ts';
+import { copyText, visible } from '../elements.ts';
+import { dateText } from './labels.ts';
+import { links } from './links.ts';
+import { access, storageKeys, useNetwork } from './network.ts';
+
+type WithChildren = { readonly children?: ComponentChildren };
+
+/** Also escapes line breaks, so that a key or a name cannot pass for several lines. */
+export const oneLine = (text: string): string =>
+  visible(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t');
+
+export function Page({
+  title,
+  kind,
+  children,
+}: WithChildren & { readonly title: string; readonly kind?: ComponentChildren }) {
+  useEffect(() => {
+    document.title = `${title} · Anwansi`;
+  }, [title]);
+  return (
+    <>
+      <div class="page-title">
+        {kind && <p class="hint">{kind}</p>}
+        <h1>
+          <bdi>{title}</bdi>
+        </h1>
+      </div>
+      {children}
+    </>
+  );
+}
+
+export function Card({
+  title,
+  aside,
+  children,
+}: WithChildren & { readonly title: string; readonly aside?: ComponentChildren }) {
+  return (
+    <section aria-label={title}>
+      <div class="card-title">
+        <h2>{title}</h2>
+        {aside}
+      </div>
+      {children}
+    </section>
+  );
+}
+
+/** Rows whose value is null or undefined are left out. */
+export function Facts({ of }: { readonly of: Readonly<Record<string, ComponentChildren>> }) {
+  const rows = Object.entries(of).filter(([, value]) => value != null);
+  return (
+    <dl>
+      {rows.flatMap(([name, value]) => [
+        <dt key={`${name}:`}>{name}</dt>,
+        <dd key={name}>{value}</dd>,
+      ])}
+    </dl>
+  );
+}
+
+type GridProps = {
+  readonly label: string;
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly ComponentChildren[])[];
+  /** The columns that hold numbers. */
+  readonly figures?: readonly string[];
+  /** On a phone, each row becomes a block of labeled lines. */
+  readonly isTall?: boolean;
+  readonly empty: string;
+};
+
+export function Grid({ label, columns, rows, figures = [], isTall = false, empty }: GridProps) {
+  if (rows.length === 0) return <p class="hint">{empty}</p>;
+  const classOf = (at: number) => (figures.includes(columns[at]!) ? 'figure' : undefined);
+  return (
+    <section
+      class={isTall ? 'listing tall' : 'listing'}
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it.
+      tabIndex={0}
+      aria-label={`List of ${label}`}
+    >
+      <table>
+        <thead>
+          <tr>
+            {columns.map((name, at) => (
+              <th key={at} scope="col" class={classOf(at)}>
+                {name}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((cells, row) => (
+            <tr key={row}>
+              {cells.map((cell, at) => (
+                <td key={at} class={classOf(at)} data-label={columns[at]}>
+                  {cell}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+/** A hash or a key, shortened, with a button that copies all of it. */
+export function Id({
+  id,
+  href,
+  name,
+}: {
+  readonly id: string;
+  readonly href?: string;
+  readonly name?: string | undefined;
+}) {
+  const short = id.startsWith('baf') ? `${id.slice(0, 16)}…` : `${id.slice(0, 12)}…`;
+  const label = (
+    <>
+      {name !== undefined && <bdi>{oneLine(name)} </bdi>}
+      <code title={id}>{short}</code>
+    </>
+  );
+  return (
+    <span class="id">
+      {href === undefined ? label : <a href={href}>{label}</a>}
+      <button
+        type="button"
+        class="copy"
+        aria-label={`Copy ${short}`}
+        onClick={({ currentTarget }) => copyText(id, currentTarget)}
+      />
+    </span>
+  );
+}
+
+export function Account({ id }: { readonly id: string }) {
+  return (
+    <Id
+      id={id}
+      href={links.account(id)}
+      name={useNetwork().names.find(({ key }) => key === id)?.name}
+    />
+  );
+}
+
+export function Accounts({ ids }: { readonly ids: readonly string[] }) {
+  return (
+    <span class="ids">
+      {ids.map((id) => (
+        <Account key={id} id={id} />
+      ))}
+    </span>
+  );
+}
+
+export function Time({ ms }: { readonly ms: number }) {
+  return <time dateTime={new Date(ms).toISOString()}>{dateText(ms)}</time>;
+}
+
+/** A cell of a row. A string is shown without quotes, unless it could pass for another type. */
+export function Value({
+  value,
+  lengthMax = Infinity,
+}: {
+  readonly value: unknown;
+  readonly lengthMax?: number;
+}) {
+  if (value === undefined) return null;
+  if (typeof value === 'string' && /^[\da-f]{64}$/.test(value)) return <Id id={value} />;
+  const isPlain =
+    typeof value === 'string' && !/^($|\s|["[{]|(true|false|null|[-\d][-+.\de]*)$)|\s$/.test(value);
+  const text = oneLine(cutText(isPlain ? value : JSON.stringify(value), lengthMax));
+  return isPlain || typeof value === 'number' ? <bdi>{text}</bdi> : <code>{text}</code>;
+}
+
+export const trustName =
+  access.trust === null
+    ? 'this node’s trust file'
+    : oneLine(sessionStorage.getItem(storageKeys.trustName) ?? '');
+
+export function Verified() {
+  return (
+    <p class="checked">
+      <strong>Verified</strong> against {trustName}
+    </p>
+  );
+}
+
+export function Pager({
+  earlier,
+  later,
+  children,
+}: WithChildren & {
+  readonly earlier?: readonly [string, string] | false;
+  readonly later?: readonly [string, string] | false;
+}) {
+  return (
+    <p class="pager">
+      <span class="hint">{children}</span>
+      {[earlier, later].map(
+        (link) =>
+          link && (
+            <a key={link[0]} class="button" href={link[1]}>
+              {link[0]}
+            </a>
+          ),
+      )}
+    </p>
+  );
+}
+
+/** Shows elements that the audit page's code has built. */
+export function Mount({ nodes }: { readonly nodes: readonly HTMLElement[] }) {
+  const place = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const links = nodes.flatMap((one) => [
+      ...one.querySelectorAll<HTMLAnchorElement>('a[download]'),
+    ]);
+    place.current!.replaceChildren(...nodes);
+    return () => {
+      for (const { href } of links) URL.revokeObjectURL(href);
+    };
+  }, [nodes]);
+  return <div ref={place} class="report" />;
+}
+
+/** Its type is one that a browser never opens as a page. */
+export function Download({
+  name,
+  bytes,
+  children,
+}: WithChildren & { readonly name: string; readonly bytes: Uint8Array }) {
+  const url = useMemo(
+    () => URL.createObjectURL(new Blob([bytes as BlobPart], { type: 'application/octet-stream' })),
+    [bytes],
+  );
+  useEffect(() => () => URL.revokeObjectURL(url), [url]);
+  return (
+    <a class="button" href={url} download={name}>
+      {children}
+    </a>
+  );
+}

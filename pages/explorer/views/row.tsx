@@ -1,0 +1,147 @@
+/** The page of one row, from which its statement and its proof can be saved. */
+import { useState } from 'preact/hooks';
+import { routes } from '../../../node/api-schema/routes/routes.ts';
+import { howMany } from '../../../node/client/tables/text.ts';
+import { capitalized } from '../../../node/verifier/text.ts';
+import { figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { Loaded, useLoad } from '../load.tsx';
+import { Card, Download, Grid, oneLine, Page, Value, Verified } from '../parts.tsx';
+import { perform } from '../start-worker.ts';
+import { isRecord, TableLink } from './table-link.tsx';
+
+type RowProps = {
+  readonly address: string;
+  readonly rowKey: string;
+  readonly at: number | undefined;
+};
+
+/** A list of objects, such as the legs of a transfer, becomes a table. */
+function Field({ name, value }: { readonly name: string; readonly value: unknown }) {
+  if (!Array.isArray(value) || value.length === 0 || !value.every(isRecord))
+    return <Value value={value} />;
+  const records = value.map((one) => new Map(Object.entries(one)));
+  const columns = [...new Set(records.flatMap((record) => [...record.keys()]))];
+  return (
+    <Grid
+      label={name}
+      columns={columns.map(oneLine)}
+      rows={records.map((record) => columns.map((column) => <Value value={record.get(column)} />))}
+      empty=""
+    />
+  );
+}
+
+function FileLinks({
+  what,
+  rowKey,
+  bytes,
+}: {
+  readonly what: string;
+  readonly rowKey: string;
+  readonly bytes: Uint8Array;
+}) {
+  const name = `${
+    rowKey
+      .replace(/[^a-z\d]+/gi, '-')
+      .replace(/^-/, '')
+      .slice(0, 60) || 'row'
+  }.${what}`;
+  const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+  return (
+    <p class="actions">
+      <Download name={name} bytes={bytes}>
+        Save the {what}
+      </Download>
+      <a class="button" href={`${routes.auditPage.path}#${name}=${text}`}>
+        Open the {what} in the audit page
+      </a>
+    </p>
+  );
+}
+
+function Statement({ address, rowKey, at }: RowProps) {
+  const made = useLoad('statement', (signal) =>
+    perform('tables.js', 'statement', { table: address, key: rowKey, at }, { signal }),
+  );
+  return (
+    <Loaded from={made} wait="Asking the validators to sign …">
+      {({ statement }) => <FileLinks what="statement" rowKey={rowKey} bytes={statement} />}
+    </Loaded>
+  );
+}
+
+export function RowPage({ address, rowKey, at }: RowProps) {
+  const row = useLoad('row', (signal) =>
+    perform('tables.js', 'row', { table: address, key: rowKey, at }, { signal }),
+  );
+  const [wantsStatement, setWantsStatement] = useState(false);
+  return (
+    <Page
+      title={oneLine(rowKey)}
+      kind={
+        <>
+          Row of <TableLink address={address} />
+        </>
+      }
+    >
+      <Loaded from={row} wait="Verifying …">
+        {({ value, version, proof, otherCount, staleWarning }) => (
+          <>
+            <Card title="Value" aside={<Verified />}>
+              {staleWarning && at === undefined && (
+                <p class="banner">{capitalized(staleWarning)}</p>
+              )}
+              {value === null ? (
+                <p>The table has no row with this key.</p>
+              ) : (
+                <dl>
+                  {Object.entries(isRecord(value) ? value : { value }).flatMap(([name, one]) => [
+                    <dt key={`${name}:`}>
+                      <bdi>{oneLine(name)}</bdi>
+                    </dt>,
+                    <dd key={name}>
+                      <Field name={oneLine(name)} value={one} />
+                    </dd>,
+                  ])}
+                </dl>
+              )}
+              <p class="hint">
+                In <a href={links.version(address, version)}>version {figure(version)}</a>.{' '}
+                {at !== undefined && <a href={links.row(address, rowKey)}>Show the latest value</a>}
+              </p>
+            </Card>
+            <div class="halves">
+              <Card title="Statement">
+                <p>
+                  A small file that the validators sign. It shows only this row, so you can give it
+                  to anyone.
+                </p>
+                <div aria-live="polite">
+                  {wantsStatement ? (
+                    <Statement address={address} rowKey={rowKey} at={version} />
+                  ) : (
+                    <button type="button" class="main" onClick={() => setWantsStatement(true)}>
+                      Get a statement
+                    </button>
+                  )}
+                </div>
+              </Card>
+              <Card title="Proof">
+                <p>
+                  A file that needs no new signatures.{' '}
+                  {otherCount > 0 && (
+                    <strong>
+                      It also contains {howMany(otherCount, 'other row')} in plain text.
+                    </strong>
+                  )}
+                </p>
+                <FileLinks what="proof" rowKey={rowKey} bytes={proof} />
+              </Card>
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

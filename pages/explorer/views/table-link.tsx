@@ -1,0 +1,20 @@
+/** What the pages of blocks, tables, versions and rows share about a table. */
+import { unhex } from '../../../protocol/bytes.ts';
+import { links } from '../links.ts';
+import { useLoad } from '../load.tsx';
+import { ask } from '../network.ts';
+import { oneLine } from '../parts.tsx';
+
+export const useTable = (address: string, isLive = false) =>
+  useLoad(address, () => ask.table(unhex(address)!), isLive);
+
+export function TableLink({ address }: { readonly address: string }) {
+  return (
+    <a href={links.table(address)}>
+      <bdi>{oneLine(useTable(address).data?.name ?? address.slice(0, 12))}</bdi>
+    </a>
+  );
+}
+
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

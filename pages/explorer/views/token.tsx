@@ -1,0 +1,39 @@
+/** Asks for the node's token, which is kept in this tab only. */
+import { useEffect, useRef } from 'preact/hooks';
+import { storageKeys } from '../network.ts';
+
+export function TokenForm({ wasRefused = false }: { readonly wasRefused?: boolean }) {
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => field.current!.focus(), []);
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    sessionStorage.setItem(storageKeys.token, field.current!.value.trim());
+    location.reload();
+  };
+  return (
+    <section class="narrow">
+      {wasRefused && (
+        <p class="failure" role="alert">
+          The node does not accept this token.
+        </p>
+      )}
+      <p>
+        The operator of the node can give you one. It stays in this tab, and is forgotten when you
+        close it.
+      </p>
+      <form class="inline" onSubmit={submit}>
+        <input
+          ref={field}
+          id="token"
+          type="password"
+          aria-label="Token"
+          autocomplete="off"
+          required
+        />
+        <button type="submit" class="main">
+          Use this token
+        </button>
+      </form>
+    </section>
+  );
+}

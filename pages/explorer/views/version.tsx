@@ -1,0 +1,270 @@
+/** The list of a table's versions, and the page of one: who sent what, and which rows changed. */
+import { useState } from 'preact/hooks';
+import { retentionText, type TransitionView } from '../../../node/api-schema/table-views.ts';
+import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
+import { endText, howMany, outcomeOfMessage } from '../../../node/client/tables/text.ts';
+import { capitalized } from '../../../node/verifier/text.ts';
+import { unhex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { Loaded, useLoad } from '../load.tsx';
+import { ask } from '../network.ts';
+import {
+  Account,
+  Card,
+  Facts,
+  Grid,
+  Id,
+  oneLine,
+  Page,
+  Pager,
+  Time,
+  Value,
+  Verified,
+} from '../parts.tsx';
+import { perform } from '../start-worker.ts';
+import { isRecord, TableLink, useTable } from './table-link.tsx';
+
+const shownCount = 50;
+
+/** The writer in the record of a group is no account. */
+const senderOf = ({ group, writer }: TransitionView) =>
+  group ? 'several orders' : <Account id={writer} />;
+
+function summaryOf(one: TransitionView): string {
+  if (one.failure !== null) return oneLine(endText(one));
+  return `${one.edit ? 'edit of ' : ''}${howMany(one.messages, one.edit ? 'row' : 'message')}${one.refused > 0 ? `, ${figure(one.refused)} refused` : ''}`;
+}
+
+export function VersionList({
+  address,
+  from,
+  limit,
+}: {
+  readonly address: string;
+  readonly from: string | undefined;
+  readonly limit?: number;
+}) {
+  const page = useLoad(
+    `${address} ${from}`,
+    () => ask.transitions(unhex(address)!, { cursor: from, limit: limit ?? 25 }),
+    from === undefined,
+  );
+  const all = `${links.table(address)}/versions`;
+  return (
+    <Loaded from={page}>
+      {({ data, next }) => (
+        <>
+          <Grid
+            label="versions"
+            columns={['Version', 'Time', 'Sent by', 'What happened']}
+            rows={data.map((one) => [
+              one.after ? (
+                <a href={links.version(address, one.after.version)}>{figure(one.after.version)}</a>
+              ) : (
+                'none'
+              ),
+              <Time ms={one.timeMs} />,
+              senderOf(one),
+              summaryOf(one),
+            ])}
+            empty="Nothing has been written yet."
+          />
+          {limit === undefined && (
+            <Pager
+              earlier={from !== undefined && ['Latest', all]}
+              later={
+                next !== null
+                  ? ['Older', `${all}/from/${next}`]
+                  : !!data.at(-1)?.number && [
+                      'Older, one at a time',
+                      links.version(address, data.at(-1)!.before.version),
+                    ]
+              }
+            />
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function VersionsPage({
+  address,
+  from,
+}: {
+  readonly address: string;
+  readonly from: string | undefined;
+}) {
+  const { retention, timeMs = 0 } = useTable(address).data ?? {};
+  return (
+    <Page
+      title="Versions"
+      kind={
+        <>
+          Table <TableLink address={address} />
+        </>
+      }
+    >
+      <Card title={from ? 'Earlier versions' : 'Latest versions'}>
+        <VersionList address={address} from={from} />
+        {retention && <p class="hint">{capitalized(retentionText(retention, timeMs))}.</p>}
+      </Card>
+    </Page>
+  );
+}
+
+export function VersionPage({
+  address,
+  version,
+}: {
+  readonly address: string;
+  readonly version: number;
+}) {
+  const details = useLoad(`${address} ${version}`, (signal) =>
+    perform('tables.js', 'version', { table: address, version }, { signal }),
+  );
+  const latest = useTable(address, true).data?.version ?? 0;
+  const previous = version - 1;
+  return (
+    <Page
+      title={`Version ${figure(version)}`}
+      kind={
+        <>
+          Table <TableLink address={address} />
+        </>
+      }
+    >
+      <Loaded from={details} wait="Running this version again, to verify it …">
+        {(data) => <Details address={address} details={data} />}
+      </Loaded>
+      <Pager
+        earlier={previous > 0 && ['Previous version', links.version(address, previous)]}
+        later={version < latest && ['Next version', links.version(address, version + 1)]}
+      />
+    </Page>
+  );
+}
+
+/** A value with one field on each line. Fields that are the same in `other` are left out. */
+function fields(text: string | null, other: string | null = null) {
+  if (text === null) return <span class="hint">no row</span>;
+  const [value, compared] = [text, other ?? 'null'].map(parseJson);
+  if (!isRecord(value))
+    return (
+      <div class="fields">
+        <Value value={value} />
+      </div>
+    );
+  const same = new Map(Object.entries(isRecord(compared) ? compared : {}));
+  const differing = Object.entries(value).filter(
+    ([name, one]) => JSON.stringify(one) !== JSON.stringify(same.get(name)),
+  );
+  return (
+    <div class="fields">
+      {differing.map(([name, one]) => (
+        <div key={name}>
+          <bdi class="hint">{oneLine(name)}</bdi> <Value value={one} />
+        </div>
+      ))}
+    </div>
+  );
+}
+
+function Details({
+  address,
+  details: { version, transition, messages, changes, omitted },
+}: {
+  readonly address: string;
+  readonly details: VersionDetails;
+}) {
+  const [limit, setLimit] = useState(shownCount);
+  if (transition === null)
+    return (
+      <Card title="Summary" aside={<Verified />}>
+        <p>{version ? 'The table was deleted.' : 'The table was created, without rows.'}</p>
+      </Card>
+    );
+  const row = (key: string) => (
+    <a href={links.row(address, key, version)}>
+      <bdi>{oneLine(key)}</bdi>
+    </a>
+  );
+  const more = (all: readonly unknown[]) =>
+    all.length > limit && (
+      <p class="pager">
+        <span class="hint">
+          {figure(limit)} of {figure(all.length)}
+        </span>
+        <button type="button" onClick={() => setLimit(4 * limit)}>
+          Show more
+        </button>
+      </p>
+    );
+  const { timeMs, endedHeight, program, after } = transition;
+  return (
+    <>
+      <Card title="Summary" aside={<Verified />}>
+        <Facts
+          of={{
+            Time: <Time ms={timeMs} />,
+            'Sent by': senderOf(transition),
+            'What happened': `${summaryOf(transition)}${transition.round > 1 ? ', counting those that rows sent to each other' : ''}`,
+            Program: program && <Id id={program} />,
+            'Rows afterward': figure(after!.rows),
+            'Final in block': <a href={links.block(endedHeight)}>{figure(endedHeight)}</a>,
+          }}
+        />
+        {omitted !== null && (
+          <p class="banner">
+            Its messages and changes are not shown: {oneLine(omitted)}. A mirror of the table has
+            them.
+          </p>
+        )}
+      </Card>
+      {messages.length > 0 && (
+        <Card title="Messages" aside={<Verified />}>
+          <Grid
+            label="messages"
+            isTall
+            columns={['Sent by', 'To row', 'Message', 'Outcome']}
+            rows={messages
+              .slice(0, limit)
+              .map((one) => [
+                <Account id={one.writer} />,
+                one.key === null ? 'every row' : row(one.key),
+                fields(one.message),
+                <span
+                  class={`badge ${(one.failure ?? one.refusal) === null ? 'settled' : 'failed'}`}
+                >
+                  {oneLine(outcomeOfMessage(one))}
+                </span>,
+              ])}
+            empty=""
+          />
+          {more(messages)}
+        </Card>
+      )}
+      {omitted === null && (
+        <Card title="Changed rows" aside={<Verified />}>
+          <Grid
+            label="changed rows"
+            isTall
+            columns={['Key', 'Before', 'After']}
+            rows={changes
+              .slice(0, limit)
+              .map(({ key, before, after }) => [
+                row(key),
+                fields(before, after),
+                fields(after, before),
+              ])}
+            empty="No row changed."
+          />
+          {more(changes)}
+          <p class="hint">Unchanged fields are left out.</p>
+        </Card>
+      )}
+    </>
+  );
+}

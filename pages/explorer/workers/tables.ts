@@ -1,0 +1,85 @@
+/** The worker that reads tables. Everything that it returns is verified. */
+import '../zod-setup.ts';
+
+import { cidView } from '../../../node/api-schema/table-views.ts';
+import { versionDetails } from '../../../node/client/feed/one-version.ts';
+import { openVersion, provedRow } from '../../../node/client/tables/read.ts';
+import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { clientOf, type NodeAccess } from '../access.ts';
+import { serveTasks } from './serve.ts';
+
+type RowName = { readonly table: string; readonly key: string; readonly at: number | undefined };
+
+const sessionOf = (access: NodeAccess) =>
+  openSession({ node: clientOf(access), trust: access.trust ?? undefined });
+
+const tasks = {
+  /** The latest head, and some rows in the order of their pages. */
+  table: async (
+    {
+      table,
+      from,
+      count,
+    }: { readonly table: string; readonly from: number; readonly count: number },
+    access: NodeAccess,
+  ) => {
+    const session = await sessionOf(access);
+    const { head, blockTimeMs, staleWarning } = await provedRow(session, unhex(table)!, '-');
+    const { pages, page } = await openVersion(session, unhex(table)!, head);
+    const rows: (readonly [key: string, value: unknown])[] = [];
+    for (
+      let index = 0, skipped = from;
+      index < pages.length && rows.length < count;
+      skipped -= pages[index++]!.rows
+    ) {
+      if (skipped >= pages[index]!.rows) continue;
+      const lines = linesOfBytes(await page(index))
+        .slice(Math.max(0, skipped))
+        .slice(0, count - rows.length);
+      rows.push(...lines.map((line) => parseJson(line) as [string, unknown]));
+    }
+    const { name, version, control, lossExponent } = head;
+    return {
+      name,
+      version,
+      lossExponent,
+      rowCount: head.rows,
+      bytes: head.bytes,
+      owners: (control?.owners ?? [head.owner]).map(hex),
+      control,
+      writers: head.writers?.map(hex) ?? null,
+      program: head.program && cidView(head.program),
+      blockTimeMs,
+      staleWarning,
+      rows,
+    };
+  },
+  row: async ({ table, key, at }: RowName, access: NodeAccess) => {
+    const tables = tableAccountOf(await sessionOf(access));
+    const read = await (at === undefined
+      ? tables.get(table, key)
+      : tables.getMany(table, [key], { at }));
+    const value = 'rows' in read ? read.rows[0]!.value : read.value;
+    const { version, proof, staleWarning } = read;
+    return {
+      value,
+      version,
+      proof,
+      staleWarning,
+      otherCount: otherRowCount(proof, Number(value !== null)),
+    };
+  },
+  statement: async ({ table, key, at }: RowName, access: NodeAccess) =>
+    tableAccountOf(await sessionOf(access)).statement(table, key, { at }),
+  version: async (
+    { table, version }: { readonly table: string; readonly version: number },
+    access: NodeAccess,
+  ) => versionDetails(await sessionOf(access), unhex(table)!, version),
+};
+
+export type TableTasks = typeof tasks;
+serveTasks(tasks);
