@@ -80,7 +80,9 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     await found('--closed --epoch 15s');
     await Promise.all(founders.map((name) => start(name)));
     await advances(...founders);
-    writeFileSync(path('mirror.token'), (await cli('a', 'node token mirror --scope read')).out);
+    writeFileSync(path('mirror.token'), (await cli('a', 'node token mirror --scope read')).out, {
+      mode: 0o600,
+    });
   });
   afterAll(async () => {
     for (const { child } of running) child.kill('SIGKILL');

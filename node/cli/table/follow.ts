@@ -102,7 +102,7 @@ export const tableMirror = defineCommand({
       const { runMirror } = await import('../../extras/mirror/mirror.ts');
       const { since, once, skipGaps } = values;
       const retryPolicy = { ...session.retryPolicy, ...(!once && { awayMs: Infinity }) };
-      let shown = { atMs: -Infinity, version: NaN };
+      let shown = { atMs: -Infinity, version: NaN, hasLag: false };
       const end = await runMirror({ ...session, retryPolicy }, tables.address(table), {
         open: databaseOpener(values.database, 'write', context),
         since,
@@ -112,13 +112,13 @@ export const tableMirror = defineCommand({
         onProgress: (progress) => {
           const { version, timeMs } = progress;
           const pauseMs =
-            version !== shown.version
+            version !== shown.version || (timeMs !== null && !shown.hasLag)
               ? progressMs
               : Date.now() - (timeMs ?? Infinity) > staleMs
                 ? staleMs
                 : Infinity;
           if (performance.now() - shown.atMs < pauseMs) return;
-          shown = { atMs: performance.now(), version };
+          shown = { atMs: performance.now(), version, hasLag: timeMs !== null };
           output.note(progressText(progress));
         },
       });

@@ -30,6 +30,7 @@ import { type MirrorEntry, openEntry, storedText } from './schema.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
+const behindPauseMs = 1_000;
 const reconnectMs = { first: 250, most: 15_000 };
 /** The number of changes or messages that are held in memory as rows of the database. */
 const chunkCount = 4_096;
@@ -96,6 +97,17 @@ async function follow(
   const { head } = await source.head();
   const entry = await openEntry(database, table, head);
   const { prefix } = entry;
+  // A node that is behind the mirror cannot confirm the mirror's version yet.
+  for (
+    let latest = head.version;
+    latest < entry.version;
+    latest = (await source.head()).head.version
+  ) {
+    const stalled = { prefix, version: entry.version, latest, timeMs: null };
+    options.onProgress?.(stalled);
+    if (once) return stalled;
+    await wait(behindPauseMs, session.signal);
+  }
   const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix, source));
   let progress: MirrorProgress = {
     prefix,
