@@ -210,7 +210,11 @@ test('a false refusal is never reported as certain', async () => {
     throw new ApiError(detail, 'too few tokens');
   };
   const messages = [pay('moved')];
-  await (await replacing({ submitTransaction })).apply('bank', { messages });
+  const late: Client['submitTransaction'] = (signed) =>
+    submitTransaction(signed).finally(() =>
+      until('it has run', async () => (await cents('moved')) === 1),
+    );
+  await (await replacing({ submitTransaction: late })).apply('bank', { messages });
   const lying = await openTables({ node: { ...hiding(), submitTransaction } });
   await expect(lying.apply('bank', { messages })).rejects.toMatchObject({
     code: 'TRANSACTION_TOKENS',

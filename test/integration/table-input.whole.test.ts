@@ -2,6 +2,7 @@
 // re-executed.
 // Method: run the commands against `dev` under rules 4. Repeat each comparison with another version, a
 // changed file or a changed record. The last test runs without the network.
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,7 +13,6 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { createClient } from '../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import { createExecutor } from '../../node/sandbox/executor/pool.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
@@ -20,6 +20,7 @@ import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { newPlace, type Started, startAnwansi } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { releasedBank } from '../support/tables/released-bank.ts';
 import { until } from '../support/until.ts';
 
 const place = newPlace();
@@ -50,7 +51,7 @@ async function stop(): Promise<void> {
 
 beforeAll(async () => {
   dev = startAnwansi('dev --rules 4 --nodes 4 --api-port 0 --json'.split(' '), { place });
-  const bank = await loadProgram('bank', path);
+  const program = await releasedBank();
   await until('it starts', () => dev.out().includes('"ready"'));
   api = JSON.parse(dev.out()).api;
   tables = await openTables({ node: createClient({ url: api }) });
@@ -64,7 +65,7 @@ beforeAll(async () => {
     { key: '007', value: {} },
   ];
   await Promise.all([
-    tables.create('bank', { program: bank.bytes, rows }),
+    tables.create('bank', { program, rows }),
     tables.create('odd', { rows: odd }),
     tables.create('empty'),
   ]);

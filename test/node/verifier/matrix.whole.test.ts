@@ -9,7 +9,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type VerifyOptions, type VerifyReport, verify } from '../../../node/client/index.ts';
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
 import { readSavedVersions, saveVersions } from '../../../node/verifier/tables/input.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
@@ -41,6 +40,7 @@ import { unpackRelease } from '../../fixtures/released-3/unpack.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { devWorld } from '../../support/ledger/world.ts';
 import { plannedQuery, runPlanned, stagedReceipt } from '../../support/receipt/staged-scene.ts';
+import { releasedBank } from '../../support/tables/released-bank.ts';
 
 const { directory, remove } = newPlace();
 afterAll(remove);
@@ -113,7 +113,7 @@ const alone = (name: string): Pick<Row, 'honest' | 'former'> => ({
   honest: [read(name)],
   former: [read(name)],
 });
-const { bytes: bankProgram } = await loadProgram('bank', (path) => path);
+const bankProgram = await releasedBank();
 const otherProgram = { program: example('primes') };
 const rows = [copy('bank.jsonl'), copy('frozen.jsonl')];
 const withSideFile = (name: string, ...versions: ReturnType<typeof versionsIn>): Request => [

@@ -26,8 +26,8 @@ import { type Draw, type WireType, wireType } from './wire-cases.ts';
 const tokens = 2n ** 64n - 1n;
 const cid = (d: Draw) => rawCid(d.digest());
 const count = (d: Draw) => d.int(2 ** 48);
-const name = (d: Draw) => `t${d.text(8)}`;
-const page = (d: Draw) => ({
+export const name = (d: Draw) => `t${d.text(8)}`;
+export const page = (d: Draw) => ({
   prefix: d.many(12, () => d.below(2)).join(''),
   cid: cid(d),
   rows: d.int(1_024),

@@ -328,7 +328,7 @@ const receipt = (d: Draw): Receipt => ({
   program: d.bytes(d.below(60)),
 });
 
-const stateProof = (d: Draw): StateProof => ({
+export const stateProof = (d: Draw): StateProof => ({
   ...{ magic: 'anwansi-state-proof', version: d.int(2 ** 32), genesis: d.bytes(d.below(90)) },
   ...{ key: d.bytes(d.below(65)), path: d.digest() },
   value: d.maybe(() => d.bytes(d.below(70))),

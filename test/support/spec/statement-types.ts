@@ -1,0 +1,75 @@
+/** Seeded values of the wire types for proofs of several rows, and for statements. */
+import { tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
+import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
+import {
+  type StatementClaim,
+  statementFileCodec,
+  statementMagic,
+  statementRequestCodec,
+} from '../../../protocol/receipt/table/statement.ts';
+import { name, page } from './table-cases.ts';
+import { type Draw, stateProof, wireType } from './wire-cases.ts';
+
+const pageProof = (d: Draw) => ({
+  page: page(d),
+  index: d.int(2 ** 18 - 1),
+  path: d.many(3, () => d.digest()),
+  lines: d.bytes(d.below(40)),
+});
+
+const claim = (d: Draw): StatementClaim => ({
+  seatSet: d.digest(),
+  owner: d.digest(),
+  name: `t${d.int(999)}`,
+  lossExponent: d.int(15, 1),
+  adversary: '1/5',
+  program: null,
+  isEdit: d.flag(),
+  control: d.maybe(() => ({
+    ownerCount: d.int(8, 1),
+    threshold: d.maybe(() => d.int(8, 1)),
+    since: d.int(2 ** 32),
+  })),
+  version: d.int(2 ** 32),
+  fromMs: d.int(2 ** 42),
+  untilMs: d.int(2 ** 42),
+  count: d.int(100, 1),
+  root: d.digest(),
+});
+
+export const statementTypes = [
+  wireType(rowsProofCodec, (d) => ({
+    magic: tableProofMagic,
+    version: 3,
+    state: d.bytes(8),
+    later: d.maybe(() => d.bytes(8)),
+    tableVersion: d.int(2 ** 32),
+    pageCount: d.int(2 ** 18, 1),
+    keys: d.many(3, () => name(d), 1),
+    pages: d.many(2, () => pageProof(d), 1),
+  })),
+  wireType(statementFileCodec, (d) => {
+    const { version, genesis, final, votes } = stateProof(d);
+    return {
+      magic: statementMagic,
+      version: 1,
+      seats: { version, genesis, final, votes },
+      claim: claim(d),
+      signatures: votes,
+      leaf: d.bytes(d.below(40)),
+      index: d.int(99),
+      path: d.many(3, () => d.digest()),
+    };
+  }),
+  wireType(statementRequestCodec, (d) => {
+    const { key, mapProof } = stateProof(d);
+    return {
+      claim: claim(d),
+      seed: d.digest(),
+      entries: [{ height: d.int(2 ** 32), key: key.subarray(0, 64), value: d.bytes(8), mapProof }],
+      pageCount: d.int(2 ** 18, 1),
+      page: pageProof(d),
+      key: d.maybe(() => name(d)),
+    };
+  }),
+];
