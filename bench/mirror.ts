@@ -84,7 +84,7 @@ async function startMirror(
       const isDone = async () =>
         (await select('select version as n from anwansi_mirrors')) === version;
       const { ms } = await take(() => until('the mirror has caught up', isDone, waitMsMax));
-      await says('complete up to').then(() => child.kill('SIGSTOP'));
+      await says('version ').then(() => child.kill('SIGSTOP'));
       const changed = await select(
         `select sum(length(key) + length(value) + 6) as n from ${changes} where version > ${since}`,
       );
@@ -223,7 +223,7 @@ export function* bankRows(count: number): Generator<TableRow> {
 }
 
 async function memoryRows(effort: Effort, cleanup: Cleanup, place: Place): Promise<readonly Row[]> {
-  const { urls, stop } = await startValidators(packageRoot, undefined, 1);
+  const { urls, stop } = await startValidators(packageRoot);
   cleanup.push(stop);
   const tables = await openTables({ node: createClient({ url: urls[0]! }) });
   const rows: Row[] = [];
