@@ -180,6 +180,8 @@ export const codeTable: Readonly<Record<string, CodeRow>> = {
   CLIENT_OTHER_NETWORK: ["The node's genesis does not match the network id that it reports.", 'The node has a bug or is malicious.', 'Try another node, and compare the network with that of your trust file.', 'refuted'],
   CLIENT_OTHER_PROTOCOL: ['The node uses another version of the protocol.', 'Client and node come from different releases.', 'Use a client of the same release as the node.', 'usage'],
   CLIENT_PROOF_OTHER: ['The node returned a proof for something else.', 'The node has a bug or is malicious.', 'Nothing was stored. Try another node.', 'refuted'],
+  CLIENT_PROXY_BUSY: ['A proxy in front of the node did not get a response from it.', 'The node is down or restarting, or the proxy limits the rate of requests.', 'Try again later, or check the node and the log of the proxy.', 'network'],
+  CLIENT_PROXY_REFUSED: ['A proxy in front of the node refused or redirected the request.', 'It limits the size of uploads, wants a login of its own, or the address has changed.', 'Correct --api, or the proxy: packaging/nginx.conf has settings that work.', 'usage'],
   CLIENT_RECEIPT_OTHER: ['The node returned the receipt of another job.', 'The node has a bug or is malicious.', 'Nothing was stored. Try another node.', 'refuted'],
   CLIENT_TIMEOUT: ['A node did not respond in time.', 'It is overloaded or hangs, or the connection is slow.', 'Try again; `anwansi node doctor` shows what is wrong with it.', 'network'],
   CLIENT_UNREACHABLE: ['No node responds at this address.', 'It is not running, listens elsewhere, or the connection is down.', 'Start it, or give its address with --api URL. `anwansi run PROGRAM --api embedded` needs no node.', 'network'],

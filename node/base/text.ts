@@ -10,6 +10,13 @@ export function cutText(text: string, lengthMax: number): string {
   return `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
 }
 
+/** Hides the user and the password of each URL in a text. */
+export function withoutPasswords(text: string): string {
+  return text.replace(/:\/\/[^\s/]+/g, (authority) =>
+    authority.includes('@') ? `://***${authority.slice(authority.lastIndexOf('@'))}` : authority,
+  );
+}
+
 /** A duration in its nearest unit: `90 s`, `5 min`, `3 h`. */
 export function spanText(ms: number): string {
   const seconds = Math.round(ms / 1_000);

@@ -45,6 +45,9 @@ function buildText(folder: string): string {
 
 type UrlAndReason = { url: string; reason: string };
 
+const proxyText = ({ url, status, reason }: UrlAndReason & { status: number }): string =>
+  `a proxy at ${url} responded with status ${status}: ${reason}`;
+
 /** The ways in which a request to a node can fail without a refusal. */
 const requestMessages = {
   CLIENT_URL: ({ url, reason }: UrlAndReason) => `${url} is not a valid node URL: ${reason}`,
@@ -55,6 +58,8 @@ const requestMessages = {
     `the connection to the node at ${url} was interrupted: ${reason}`,
   CLIENT_NOT_ANWANSI: ({ url, reason }: UrlAndReason) =>
     `${url} responds, but not as the API of a node: ${reason}`,
+  CLIENT_PROXY_BUSY: proxyText,
+  CLIENT_PROXY_REFUSED: proxyText,
   CLIENT_OTHER_PROTOCOL: ({ url, protocol }: { url: string; protocol: string }) =>
     `the node at ${url} uses protocol ${protocol}, this client ${protocolName}`,
   CLIENT_OTHER_NETWORK: ({ said, found }: { said: string; found: string }) =>

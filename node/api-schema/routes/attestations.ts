@@ -21,7 +21,7 @@ import { publicKeyBytes, seatCountMax } from '../../../protocol/params.ts';
 import { cborType } from '../schemas.ts';
 import { cborContent, type RouteDeclarations } from './declaration.ts';
 
-/** How long a node collects signatures for one request, in milliseconds. */
+/** How long a node before 0.5 collects signatures for one request, in milliseconds. */
 export const collectMsMax = 240_000;
 export const refusalLengthMax = 1_000;
 const responseBytesMax = 64 * 1024 * 1024;

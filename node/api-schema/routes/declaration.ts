@@ -102,6 +102,10 @@ export const cursorText = z
 
 /** How long a request is held, in milliseconds: half the clients' timeout. */
 export const heldMsMax = 15_000;
+/** A node responds within this time, because proxies end silent requests. Clients then ask again. */
+export const silentMsMax = 25_000;
+/** How long one request waits for work that later requests can continue. */
+export const workMsMax = silentMsMax - 1_000;
 
 /** The header with which a client says that it handles retries itself. */
 export const preferHeader = z.object({

@@ -66,7 +66,7 @@ export const nodeDeclarations = {
   liveness: {
     method: 'get',
     path: '/livez',
-    summary: 'Liveness probe',
+    summary: 'Liveness probe; it needs no token',
     answers: {
       200: { description: 'The process is running.', content: { 'text/plain': z.string() } },
     },
@@ -75,7 +75,8 @@ export const nodeDeclarations = {
   readiness: {
     method: 'get',
     path: '/readyz',
-    summary: 'Readiness probe; the HTTP status gives the answer',
+    summary:
+      'Readiness probe; the HTTP status gives the answer, and only the findings need the token',
     answers: {
       200: { description: 'Ready.', content: healthContent },
       503: { description: 'Syncing or unready.', content: healthContent },

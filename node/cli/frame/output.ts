@@ -1,6 +1,6 @@
 /** The output of a command: its result on standard output, everything else on standard error. */
 import { styleText } from 'node:util';
-import { spanText, withoutControls } from '../../base/text.ts';
+import { spanText, withoutControls, withoutPasswords } from '../../base/text.ts';
 import type { Blame } from '../../program/machine-error.ts';
 import { asCalled } from './command-name.ts';
 
@@ -101,7 +101,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
     colored ? styleText(name, text, { validateStream: false }) : text;
   const line = (text: string): void => {
     display?.clear();
-    stderr.write(`${asCalled(named(text), calledAs)}\n`);
+    stderr.write(`${asCalled(named(withoutPasswords(text)), calledAs)}\n`);
   };
   const print = (text: string): void => {
     stdout.write(`${stdout.isTTY === true ? escapeControls(text) : text}\n`);
@@ -131,7 +131,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
       if (!quiet) line(harmless(text));
     },
     warn: (text) => {
-      warnings.push(text);
+      warnings.push(withoutPasswords(text));
       line(`${style('yellow', 'warning')} ${harmless(text)}`);
     },
     detail: (text) => {
@@ -154,7 +154,16 @@ export function openOutput(options: OutputOptions): OutputFrame {
         if (error.hint !== '') line(harmless(error.hint));
       }
       if (json) {
-        const errors = error === null ? [] : [error];
+        const errors =
+          error === null
+            ? []
+            : [
+                {
+                  ...error,
+                  message: withoutPasswords(error.message),
+                  hint: withoutPasswords(error.hint),
+                },
+              ];
         const document = { schema_version: documentVersion, success, data, warnings, errors };
         const replacer = (key: string, value: unknown): unknown =>
           typeof value === 'string' ? named(value) : exactly(key, value);

@@ -59,5 +59,5 @@ export function isTransient(error: unknown): boolean {
   if (error instanceof ApiError)
     return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
   const code = error instanceof ClientError ? error.code : null;
-  return code === 'CLIENT_UNREACHABLE' || code === 'CLIENT_BROKEN_OFF';
+  return ['CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF', 'CLIENT_PROXY_BUSY'].includes(code ?? '');
 }

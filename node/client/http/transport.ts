@@ -16,6 +16,7 @@ import {
 import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import { ApiError, isTransient } from './error.ts';
+import { proxyError } from './proxy-error.ts';
 
 /** The runtime's `fetch`. Tests and web pages may supply their own. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -98,6 +99,8 @@ const problemBytesMax = 64 * 1024;
 const pauseMsDefault = 100;
 const pauseFactorMax = 80;
 const busyTriesMax = 56;
+/** About a minute, which covers a restart. Operations that wait for the network try for longer. */
+const proxyTriesMax = 16;
 /** How often the response timeout is extended because the node is answering other requests. */
 const extensionCountMax = 3;
 
@@ -145,7 +148,9 @@ type Shared = {
 /** The base URL without a trailing slash. @throws ClientError CLIENT_URL */
 function baseOf(url: string): string {
   const refuse = (reason: string): never => {
-    throw new ClientError({ code: 'CLIENT_URL', url: plainText(url, 200), reason });
+    // A URL that is not valid can have its password anywhere before the last @.
+    const shown = url.replace(/^(\w+:\/\/)?.*@/s, '$1***@');
+    throw new ClientError({ code: 'CLIENT_URL', url: plainText(shown, 200), reason });
   };
   if (!URL.canParse(url)) refuse('it is not a URL');
   const parsed = new URL(url);
@@ -159,6 +164,8 @@ function baseOf(url: string): string {
 
 /** The retry limit: `defaultTries`, or many more if the node has no free slot or is still fetching. */
 export function triesAfter(error: unknown, defaultTries: number): number {
+  if (error instanceof ClientError && error.detail.code === 'CLIENT_PROXY_BUSY')
+    return Math.max(defaultTries, error.detail.status === 429 ? busyTriesMax : proxyTriesMax);
   const isBusy = error instanceof ApiError && ['API_BUSY', 'API_TOO_SLOW'].includes(error.code);
   return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
 }
@@ -233,7 +240,7 @@ function requestInit(shared: Shared, request: Request, signal: AbortSignal): Req
     method,
     signal,
     // A node never redirects, and following a redirect could leak the token.
-    redirect: 'error',
+    redirect: 'manual',
     credentials: 'omit',
     cache: 'no-store',
     headers: {
@@ -313,6 +320,7 @@ async function readAll(answer: Answer, base: string, bytesMax: number): Promise<
 async function refusal(answer: Answer, url: string): Promise<Error> {
   const { status } = answer;
   const unexplained = (reason: string): ClientError =>
+    proxyError(url, status, answer.header('location')) ??
     new ClientError({
       code: status >= 500 ? 'CLIENT_ANSWER_MALFORMED' : 'CLIENT_NOT_ANWANSI',
       url,

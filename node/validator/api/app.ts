@@ -43,6 +43,7 @@ import { tableRoutes } from './tables.ts';
 const urlLengthMax = 2_048;
 
 const revocationCheckMs = 500;
+const probePaths: readonly string[] = [declared.liveness.path, declared.readiness.path];
 
 /** Default response headers: the content is data, and for this origin only. */
 const safeHeaders = {
@@ -93,6 +94,19 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
       (route) => route.isPublic && route.path === pathname && isFor(route, request),
     );
   });
+  // Load balancers and container runtimes have no token, and name the node by any address.
+  const admitOrProbe = (
+    request: Request,
+  ): { scope: ApiEnv['Variables']['scope']; isRevoked?: () => boolean } => {
+    try {
+      return admit(request);
+    } catch (error) {
+      const isAnonymous = options.token !== null && !request.headers.has('authorization');
+      if (isAnonymous && probePaths.includes(new URL(request.url).pathname))
+        return { scope: 'probe' };
+      throw error;
+    }
+  };
   app.use(async (context, next) => {
     const startedAt = performance.now();
     context.set('route', 'other');
@@ -101,7 +115,7 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
     finish(context, performance.now() - startedAt, log);
   });
   app.use(async (context, next) => {
-    const { scope, isRevoked } = admit(context.req.raw);
+    const { scope, isRevoked } = admitOrProbe(context.req.raw);
     context.set('scope', scope);
     if (isRevoked !== undefined) endWhenRevoked(context, isRevoked);
     if (context.req.url.length > urlLengthMax) {

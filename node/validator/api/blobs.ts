@@ -19,7 +19,7 @@ import {
   smallBlobBytesMax,
 } from '../../../protocol/params.ts';
 import { blobSetCountMax, splitBlobs } from '../../api-schema/blob-set.ts';
-import { urlOf } from '../../api-schema/routes/declaration.ts';
+import { urlOf, workMsMax } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { type BlobView, bytesType, cborType } from '../../api-schema/schemas.ts';
 import { olderClient } from '../storage/blob-uses.ts';
@@ -37,7 +37,6 @@ const listCountMax = 2;
 /** Limits for fetching blobs from peers on behalf of clients: concurrency, a stall, and one request. */
 const fetchCountMax = 4;
 const stalledMsMax = 20_000;
-const requestMs = 25_000;
 
 /** The routes of blobs. */
 export function blobRoutes(parts: ApiParts): readonly Route[] {
@@ -151,7 +150,7 @@ async function fetchFromPeers(
 function downloadRoute(parts: ApiParts): Route {
   const { blobs } = parts.node;
   const fetches = places(fetchCountMax, 'blob fetches');
-  const resume = resumableWork<void>('fetching the blob', requestMs);
+  const resume = resumableWork<void>('fetching the blob', workMsMax);
   const revealed = revealedValues(parts.node);
   /** The size of a blob, after fetching it from peers if necessary. */
   const fetchedSize = async (

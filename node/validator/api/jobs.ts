@@ -16,7 +16,7 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
 import { type LastEvent, openStreams, readEventId, type StreamLimits } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
-import { makingMsMax, openResults } from './results.ts';
+import { openResults } from './results.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 import { storeRoutes } from './stores.ts';
 
@@ -48,18 +48,13 @@ export function jobRoutes(
     route(routes.jobEvents, ({ params, request }) =>
       streams.open(unhex(params.id)!, lastEvent(request), request.signal),
     ),
-    route(
-      routes.jobResult,
-      async ({ params }) =>
-        bytesResponse(await results.result(unhex(params.id)!), bytesType, {
-          'cache-control': 'private, max-age=31536000, immutable',
-        }),
-      { deadlineMs: 2 * makingMsMax },
+    route(routes.jobResult, async ({ params }) =>
+      bytesResponse(await results.result(unhex(params.id)!), bytesType, {
+        'cache-control': 'private, max-age=31536000, immutable',
+      }),
     ),
-    route(
-      routes.jobReceipt,
-      async ({ params }) => bytesResponse(await results.receipt(unhex(params.id)!), cborType),
-      { deadlineMs: 2 * makingMsMax },
+    route(routes.jobReceipt, async ({ params }) =>
+      bytesResponse(await results.receipt(unhex(params.id)!), cborType),
     ),
   ];
 }

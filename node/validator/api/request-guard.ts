@@ -10,8 +10,11 @@ import { scopeOfToken, type TokenScope } from './named-tokens.ts';
 const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
 export type GuardOptions = {
-  /** The token that every request needs; null if none is needed, which only loopback allows. */
-  readonly token: string | null;
+  /**
+   * The token that every request needs; null if none is needed, which only loopback allows. A function
+   * returns the current token, or null if only named ones are valid.
+   */
+  readonly token: string | (() => string | null) | null;
   /** The folder of the named tokens, which are accepted wherever `token` is required. */
   readonly tokenFolder?: string;
   /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */
@@ -22,7 +25,7 @@ export type GuardOptions = {
   readonly openToLocal?: boolean;
 };
 
-/** What a request may do. Only a named token can be revoked. */
+/** What a request may do. */
 export type RequestAccess = { readonly scope: TokenScope; readonly isRevoked?: () => boolean };
 
 const fullAccess: RequestAccess = { scope: 'submit' };
@@ -49,9 +52,13 @@ export function guard(
   isPublic: (request: Request) => boolean,
 ): (request: Request) => RequestAccess {
   const allowed = new Set(allowedHosts.map((host) => host.toLowerCase()));
-  const secret = token === null ? null : digest(token);
-  const known = (host: string): boolean =>
-    loopbackHost.test(host) || allowed.has(host) || allowed.has(host.replace(/:\d{1,5}$/, ''));
+  const isMain = (given: string): boolean => {
+    const secret = typeof token === 'function' ? token() : token;
+    return secret !== null && timingSafeEqual(digest(given), digest(secret));
+  };
+  const isAllowed = (host: string): boolean =>
+    allowed.has(host) || allowed.has(host.replace(/:\d{1,5}$/, ''));
+  const known = (host: string): boolean => loopbackHost.test(host) || isAllowed(host);
   return (request) => {
     const { url, headers } = request;
     const { host: asked } = new URL(url);
@@ -59,26 +66,30 @@ export function guard(
     // The request line may contain another host; both must be known.
     if (!known(host) || !known(asked)) throw new ApiServerError({ code: 'API_HOST_REFUSED', host });
     if (isPublic(request)) return fullAccess;
-    refuseForeignPages(headers, host);
+    // A proxy may replace the public name in Host by the node's address.
+    refuseForeignPages(headers, (one) => one === host || (token !== null && isAllowed(one)));
     const isForwarded = proxyHeaders.some((name) => headers.has(name));
-    if (!isForwarded && (secret === null || openToLocal)) return fullAccess;
-    if (secret === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
+    if (!isForwarded && (token === null || openToLocal)) return fullAccess;
+    if (token === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     // A wrong token is rejected even for reads, so that its owner finds out that it is wrong.
     if (openToRead && isRead && !headers.has('authorization')) return fullAccess;
     const given = /^Bearer ([!-~]{1,512})$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
-    if (timingSafeEqual(digest(given), secret)) return fullAccess;
     const scopeNow = (): TokenScope | null =>
-      tokenFolder === undefined ? null : scopeOfToken(tokenFolder, given);
+      isMain(given)
+        ? 'submit'
+        : tokenFolder === undefined
+          ? null
+          : scopeOfToken(tokenFolder, given);
     const scope = scopeNow();
     if (scope === null) throw new ApiServerError({ code: 'API_UNAUTHORIZED' });
     return { scope, isRevoked: () => scopeNow() !== scope };
   };
 }
 
-function refuseForeignPages(headers: Headers, host: string): void {
+function refuseForeignPages(headers: Headers, isOwn: (host: string) => boolean): void {
   const origin = headers.get('origin');
-  if (origin !== null && origin !== `http://${host}` && origin !== `https://${host}`)
+  if (origin !== null && !isOwn(/^https?:\/\/(.+)$/.exec(origin)?.[1] ?? ''))
     throw new ApiServerError({ code: 'API_ORIGIN_REFUSED', origin });
   // For images and links, browsers send Sec-Fetch-Site but no Origin.
   const site = headers.get('sec-fetch-site');

@@ -16,7 +16,6 @@ import { nativeSuite } from '../../base/crypto.ts';
 import { settleReceipt } from '../../program/audit-result.ts';
 import { folderFiles } from '../../program/files.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
-import { inTime } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError, RulingError } from './error.ts';
 import { hasEnded } from './events.ts';
@@ -24,10 +23,12 @@ import { jobView, unknownJob } from './job-view.ts';
 
 /** Maximum number of receipts and results in progress, and the timeout of each in milliseconds. */
 const makingCountMax = 2;
-export const makingMsMax = 110_000;
+const makingMsMax = 110_000;
 /** Limits of the cache: number of entries, and total bytes. */
 const rememberedCountMax = 8;
 const rememberedBytesMax = 64 * 1024 * 1024;
+/** A larger result is kept this long, in case it is ready between two requests of its client. */
+const largeKeptMs = 30_000;
 
 /** The weakest policy: clients check the receipt against their own. */
 const anyPolicy: Policy = { tiers: ['exact', 'none'], loss: '1', adversary: '1/20' };
@@ -126,8 +127,13 @@ function rememberingMaker(): Maker {
   const remembered = new Map<string, Uint8Array>();
   const making = new Map<string, Promise<Uint8Array>>();
   let heldBytes = 0;
+  let large: { readonly name: string; readonly bytes: Uint8Array } | null = null;
   const remember = (name: string, bytes: Uint8Array): void => {
-    if (bytes.length > rememberedBytesMax) return;
+    if (bytes.length > rememberedBytesMax) {
+      large = { name, bytes };
+      setTimeout(() => large?.name === name && (large = null), largeKeptMs).unref();
+      return;
+    }
     remembered.set(name, bytes);
     heldBytes += bytes.length;
     for (const [stalest, { length }] of remembered) {
@@ -137,7 +143,7 @@ function rememberingMaker(): Maker {
     }
   };
   return (name, what, work) => {
-    const bytes = remembered.get(name);
+    const bytes = large?.name === name ? large.bytes : remembered.get(name);
     if (bytes !== undefined) return Promise.resolve(bytes);
     let made = making.get(name);
     if (made === undefined) {
@@ -155,8 +161,8 @@ function rememberingMaker(): Maker {
         .finally(() => making.delete(name));
       making.set(name, made);
     }
-    // After a timeout the work continues, so a later request finds the result.
-    return inTime(made, makingMsMax, what);
+    // If the request times out, the work continues, and a later request finds the result.
+    return made;
   };
 }
 

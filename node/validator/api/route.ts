@@ -4,7 +4,7 @@ import type { Writable } from 'node:stream';
 import { type RouteConfig, z } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { binary, type RouteDeclaration } from '../../api-schema/routes/declaration.ts';
+import { binary, type RouteDeclaration, silentMsMax } from '../../api-schema/routes/declaration.ts';
 import { type Problem, problemSchema } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
@@ -14,7 +14,8 @@ import type { TokenScope } from './named-tokens.ts';
 /** What the server provides in addition to the request; nothing in tests without a socket. */
 export type ApiEnv = {
   Bindings: { readonly outgoing?: Pick<Writable, 'destroy' | 'destroyed' | 'once'> };
-  Variables: { scope: TokenScope; route: string; code: string };
+  /** `probe`: a liveness or readiness probe without the token. */
+  Variables: { scope: TokenScope | 'probe'; route: string; code: string };
 };
 
 /** A request with validated path and query parameters. */
@@ -36,11 +37,6 @@ type RouteHandler<R> = (
   call: RouteCall<ParamsOf<R>, Parsed<R, 'query'>>,
 ) => Response | Promise<Response>;
 
-type RouteOptions = {
-  /** Milliseconds until the response must start. A request's body has deadlines of its own instead. */
-  readonly deadlineMs?: number;
-};
-
 /** A route, ready to be registered. */
 export type Route = {
   readonly method: 'get' | 'post' | 'delete';
@@ -55,17 +51,11 @@ export type Route = {
 export const commonProblems = [400, 401, 403, 405, 500, 504];
 /** Additional error statuses of every route that takes a body. */
 export const bodyProblems = [408, 413, 415];
-/** Default for the milliseconds until a response must start. */
-const answerMsMax = 30_000;
 
 const nothing = z.strictObject({});
 
 /** Makes a route from its declaration in `../../api-schema/routes/` and its handler. */
-export function route<R extends RouteDeclaration>(
-  declaration: R,
-  handle: RouteHandler<R>,
-  { deadlineMs = answerMsMax }: RouteOptions = {},
-): Route {
+export function route<R extends RouteDeclaration>(declaration: R, handle: RouteHandler<R>): Route {
   const { method, path, params, query, body } = declaration;
   const needsSubmit = (method !== 'get' && !declaration.changesNothing) || declaration.servesFiles;
   return {
@@ -80,17 +70,23 @@ export function route<R extends RouteDeclaration>(
         throw new ApiServerError({ code: 'API_SCOPE_REFUSED' });
       const request = context.req.raw;
       checkContent(request, body);
+      // The deadline starts once the request has arrived. A body has deadlines of its own.
+      const arrived = Promise.withResolvers<void>();
+      if (body === undefined) arrived.resolve();
       const handled = Promise.resolve(
         handle({
           params: checked(params ?? nothing, context.req.param() ?? {}, 'path') as ParamsOf<R>,
           query: checked(query ?? nothing, queryOf(context), 'query') as Parsed<R, 'query'>,
           request,
           context,
-          body: () => readBody(request, { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 }),
+          body: () =>
+            readBody(request, { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 }).finally(
+              arrived.resolve,
+            ),
         }),
       );
-      const response =
-        body !== undefined ? await handled : await inTime(handled, deadlineMs, 'the answer');
+      await Promise.race([handled, arrived.promise]);
+      const response = await inTime(handled, silentMsMax, 'the answer');
       if (context.req.method !== 'HEAD') return holdUntilSent(response, context);
       // A HEAD response has no body, so cancel the stream.
       await response.body?.cancel();

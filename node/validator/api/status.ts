@@ -46,7 +46,17 @@ function nameViews({ node, names }: ApiParts): NameView[] {
   });
 }
 
+/** Anyone can send probes, so they share one check for this long. */
+const probeMs = 1_000;
+
 function healthRoutes(health: () => Promise<Health>): readonly Route[] {
+  let probed: { readonly atMs: number; readonly health: Promise<Health> } | undefined;
+  const bareHealth = async (): Promise<Health> => {
+    if (probed === undefined || performance.now() - probed.atMs > probeMs)
+      probed = { atMs: performance.now(), health: health() };
+    const { state } = await probed.health;
+    return { state: state === 'ready' ? state : 'unready', findings: [] };
+  };
   return [
     route(routes.health, async () => {
       const found = await health();
@@ -56,8 +66,8 @@ function healthRoutes(health: () => Promise<Health>): readonly Route[] {
       routes.liveness,
       () => new Response('live\n', { headers: { 'content-type': 'text/plain' } }),
     ),
-    route(routes.readiness, async () => {
-      const found = await health();
+    route(routes.readiness, async ({ context }) => {
+      const found = await (context.get('scope') === 'probe' ? bareHealth() : health());
       return json(found, found.state === 'ready' ? 200 : 503);
     }),
   ];

@@ -16,6 +16,7 @@ import {
   type TablePage,
 } from '../../../protocol/table/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
+import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
 import { retiredMs } from '../storage/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
@@ -24,8 +25,6 @@ import { resumableWork } from './resumable.ts';
 
 /** Number of cached page lists. The list for a million rows has about a thousand entries. */
 const listCountMax = 8;
-/** Milliseconds that one request waits for the holders. It is below the response deadline. */
-const readMsMax = 25_000;
 
 export type PageList = {
   readonly bytes: Uint8Array;
@@ -76,7 +75,7 @@ export function rootOfVersion(
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export function tableReader({ tables }: ApiParts['node']) {
   const lists = recent<PageList>(listCountMax);
-  const resume = resumableWork<Uint8Array | null>('fetching the page', readMsMax);
+  const resume = resumableWork<Uint8Array | null>('fetching the page', workMsMax);
   const read = async (
     table: Uint8Array,
     wanted: Parameters<typeof tables.read>[1],

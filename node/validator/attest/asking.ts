@@ -1,12 +1,10 @@
 /** Asks the validators for a client, and serves them the subject from memory while they work. */
+
 import type { AttestRequest } from '../../../protocol/attest/formats.ts';
 import { signerQuorum } from '../../../protocol/attest/signatures.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
-import {
-  type AttestBody,
-  collectMsMax,
-  type SeatAnswer,
-} from '../../api-schema/routes/attestations.ts';
+import type { AttestBody, SeatAnswer } from '../../api-schema/routes/attestations.ts';
+import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { backoffMs, wait } from '../../base/async.ts';
 import { shortAnswer, transfer } from '../network/silence.ts';
 import type { Attester } from '../runtime/node-interface.ts';
@@ -106,7 +104,7 @@ async function pollSeats(
 ): ReturnType<Attester['collect']> {
   const enough = new AbortController();
   const signal = AbortSignal.any([given, enough.signal]);
-  const timers = [setTimeout(() => enough.abort(), collectMsMax)];
+  const timers = [setTimeout(() => enough.abort(), workMsMax)];
   const quorum = signerQuorum(keys.length);
   const untilClear = { signed: quorum, refused: keys.length - quorum + 1, waiting: Infinity };
   const answerOf = async (key: Hex): Promise<SeatAnswer> => {

@@ -4,6 +4,7 @@
  * Anyone may ask, because a request contains the rows that it has signed. A request is larger than a
  * message, so a seat fetches it from the client's node, with a ticket.
  */
+
 import { randomBytes } from 'node:crypto';
 import { mark } from '../../../protocol/assert.ts';
 import { ticketBytes } from '../../../protocol/attest/formats.ts';
@@ -20,6 +21,7 @@ import {
   deriveClaim,
   statementRequestCodec,
 } from '../../../protocol/receipt/table/statement.ts';
+import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import {
   type StatementAnswer,
   type StatementAnswers,
@@ -152,7 +154,7 @@ export function statementCollector(
     const ticket = new Uint8Array(randomBytes(ticketBytes));
     const message = attestMessageCodec.encode({ kind: 'statement', holder: network.self, ticket });
     const peers = await host.seats();
-    const signal = AbortSignal.any([given, host.signal]);
+    const signal = AbortSignal.any([given, host.signal, AbortSignal.timeout(workMsMax)]);
     const answers: StatementAnswers[number][] = [];
     const { promise, resolve } = Promise.withResolvers<void>();
     held.set(hex(ticket), request);

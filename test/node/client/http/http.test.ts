@@ -69,7 +69,7 @@ describe('responses', () => {
     server.on('GET /v1/status', (_, response) =>
       response.writeHead(302, { location: `${server.url}/v1/elsewhere` }).end(),
     );
-    expect(await codeOf(client({ token: 'secret' }).status())).toBe('CLIENT_UNREACHABLE');
+    expect(await codeOf(client({ token: 'secret' }).status())).toBe('CLIENT_PROXY_REFUSED');
     expect(server.asked.slice(count)).toEqual(['GET /v1/status']);
   });
 

@@ -234,7 +234,7 @@ test('binds only to loopback unless remote access is enabled and a token is set'
   });
   const remote = await start(guarded, '0.0.0.0', true);
   open.push(remote);
-  expect((await fetch(`http://127.0.0.1:${remote.port}/livez`)).status).toBe(401);
+  expect((await fetch(`http://127.0.0.1:${remote.port}/v1/status`)).status).toBe(401);
   await expect(start(app, '127.0.0.1', false, remote.port)).rejects.toMatchObject({
     code: 'API_LISTEN',
     detail: { reason: 'EADDRINUSE' },

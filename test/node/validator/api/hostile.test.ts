@@ -90,7 +90,7 @@ describe('access control', () => {
   test('requires the token on every path once a token is configured', async () => {
     const token = 'a'.repeat(40);
     const { app } = testApi(lent(), { token });
-    const paths = ['/livez', '/v1/status', '/openapi.json', '/nowhere'];
+    const paths = ['/v1/health', '/v1/status', '/openapi.json', '/nowhere'];
     for (const path of paths) {
       expect(await refusal(app, path)).toBe('401 API_UNAUTHORIZED');
       for (const wrong of [`Bearer ${'b'.repeat(40)}`, `Bearer ${token}a`, `Basic ${token}`, token])

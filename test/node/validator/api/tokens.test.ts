@@ -47,7 +47,7 @@ afterAll(() => machines.remove());
 
 test.each(Object.values(routes))('the scope of $method $path', async ({ method, path }) => {
   const isFile = ['/v1/blobs/{cid}', '/v1/jobs/{id}/outputs/{hash}'].includes(path);
-  const expected = ['/', '/audit'].includes(path)
+  const expected = ['/', '/audit', '/livez', '/readyz'].includes(path)
     ? []
     : (method === 'get' && !isFile) || path === '/v1/statements'
       ? ['none 401']
@@ -76,7 +76,7 @@ test('a token works only under its own name, and its file does not reveal it', a
     'writer',
     '../api-token',
   ])
-    expect((await ask(apps.api, '/livez', { headers: bearer(given) })).status).toBe(401);
+    expect((await ask(apps.api, '/v1/status', { headers: bearer(given) })).status).toBe(401);
   expect((await cli('node token')).out).toMatch(/reader +read\nwriter +submit/);
   for (const line of ['reader --scope submit', 'nobody --revoke', '../x --scope read', 'reader'])
     expect((await cli(`node token ${line}`)).exitCode).toBe(2);
