@@ -1,6 +1,6 @@
 /** The paths of a node's files, in its data directory or in the user's standard folders. */
 import { existsSync } from 'node:fs';
-import { basename, isAbsolute, join } from 'node:path';
+import { basename, isAbsolute, join, resolve } from 'node:path';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { defaultConfigFile } from './defaults.ts';
 
@@ -41,6 +41,10 @@ export type OperatorPaths = {
   readonly apiToken: string;
   /** The folder of the named API tokens. */
   readonly tokens: string;
+  /** The folder of the keys that `node expel` has refused. */
+  readonly expelled: string;
+  /** The files that exist but are not read, each with the one that is read instead. */
+  readonly ignored: () => readonly (readonly [file: string, used: string])[];
 };
 
 /**
@@ -56,9 +60,28 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     ? await defaultFolders('config', 'data', 'log')
     : { config: directory, data: directory, log: directory };
   const keys = join(data, 'keys');
+  // Operators also put these two into the default data directory, or name that with --data-dir.
+  const usual = await defaultFolders('config', 'data', 'log').catch(() => null);
+  const others = usual?.data === resolve(data) ? usual : null;
+  const filesIn = (name: string, ...folders: (string | undefined)[]): string[] =>
+    [...new Set(folders)].flatMap((folder) => (folder === undefined ? [] : [join(folder, name)]));
+  const tokenCredential = credential('api-token');
+  const places = {
+    config: filesIn(defaultConfigFile, config, data, others?.config),
+    apiToken: [
+      ...(tokenCredential ? [tokenCredential] : []),
+      ...filesIn('api-token', state, data, others?.log),
+    ],
+  };
+  const chosen = (files: readonly string[]): string => files.find(existsSync) ?? files[0]!;
+  const used = { config: chosen(places.config), apiToken: chosen(places.apiToken) };
+  const unread = (name: keyof typeof used) =>
+    places[name]
+      .filter((file) => file !== used[name] && existsSync(file))
+      .map((file) => [file, used[name]] as const);
   return {
     data,
-    config: join(config, defaultConfigFile),
+    ...used,
     keys,
     seatKey: credential('seat.key') ?? join(keys, 'seat.key'),
     peerKey: credential('peer.key') ?? join(keys, 'peer.key'),
@@ -72,8 +95,9 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     refused: join(data, 'refused.txt'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
-    apiToken: join(state, 'api-token'),
     tokens: join(data, 'tokens'),
+    expelled: join(data, 'expelled'),
+    ignored: () => [...unread('config'), ...unread('apiToken')],
   };
 }
 
@@ -83,6 +107,7 @@ function credential(name: string): string | null {
   return folder && existsSync(join(folder, name)) ? join(folder, name) : null;
 }
 
+/** systemd protects a credential with an access list, which the file's mode shows as group access. */
 export function isCredential(path: string): boolean {
   return path === credential(basename(path));
 }

@@ -22,7 +22,7 @@ export function settingsPage(tree: Command): string {
     ];
   };
   return page('Node settings', 'node/validator/operator/config.ts', [
-    'A node reads its settings from `config.toml` in its data directory, or from the file that you pass to [`anwansi node start --config`](commands.md#anwansi-node-start). Each section of this page is a table in that file:',
+    'A node reads its settings from [`config.toml`](../operating/keys-and-backup.md#the-files-of-a-node) in the folder that `--data-dir` names or else in `~/.config/anwansi`, or from the file that you pass to [`anwansi node start --config`](commands.md#anwansi-node-start). Each section of this page is a table in that file:',
     codeBlock('toml', '[network]\npeers = ["192.0.2.7:26920"]\n\n[log]\nlevel = "debug"'),
     'Flags override environment variables, and environment variables override the file. In a variable, separate the items of an array with commas. An unknown setting in the file is an error.',
     `Sections: ${[...Object.keys(sections), 'stores'].map((name) => headingLink(name)).join(', ')}.`,

@@ -25,7 +25,7 @@ export const nodeOptions = {
   api: {
     kind: 'text',
     placeholder: 'URL',
-    describe: `URL of the node (default: ${defaultApi}).`,
+    describe: `URL of the node (default: that in its settings, or ${defaultApi}).`,
   },
   tokenFile: {
     kind: 'source',
@@ -47,13 +47,19 @@ export async function openClient(
 ): Promise<Client> {
   const { createClient } = await import('../../client/http/http.ts');
   installSha256(nativeSha256);
-  const { api = defaultApi } = values;
+  const api = values.api ?? (await localApi(values, context));
   const token = await tokenFor(api, values, context);
   const client = createClient({ url: api, token, retries, onStale });
   const { protocol, hostname } = new URL(client.url);
   if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
     context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
   return client;
+}
+
+/** The address of the node on this computer, according to its settings. */
+export async function localApi({ dataDir }: NodeValues, context: Context): Promise<string> {
+  const { settledApi } = await import('../../validator/operator/local-settings.ts');
+  return (await settledApi(dataDirectory(context, dataDir), context.environment)) ?? defaultApi;
 }
 
 /** The token from the options or the environment, or else from the user's own node at that URL. */

@@ -7,7 +7,7 @@ import { ClientError } from '../../program/error.ts';
 import { acceptsConnections } from '../../validator/operator/port-probe.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { defaultApi, type NodeValues, openClient, tokenFor } from './connect.ts';
+import { localApi, type NodeValues, openClient, tokenFor } from './connect.ts';
 
 /** Where to look for a node, and for how long in milliseconds. */
 export type NodeSearch = {
@@ -18,7 +18,7 @@ export type NodeSearch = {
   readonly slowProbeMs: number;
 };
 
-const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, slowProbeMs: 10_000 };
+const defaultTimes = { probeMs: 300, slowProbeMs: 10_000 };
 
 /** Milliseconds to wait before retrying after a broken connection. */
 const pauseMs = 200;
@@ -27,7 +27,7 @@ const pauseMs = 200;
 const connectMs = 1_000;
 
 /**
- * Returns a client for the node at the default local address, if it speaks our protocol and reports a
+ * Returns a client for the node on this computer, if it speaks our protocol and reports a
  * network. Returns null if nothing is listening, or if the listener is not a node.
  * @param needsNode - Whether the command requires a node. If so, nothing is printed while waiting.
  * @throws CliError NODE_SILENT if something is listening but does not respond. The user then has to
@@ -37,8 +37,12 @@ export async function findNode(
   values: NodeValues,
   context: Context,
   needsNode = false,
-  { url, probeMs, slowProbeMs }: NodeSearch = defaultNodeSearch,
+  search?: NodeSearch,
 ): Promise<Client | null> {
+  const { url, probeMs, slowProbeMs } = search ?? {
+    url: await localApi(values, context),
+    ...defaultTimes,
+  };
   const { output, signal } = context;
   const token = await tokenFor(url, values, context);
   const ask = (answerMs: number): Promise<Probed> => probe({ url, token, answerMs, signal });
@@ -95,6 +99,8 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
     // A node that requires a token may be the intended one.
     if (error instanceof ApiError && !isTransient(error))
       return { kind: 'other', reason: `the node at ${url} refused the request: ${reason}` };
+    if (error instanceof ClientError && error.code === 'CLIENT_PROXY_BUSY')
+      return { kind: 'other', reason };
     const isMute = error instanceof ClientError && muteCodes.includes(error.code);
     if (!late.aborted && !isMute && !isTransient(error)) return { kind: 'other', reason };
     const { hostname: host, port } = new URL(url);

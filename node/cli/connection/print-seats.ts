@@ -126,6 +126,12 @@ export function ownState(view: EpochView): {
       text: 'was expelled by a vote of the validators',
     };
   const admission = admissionOf(view, own);
+  // Nothing shows that such a node wants a seat. An admission could never be withdrawn.
+  if (mine === undefined && !admission?.seats)
+    return {
+      state: 'unseated',
+      text: 'observes: its key has no seat, and a guest needs none. For new validators, see “Join” in the manual',
+    };
   if (mine === undefined && admission?.missing)
     return {
       state: 'unseated',

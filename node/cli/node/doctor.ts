@@ -12,6 +12,7 @@ import { isThisMachine } from '../../base/loopback.ts';
 import { type OperatorPaths, operatorPaths } from '../../base/paths.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { seatsText } from '../../base/text.ts';
+import { nullIfFailed } from '../../client/http/error.ts';
 import {
   type Client,
   createClient,
@@ -28,12 +29,15 @@ import { lockKey } from '../../validator/operator/key-lock.ts';
 import { readKey } from '../../validator/operator/keys.ts';
 import { ownHosts, settingsOf, settledTokenFile } from '../../validator/operator/local-settings.ts';
 import { acceptsConnections, type TcpEndpoint } from '../../validator/operator/port-probe.ts';
+import { accountFindings } from './doctor-accounts.ts';
 
 export type DoctorOptions = {
   /** Data directory of the node; null to skip its disk and key. */
   readonly directory: string | null;
   /** The peer port; null to take it from the running node or its settings. */
   readonly port: number | null;
+  /** An account whose balance is checked. */
+  readonly account?: Uint8Array | null;
   /** Environment variables with settings of the node. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 };
@@ -68,6 +72,11 @@ export async function diagnose(
     ...(local ? [...(await ports(options, alive ? status.value : null)), await engine()] : []),
     ...(directory === null ? [] : [await disk(directory)]),
     ...(lock === null ? [] : [lock.finding]),
+    ...(alive
+      ? ((await accountFindings(client, status.value, options.account ?? null, signal).catch(
+          nullIfFailed(signal),
+        )) ?? [])
+      : []),
     ...(health.status === 'fulfilled' ? ofNode(health.value) : []),
   ];
 }

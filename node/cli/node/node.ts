@@ -13,7 +13,6 @@ import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/
 import { configTemplate } from '../../validator/operator/config.ts';
 import { formatValidator, seatOf } from '../../validator/operator/genesis.ts';
 import { makeKeys, readKey } from '../../validator/operator/keys.ts';
-import { settledApi } from '../../validator/operator/local-settings.ts';
 import {
   agoText,
   askNode,
@@ -22,7 +21,7 @@ import {
   openClient,
   shortened,
 } from '../connection/connect.ts';
-import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -76,7 +75,10 @@ export const nodeStatus = defineCommand({
     ['anwansi node status', 'The node on this computer.'],
     ['anwansi node status --api https://node.example --json', 'Another node, as JSON.'],
   ],
-  misnamed: { '--data-dir': 'Pass --api with the URL that the node printed when it started.' },
+  misnamed: {
+    '--data-dir':
+      'Set ANWANSI_DATA_DIR, or pass --api with the URL that the node printed when it started.',
+  },
   options: nodeOptions,
   run: (context, values) =>
     askNode(values, context, async (client) => {
@@ -281,17 +283,22 @@ export const nodeDoctor = defineCommand({
       min: 1,
       max: 65_535,
     },
+    keyFile: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'Also check the balance of this account.',
+    },
   },
-  ignoresSaved: ownNodeOptions,
+  ignoresSaved: () => ['api'],
   run: async (context, values) => {
     const { output, environment } = context;
     const { diagnose } = await import('./doctor.ts');
     const directory = dataDirectory(context, values.dataDir);
-    const api =
-      values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;
-    const client = await openClient({ ...values, api }, context);
+    const client = await openClient(values, context);
     const { p2pPort: port = null } = values;
-    const options = { directory, port, environment };
+    const { keysIn } = await import('../account/keys.ts');
+    const account = values.keyFile === undefined ? null : (await keysIn(values.keyFile)).publicKey;
+    const options = { directory, port, environment, account };
     const findings = await diagnose(client, options, context.signal);
     if (directory === null)
       output.note('skipped the disk and key lock checks, which need --data-dir');

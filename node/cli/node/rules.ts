@@ -9,7 +9,6 @@ import { operatorPaths } from '../../base/paths.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { genesisOf } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
-import { settledApi } from '../../validator/operator/local-settings.ts';
 import { nodeOptions, openClient, toCliError } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { turnText } from '../connection/print-seats.ts';
@@ -40,11 +39,10 @@ export const nodeRules = defineCommand({
   },
   ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
-    const { output, signal, environment } = context;
+    const { output, signal } = context;
     const directory = dataDirectory(context, values.dataDir);
     const requested = values.ready === undefined ? undefined : parseReady(values.ready);
-    const api = values.api ?? (await settledApi(directory, environment)) ?? undefined;
-    const client = await openClient({ ...values, api }, context);
+    const client = await openClient(values, context);
     if (requested === undefined) {
       const seen = await rulesAt(client, signal).catch(async (error: unknown) => {
         await noteKept(directory, context);

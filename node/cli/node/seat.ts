@@ -15,7 +15,6 @@ import { awaitLatestBlocks } from '../../client/http/catch-up.ts';
 import type { EpochSeat, EpochView } from '../../client/http/http.ts';
 import { readValidator } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
-import { settledApi } from '../../validator/operator/local-settings.ts';
 import { formatOffer, readOffer, type SeatOffer } from '../../validator/operator/seat-offer.ts';
 import {
   accountKey,
@@ -66,7 +65,7 @@ type SeatValues = PriceValues &
   Partial<OptionValues<{ keyFile: typeof seatOptions.keyFile; offer: typeof offerOption }>>;
 
 /** The state that these commands load before they submit a transaction. */
-type SeatState = Accuser & { readonly values: SeatValues };
+export type SeatState = Accuser & { readonly values: SeatValues };
 
 /** The keys of the validator on this machine. @throws OperatorError */
 async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
@@ -85,12 +84,12 @@ function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys 
 }
 
 /** @throws CliError SEATS_FIXED; OperatorError for missing keys; others */
-export async function withSeats(
+export async function withSeats<T>(
   values: SeatValues,
   context: Context,
-  act: (session: SeatState) => Promise<void>,
-): Promise<void> {
-  const { keyFile, dataDir } = values;
+  act: (session: SeatState) => Promise<T>,
+): Promise<T> {
+  const { keyFile } = values;
   const owner =
     keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile);
   if (owner === null)
@@ -99,11 +98,7 @@ export async function withSeats(
       'this computer has no validator key, and no owner key was given',
       'As the owner of a seat, add --key-file FILE. On a validator’s computer, give its --data-dir, or run `anwansi node init`.',
     );
-  const api =
-    values.api ??
-    (await settledApi(dataDirectory(context, dataDir), context.environment)) ??
-    undefined;
-  return askNode({ ...values, api }, context, async (client) => {
+  return askNode(values, context, async (client) => {
     const { signal } = context;
     // This does not wait for chain time, because an accusation cannot.
     await awaitLatestBlocks(client, { signal: context.signal, catchingUp: context.output.note });
@@ -113,7 +108,7 @@ export async function withSeats(
     ]);
     if (epoch.ends === null)
       throw catalogued('SEATS_FIXED', 'the seats of this network never change');
-    await act({ client, context, values, genesis, owner, epoch });
+    return act({ client, context, values, genesis, owner, epoch });
   });
 }
 
@@ -295,7 +290,7 @@ export const nodeAdmit = defineCommand({
         throw catalogued(
           'SEAT_UNKNOWN',
           `account ${hex(owner.publicKey)} owns no seat`,
-          'Only seat owners can admit validators. Give an owner’s key with --key-file FILE.',
+          'Only seat owners can admit validators. A founder’s seat owns itself, so leave out --key-file on its node. Otherwise give the owner’s key.',
         );
       const {
         document,

@@ -116,28 +116,30 @@ async function runNode(
   const { runValidator } = await import('../../validator/operator/run.ts');
   const { servers } = await import('../../validator/operator/servers.ts');
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
-  const settled = await settleConfig({
-    flags: {
-      'network.listen': given(values.listen),
-      'network.announce': given(values.announce),
-      'network.peers': given(values.peer),
-      'api.host': values.apiHost,
-      'api.port': values.apiPort,
-      'metrics.port': values.metricsPort,
-      'collections.serve': values.collectionsServe || undefined,
-      'log.level': values.logLevel,
-    },
-    environment,
-    file: values.config ?? paths.config,
-    fileGiven: values.config !== undefined,
-  });
+  const reread = () =>
+    settleConfig({
+      flags: {
+        'network.listen': given(values.listen),
+        'network.announce': given(values.announce),
+        'network.peers': given(values.peer),
+        'api.host': values.apiHost,
+        'api.port': values.apiPort,
+        'metrics.port': values.metricsPort,
+        'collections.serve': values.collectionsServe || undefined,
+        'log.level': values.logLevel,
+      },
+      environment,
+      file: values.config ?? paths.config,
+      fileGiven: values.config !== undefined,
+    });
+  const settled = await reread();
   const log = openLog(settled.config.log.level, process.stderr);
-  for (const warning of settled.warnings) log.warn(warning);
   const options = {
     ...mode,
     close: values.closed,
     paths,
     config: settled.config,
+    reread,
     genesisFile: values.genesis ?? null,
     log,
     servers: settled.config.collections.serve

@@ -1,6 +1,7 @@
 /** Reads the API token from a file, for the server and for commands. */
 
 import { readFile, stat } from 'node:fs/promises';
+import { isCredential } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { ApiServerError } from './error.ts';
@@ -20,7 +21,7 @@ export async function readTokenFile(path: string): Promise<string> {
   const found = await stat(path).catch(unreadable);
   if (!found.isFile() || found.size > tokenFileBytesMax)
     refuse('it is too large, or not a regular file');
-  if (process.platform !== 'win32' && (found.mode & 0o077) !== 0)
+  if (process.platform !== 'win32' && !isCredential(path) && (found.mode & 0o077) !== 0)
     refuse(`others may read it: run "chmod 600 ${path}"`);
   const token = savedText(await readFile(path).catch(unreadable))?.trim() ?? '';
   if (!new RegExp(`^[!-~]{${tokenLengthMin},${tokenLengthMax}}$`).test(token))

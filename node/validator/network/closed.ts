@@ -42,10 +42,10 @@ const refusals = {
   stranger: {
     ours: 'it is not a member or a guest; if this node is far behind, copy a recent trust.json into its data directory and restart it',
     theirs:
-      'it does not know this node as a member or a guest; ask for `node admit`, or to be listed in network.guests',
+      'it does not know this node as a member or a guest; a guest must be listed in its network.guests, and a new validator must be admitted',
   },
   refused: {
-    ours: 'its key is listed in network.refuse, or its seat was expelled',
+    ours: 'its key is listed in network.refuse, or it was expelled',
     theirs:
       'it has listed the key of this node in network.refuse, or the validators have expelled this node',
   },

@@ -1,4 +1,5 @@
 /** Sets up the gate of a closed network, and shows the operator whom the other members serve. */
+
 import { readFile } from 'node:fs/promises';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
@@ -16,11 +17,13 @@ import { peerKeys } from '../network/seat-peers.ts';
 import {
   createMembership,
   type KeySuccession,
+  type MemberLists,
   type Membership,
   type RefusedKey,
 } from '../runtime/members.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
+import { readExpelledKeys } from './expelled-keys.ts';
 import type { GenesisFile } from './genesis.ts';
 import type { Log } from './log.ts';
 import { readNodeTrust } from './trust-renewal.ts';
@@ -35,14 +38,8 @@ export async function membershipOf(
   { genesis, network, closed }: GenesisFile,
   keys: SeatKeys | null,
 ): Promise<Membership | null> {
-  const { guests, refuse } = config.network;
-  const unusable = (key: string, reason: string): OperatorError =>
-    new OperatorError({ code: 'CONFIG_VALUE', key, origin: 'settings', reason });
-  if (closed === null) {
-    if (guests.length + refuse.length === 0) return null;
-    const key = guests.length > 0 ? 'network.guests' : 'network.refuse';
-    throw unusable(key, 'anyone can connect to this network; close it with --closed');
-  }
+  const lists = await memberLists(config, paths, closed !== null);
+  if (closed === null) return null;
   if (config.api.open_to_read)
     throw unusable('api.open_to_read', 'a closed network always needs a token');
   const trust = await readNodeTrust(paths.trust, genesis);
@@ -62,7 +59,24 @@ export async function membershipOf(
         log.error({ reason }, 'the new key of a refused seat was not saved'),
       );
   };
-  return createMembership({ keys, genesis, guests, refuse, trusted, successions, saveSuccessions });
+  return createMembership({ keys, genesis, ...lists, trusted, successions, saveSuccessions });
+}
+
+const unusable = (key: string, reason: string): OperatorError =>
+  new OperatorError({ code: 'CONFIG_VALUE', key, origin: 'settings', reason });
+
+/** @throws OperatorError CONFIG_VALUE if an open network has any */
+export async function memberLists(
+  { network: { guests, refuse } }: Config,
+  paths: OperatorPaths,
+  isClosed: boolean,
+): Promise<MemberLists> {
+  if (!isClosed && guests.length + refuse.length > 0)
+    throw unusable(
+      guests.length > 0 ? 'network.guests' : 'network.refuse',
+      'anyone can connect to this network; close it with --closed',
+    );
+  return { guests, refuse: [...refuse, ...(await readExpelledKeys(paths))] };
 }
 
 const askMs = 2_000;
@@ -132,7 +146,7 @@ export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
           state: 'warning',
           cause: `This node refuses ${id}, but it is still connected to ${hosts}.`,
           consequence: 'It can still read all data, also from this node.',
-          remedy: 'Ask those operators to add its key to network.refuse, and to restart.',
+          remedy: 'Ask those operators to refuse its key too, with `node expel` or network.refuse.',
         },
       ];
     if (!reason?.includes(notClosedReason)) return [];
@@ -150,8 +164,20 @@ export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
   return [{ ...fine, name: 'members', cause }, ...peers.flatMap(findingsOf)];
 }
 
-export function refusalFinding({ key, isListed, isMember }: RefusedKey): Finding {
+/** @param canVote - Whether the network can expel a seat. */
+export function refusalFinding(
+  { key, isListed, isMember, hasSeat }: RefusedKey,
+  canVote: boolean,
+): Finding {
   const name = 'refused key';
+  if (hasSeat && canVote)
+    return {
+      name,
+      state: 'warning',
+      cause: `${key} is refused here, but has a seat or has asked for one.`,
+      consequence: 'Its seat counts as offline until a vote expels it.',
+      remedy: `Once it has the seat, a quorum of the owners votes with: anwansi node expel ${key}`,
+    };
   if (!isListed)
     return {
       name,

@@ -1,7 +1,9 @@
 /** The settings of a node. Flags override environment variables, which override the file and the defaults. */
 
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import {
@@ -257,6 +259,8 @@ export type ResolvedConfig = {
   readonly origins: Origins;
   /** Warnings about ignored settings. */
   readonly warnings: readonly string[];
+  /** Whether the file is missing, or has nothing but comments. */
+  readonly isFileEmpty: boolean;
 };
 
 export type ConfigSources = {
@@ -310,6 +314,7 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
     throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason: 'there is no such file' });
   const fromFile = knownValues(tables ?? {}, [...leaves.keys(), 'stores'], file);
   const origins = new Map<string, string>();
+  const warnings = [...misspelledVariables(environment)];
   const chosen: Record<string, Record<string, unknown>> = {};
   for (const [key, { setting, kind }] of leaves) {
     const [section, name] = key.split('.') as [string, string];
@@ -323,16 +328,25 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
       table[name] = parseVariable(variable, kind);
       origins.set(key, setting.variable);
     } else if (fromFile.has(key)) {
-      table[name] = fromFile.get(key);
+      table[name] = name === 'token_file' ? beside(file, fromFile.get(key)) : fromFile.get(key);
       origins.set(key, file);
     } else origins.set(key, 'default');
+    const origin = origins.get(key);
+    if (fromFile.has(key) && origin !== file && !isDeepStrictEqual(table[name], fromFile.get(key)))
+      warnings.push(`${key} in ${file} is overridden by ${origin}`);
   }
   const read = configSchema.safeParse(chosen);
   if (!read.success) throw refusal(read.error, origins);
   const stores = fromFile.has('stores') ? { stores: storesOf(fromFile.get('stores'), file) } : {};
   const config = { ...withMultiaddrs(read.data), ...stores };
   checkRemote(config, origins);
-  return { config, origins, warnings: misspelledVariables(environment) };
+  return { config, origins, warnings, isFileEmpty: Object.keys(tables ?? {}).length === 0 };
+}
+
+/** A relative path is looked up in the current folder, and then next to the settings. */
+function beside(file: string, path: unknown): unknown {
+  if (typeof path !== 'string' || path === '' || existsSync(path)) return path;
+  return resolve(dirname(file), path);
 }
 
 /** Validates the `[[stores]]` tables of a file. @throws OperatorError `CONFIG_VALUE` */

@@ -41,6 +41,7 @@ import { OperatorError } from './error.ts';
 import { readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { markUnused } from './keys.ts';
+import { watchSettings } from './live-settings.ts';
 import { failureLines, type Log } from './log.ts';
 import { checkUpgrade, followReadiness, writeReady } from './rules-readiness.ts';
 import { servers } from './servers.ts';
@@ -114,9 +115,12 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       paths: first.paths,
       log,
     };
+    const settings = await watchSettings({ ...parts, gate: null });
+    opened.add('the watch of the settings', settings.stop);
+    const shared = { ...parts, settings };
     const addresses: string[] = [];
     for (const start of servers) {
-      const server = await start(parts);
+      const server = await start(shared);
       opened.add(server.name, () => server.stop());
       addresses.push(server.address);
     }

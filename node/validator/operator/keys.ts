@@ -75,7 +75,6 @@ async function readSeed(
       file,
       reason: `${otherContent(text)}; a key is ${2 * seedBytes} hexadecimal digits`,
     });
-  // systemd protects a credential with an access list, which the mode shows as group access.
   if (!isCredential(file)) for (const path of secret) await checkPrivate(path);
   return seed;
 }
@@ -95,7 +94,7 @@ function otherContent(text: string | null): string {
  * @throws OperatorError `KEY_MODE`
  */
 export async function checkPrivate(path: string): Promise<void> {
-  if (process.platform === 'win32') return;
+  if (process.platform === 'win32' || isCredential(path)) return;
   let found: Awaited<ReturnType<typeof stat>>;
   try {
     found = await stat(path);

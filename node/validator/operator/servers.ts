@@ -5,14 +5,13 @@ import type { Peer } from '../../api-schema/schemas.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { createApi } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
+import { epochOf } from '../api/epoch-view.ts';
 import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
+import type { GuardOptions } from '../api/request-guard.ts';
 import { startApi } from '../api/server.ts';
-import { readTokenFile } from '../api/token-file.ts';
 import { memberFindings, refusalFinding } from './closed-network.ts';
-import { tokenFileOf } from './config.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
-import { makeKey } from './keys.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
 
@@ -22,16 +21,17 @@ const { version } = JSON.parse(
 const software = `anwansi/${version}`;
 
 // The metrics include counters of the API and share its token, so they start after it.
-const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: string | null }>();
+const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: GuardOptions['token'] }>();
 
 const apiServer: ServerStart = async (parts) => {
-  const { node, network, executor, scratch, config, paths, log, fleet } = parts;
+  const { node, network, executor, scratch, config, paths, log, fleet, settings } = parts;
   const { host, port, allow_remote: allowRemote, allowed_hosts: allowedNames } = config.api;
   const isClosed = parts.genesis.closed !== null;
-  const file = tokenFileOf(config.api, paths, isClosed);
-  // A data directory that was restored from its keys has no token yet.
-  if (isClosed && file === paths.apiToken) await makeKey(file);
-  const token = file === null ? null : await readTokenFile(file);
+  const token = settings.needsToken ? settings.token : null;
+  const canVote = (): boolean => {
+    const { motions, admissions } = epochOf(node);
+    return motions !== undefined && admissions !== undefined;
+  };
   const peers = (): readonly Peer[] => peersOf(network);
   // Rate-limited, so that refused requests cannot fill the log.
   const logEvent = boundedLog((event) => logAnswer(log, event));
@@ -61,7 +61,8 @@ const apiServer: ServerStart = async (parts) => {
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
       ...(isClosed ? memberFindings(peers()) : []),
-      ...(parts.gate?.refusedKeys().map(refusalFinding) ?? []),
+      ...(parts.gate?.refusedKeys().map((one) => refusalFinding(one, canVote())) ?? []),
+      ...settings.findings(),
       ...(fleet?.findings() ?? []),
     ],
     duties: node.duties,

@@ -60,6 +60,7 @@ import type { SeatFleet } from './fleet-seat.ts';
 import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
+import { type LiveSettings, type LiveSettingsParts, watchSettings } from './live-settings.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import { beginRestore, mayHaveLostVotes } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
@@ -89,6 +90,7 @@ export type ServerParts = {
   readonly log: Log;
   readonly fleet?: SeatFleet | null;
   readonly gate?: Membership | null;
+  readonly settings: LiveSettings;
 };
 
 export type RunningServer = {
@@ -104,6 +106,8 @@ export type ServerStart = (parts: ServerParts) => Promise<RunningServer>;
 export type ValidatorOptions = {
   readonly paths: OperatorPaths;
   readonly config: Config;
+  /** Lets the node apply or report later changes of its settings. */
+  readonly reread?: LiveSettingsParts['reread'];
   /** The genesis file from the command line; null to use the data directory's genesis. */
   readonly genesisFile: string | null;
   readonly role: Role;
@@ -150,6 +154,8 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   };
   const locked = await seatHolder(options, genesis, opened);
   const gate = await membershipOf(options, genesis, locked.keys);
+  const settings = await watchSettings({ ...options, gate });
+  opened.add('the watch of the settings', settings.stop);
   if (options.restore && locked.keys !== null) await beginRestore(paths, genesis.network, log);
   const key = locked.keys?.publicKey ?? null;
   const restoringKey =
@@ -226,7 +232,19 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the exchange of names', exchangeNames(node, direct, holder.keys, config));
 
   const servers: RunningServer[] = [];
-  const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet, gate };
+  const parts = {
+    node,
+    network,
+    executor,
+    scratch,
+    genesis,
+    config,
+    paths,
+    log,
+    fleet,
+    gate,
+    settings,
+  };
   for (const start of options.servers) {
     const server = await start(parts);
     opened.add(server.name, () => server.stop());

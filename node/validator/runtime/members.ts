@@ -23,32 +23,41 @@ export type RefusedKey = {
   readonly key: string;
   readonly isListed: boolean;
   readonly isMember: boolean;
+  /** Whether it holds or has requested a seat, and no vote has expelled it. */
+  readonly hasSeat: boolean;
 };
 
-export type MemberOptions = Pick<NetworkGate, 'keys'> & {
-  readonly genesis: Genesis;
+export type MemberLists = {
   /** Peer ids. */
   readonly guests: readonly string[];
   /** The keys of seats or of their owners, in lower case. */
   readonly refuse: readonly string[];
-  /** Pairs of a refused key and the key that its seat got next. The state forgets them after two epochs. */
-  readonly successions: readonly KeySuccession[];
-  readonly saveSuccessions: (all: readonly KeySuccession[]) => void;
-  /** The latest change of the seats in the node's trust file. */
-  readonly trusted: Renewal['changes'][number] | undefined;
 };
+
+export type MemberOptions = Pick<NetworkGate, 'keys'> &
+  MemberLists & {
+    readonly genesis: Genesis;
+    /** Pairs of a refused key and the key that its seat got next. The state forgets them after two epochs. */
+    readonly successions: readonly KeySuccession[];
+    readonly saveSuccessions: (all: readonly KeySuccession[]) => void;
+    /** The latest change of the seats in the node's trust file. */
+    readonly trusted: Renewal['changes'][number] | undefined;
+  };
 
 export type Membership = NetworkGate & {
   /** Must be called before the network starts, and then for each final chain. */
   readonly follow: (chain: ChainState) => void;
+  /** Open connections are judged again within a second. */
+  readonly setLists: (lists: MemberLists) => void;
   readonly refusedKeys: () => readonly RefusedKey[];
 };
 
 /** @see spec/protocol/network.md W108, W109 */
 export function createMembership(options: MemberOptions): Membership {
-  const { keys, genesis, guests, refuse, trusted } = options;
-  const refused = new Set(refuse);
-  const successions: KeySuccession[] = [];
+  const { keys, genesis, trusted } = options;
+  let { guests, refuse } = options;
+  let refused = new Set(refuse);
+  const successions = [...options.successions];
   // A member that is being expelled can give its seat another owner, and then new keys.
   const inherit = (pairs: readonly KeySuccession[]): boolean => {
     const count = refused.size;
@@ -56,11 +65,11 @@ export function createMembership(options: MemberOptions): Membership {
       for (const [before, after] of pairs) {
         if (before !== key || refused.has(after)) continue;
         refused.add(after);
-        successions.push([before, after]);
+        if (pairs !== successions) successions.push([before, after]);
       }
     return refused.size > count;
   };
-  inherit(options.successions);
+  inherit(successions);
   let chain: ChainState;
   let stored: MemberOwners | null = null;
   let expelled: ReadonlySet<Hex> | null = null;
@@ -75,14 +84,24 @@ export function createMembership(options: MemberOptions): Membership {
       if (refused.size > 0 && inherit(keyChanges(new StateCursor(chain.map))))
         options.saveSuccessions(successions);
     },
+    setLists: (lists) => {
+      ({ guests, refuse } = lists);
+      refused = new Set(refuse);
+      inherit(successions);
+    },
     refusedKeys: () => {
-      const known = new Set<string | null>(
-        [...memberOwners(new StateCursor(chain.map), genesis)].flat(),
+      const cursor = new StateCursor(chain.map);
+      const known = new Set<string | null>([...memberOwners(cursor, genesis)].flat());
+      const joining = cursor.changes().flatMap((one) => (one.kind === 'join' ? [one.member] : []));
+      const seated = new Set<string>(
+        [...cursor.members(), ...joining].map(({ seat }) => hex(seat.publicKey)),
       );
+      for (const key of expelledKeys(cursor)) seated.delete(key);
       return [...refused].map((key) => ({
         key,
         isListed: refuse.includes(key),
         isMember: known.has(key),
+        hasSeat: seated.has(key),
       }));
     },
     roleOf: (peer, key) => {

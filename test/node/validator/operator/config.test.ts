@@ -233,11 +233,11 @@ test.each([
 });
 
 test('a data directory holds all files; without one, each kind has its default folder', async () => {
-  const paths = await operatorPaths('/data');
+  const { ignored: _, ...paths } = await operatorPaths('/data');
   expect(Object.values(paths).every((path) => path.startsWith('/data'))).toBe(true);
   expect(new Set(Object.values(paths)).size).toBe(Object.values(paths).length);
   expect(paths.seatKey).toBe(join('/data', 'keys', 'seat.key'));
-  const usual = await operatorPaths(null);
+  const { ignored: __, ...usual } = await operatorPaths(null);
   expect(Object.values(usual).every((path) => /anwansi/i.test(path))).toBe(true);
   expect(usual.config).not.toContain(usual.data);
 });
