@@ -96,6 +96,9 @@ export const accountShow = defineCommand({
       for (const bond of bonds) lines.push(`bond     ${bondText(bond)}`);
       if (seats.length > 0)
         context.output.note('this is a validator’s account; `seats` lists its seat numbers');
+      const { lowBalanceText } = await import('../../client/accounts/low-balance.ts');
+      const warning = lowBalanceText(account, genesis);
+      if (warning !== null) context.output.warn(warning);
       context.output.result(account, lines.join('\n'));
     }),
 });

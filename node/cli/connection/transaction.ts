@@ -45,7 +45,15 @@ export async function orderActions(
       },
     });
     const { id, state, reason } = outcome;
-    if (state === 'ordered') return outcome;
+    if (state === 'ordered') {
+      const { readBalanceWarning } = await import('../../client/accounts/low-balance.ts');
+      const warning = await client.genesis({ signal }).then(
+        (genesis) => readBalanceWarning(client, keys.publicKey, genesis, signal),
+        () => null,
+      );
+      if (warning !== null) output.warn(warning);
+      return outcome;
+    }
     if (reason === null) throw catalogued('TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
     throw catalogued(reason, `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`);
   } catch (error) {

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { hex } from '../../../protocol/bytes.ts';
 import { quorum } from '../../../protocol/consensus/seats.ts';
+import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import {
   contractNames,
   defaultTableBytes,
@@ -12,6 +13,7 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { spanText } from '../../base/text.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { withClosedMark } from '../../validator/operator/closed-mark.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -197,6 +199,8 @@ export const genesisNew = defineCommand({
       output.note(
         `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
       );
+    if (values.contracts === 'fees')
+      for (const note of await supplyNotes(genesis)) output.note(note);
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)
       output.warn(
@@ -227,6 +231,33 @@ function checkAdmits(flag: string, rules: number, hasEpochs: boolean): void {
       'Leave it out, or leave out --epoch none and --contracts none.',
     );
 }
+
+/** A supply counts as short if it lasts less than ten years at this rate. */
+const busyTransfersPerSecond = 1_000n;
+const ampleSeconds = 10n * 365n * 86_400n;
+
+async function supplyNotes(genesis: Genesis): Promise<readonly string[]> {
+  const { transfersPaidBy } = await import('../../client/accounts/low-balance.ts');
+  const seats = new Set(genesis.seats.map(({ publicKey }) => hex(publicKey)));
+  const funded = genesis.accounts.filter(({ tokens }) => tokens > 0n);
+  // Validators need only a few tokens, unless their accounts are the only ones.
+  const payers = funded.filter(({ key }) => !seats.has(hex(key)));
+  const amounts = (payers.length > 0 ? payers : funded).map(({ tokens }) => tokens);
+  const least = amounts.reduce((min, tokens) => (tokens < min ? tokens : min), amounts[0] ?? 0n);
+  const transfers = transfersPaidBy(least, genesis)!;
+  const seconds = transfers / busyTransfersPerSecond;
+  const time =
+    seconds < 2n * 86_400n ? spanText(1_000 * Number(seconds)) : `${seconds / 86_400n} days`;
+  return [
+    least > 0n &&
+      seconds < ampleSeconds &&
+      `an account with ${least} tokens can pay for about ${transfers.toLocaleString('en')} single transfers in a table, which is ${time} at a thousand a second; nothing creates new tokens, so give each firm as many as ${ampleTokens(genesis)}`,
+    genesis.leastFee === 0n &&
+      '--least-fee 0 makes only jobs free: transactions, tables and machines cost the same as with --least-fee 1',
+  ].flatMap((note) => note || []);
+}
+
+const ampleTokens = (genesis: Genesis): bigint => 10n ** 14n * machinePrice({ genesis });
 
 function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
   const funded = new Set(accounts.filter(({ tokens }) => tokens > 0n).map(({ key }) => hex(key)));

@@ -77,6 +77,7 @@ export function withTables(
       node,
       signal,
       priceLimit: priceLimitOf(values),
+      onLowBalance: context.output.warn,
       retryPolicy: waitNotes(node.url, context),
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,

@@ -1,7 +1,9 @@
 /** Waits for a node that is behind: for its missing blocks, or for chain time to catch up with the clock. */
+
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { readerSlackMs } from '../../../protocol/receipt/chain-time.ts';
+import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { catchUpText } from '../../api-schema/catch-up-text.ts';
 import { wait } from '../../base/async.ts';
 import { spanText } from '../../base/text.ts';
@@ -97,6 +99,11 @@ class TimeBehindError extends ProtocolError<{ code: 'NETWORK_TIME_BEHIND'; behin
       `chain time is ${spanText(behindMs)} behind the node's clock, and the gap is not closing`,
     );
   }
+}
+
+/** A proof of an earlier block is out of date. A development network may be weeks behind the clock. */
+export function earliestCurrentMs(trust: Trust): number {
+  return trust.kind === 'dev' || isDevGenesis(trust) ? 0 : Date.now() - readerSlackMs;
 }
 
 /** The error that lists the missing seats. */

@@ -1,4 +1,5 @@
 /** Submits one job after its preflight checks, follows it to its end, and audits its receipt. */
+
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
@@ -7,6 +8,7 @@ import type { StagedRun } from '../../engines/sql/stages/run.ts';
 import { type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
+import { readBalanceWarning } from '../accounts/low-balance.ts';
 import { refuseForeseen, refuseUnkept } from '../preflight/predict-failure.ts';
 import { followJob, type Renewal, submitRenewing } from './follow.ts';
 import type { JobPlan, JobSession } from './plan.ts';
@@ -54,6 +56,13 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
   const first = await prepareJob(options, { ...session, executor }, signal);
   const prepareMs = Date.now() - startedAt;
   emit({ kind: 'prepared', prepared: first });
+  const text = await readBalanceWarning(
+    node,
+    session.keys.publicKey,
+    session.gateway.genesis,
+    signal,
+  );
+  if (text !== null) emit({ kind: 'warning', text });
   if (plan.unchecked !== true) {
     refuseForeseen(first.measured, limitsOf(first.signed.job));
     await refuseUnkept(options, { ...first, subtasks: first.signed.job.subtasks });

@@ -1,4 +1,5 @@
 /** Gathers the history of a table from an untrusted node, and has it audited. */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
@@ -10,7 +11,6 @@ import {
   tableKeys,
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
-import { readerSlackMs } from '../../../protocol/receipt/chain-time.ts';
 import { stateProofBytesMax, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { headOfEntry, recordOfEntry } from '../../../protocol/receipt/table/audit.ts';
 import {
@@ -30,6 +30,7 @@ import { type CopyComparison, notCompared } from '../../verifier/evidence.ts';
 import { type CommonReport, conclude } from '../../verifier/report.ts';
 import { evidenceOfHistory, type TableHistoryFields } from '../../verifier/table-history.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { earliestCurrentMs } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import { type ChangedRows, editedRows } from './changed-rows.ts';
 import { wrongAnswer } from './read.ts';
@@ -85,7 +86,7 @@ export async function auditTable(
       'TABLE_MALFORMED',
       `at most ${historyLimits.programs} programs are allowed`,
     );
-  const notBeforeMs = Math.max(Date.now() - readerSlackMs, saved?.timeMs ?? 0);
+  const notBeforeMs = Math.max(earliestCurrentMs(trust), saved?.timeMs ?? 0);
   const headProof = await node.stateProof(tableKeys.head(table), { signal });
   if (claimedEntry(headProof)?.value === null)
     throw new TableError('TABLE_UNKNOWN', 'the node has no such table');

@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { rulesOf } from '../http/catch-up.ts';
 import { type AuditedOrder, latestHead } from './read.ts';
-import type { OrderBasis, TableSession } from './session.ts';
+import { type OrderBasis, ownTokens, type TableSession } from './session.ts';
 
 /** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
 const reuseMs = { idle: 2_000, all: 60_000 };
@@ -32,14 +32,11 @@ export async function basisFor(
 }
 
 async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {
-  const { node, account, signal, genesis } = session;
+  const { node, signal, genesis } = session;
   const status = await node.status({ signal });
   if (!featuresOf(rulesOf(status, genesis)).orders) return null;
-  const [head, { tokens }] = await Promise.all([
-    latestHead(session, table),
-    node.account(account, { signal }),
-  ]);
-  return { head, status, tokens: BigInt(tokens), readMs: Date.now(), usedMs: Date.now() };
+  const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
+  return { head, status, tokens, readMs: Date.now(), usedMs: Date.now() };
 }
 
 function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {

@@ -1,4 +1,5 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
+
 import type { Action } from '../../../protocol/account/transaction.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
@@ -9,6 +10,7 @@ import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { balanceWarning } from '../accounts/low-balance.ts';
 import {
   outcomeText,
   type TransactionOptions,
@@ -41,7 +43,17 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly orderBases: Recent<OrderBasis>;
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
   readonly executor: () => Promise<FiledExecutor>;
+  readonly onLowBalance?: ((warning: string) => void) | undefined;
 };
+
+/** Reads the tokens of the session's account, and warns if they are running out. */
+export async function ownTokens(session: TableSession): Promise<bigint> {
+  const { node, account, genesis, signal, onLowBalance = console.warn } = session;
+  const { key, tokens } = await node.account(account, { signal });
+  const warning = balanceWarning(node, { key, tokens }, genesis);
+  if (warning !== null) onLowBalance(warning);
+  return BigInt(tokens);
+}
 
 export function orderChange(
   session: TableSession,
