@@ -32,7 +32,7 @@ function briefText({ name, text }: Fact, job: JobReport | null): string {
     .replace(/^([a-z\d]{24})[a-z\d]{40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
 }
 
-/** A button for the key at the end of a text, if there is one. */
+/** A button for the key at the end of a string, if there is one. */
 function copyButton(text: string): HTMLElement | null {
   const [key] = /\b[\da-f]{64}$/.exec(text) ?? [];
   if (key === undefined) return null;

@@ -185,7 +185,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     await start('e');
     await advances('a', 'e');
     await cli('e', 'node join --key-file other.key');
-    await until('e has a seat', async () => (await client('a').epoch()).seats.length === 5);
+    await until('e has a seat', async () => (await client('a').status()).seats === 5);
     await pay();
     await pay();
     const { version } = await tables.get('bank', 'ama');

@@ -9,7 +9,7 @@ import type { Context } from '../frame/command.ts';
 import { printResult } from './open.ts';
 
 export function transitionLine(one: TransitionView): string {
-  // The writer in the record of a group is no account.
+  // The writer in the record of a group is not an account.
   const prefix = logPrefix(one.timeMs, one.group ? '-'.padEnd(64) : one.writer);
   return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one)}`;
 }

@@ -11,7 +11,7 @@ const builder = fileURLToPath(new URL('../../../packaging/build.mjs', import.met
 const buildMsMax = 25_000;
 const pageBytesMax = 8 * 1024 * 1024;
 
-/** The texts of a page's files by their names. The page itself is `index.html`. */
+/** The contents of a page's files by their names. The page itself is `index.html`. */
 export type WebFiles = Readonly<Record<string, string>>;
 
 /** Reads a page from the package. In a clone of the repository, builds it instead. */

@@ -114,7 +114,8 @@ function changedKeys(before: Config, after: Config): readonly string[] {
         Object.entries(values).map(([name, value]) => [`${section}.${name}`, value] as const),
       ),
     ]);
-  const [old, current] = [valuesOf(before), valuesOf(after)];
+  const old = valuesOf(before);
+  const current = valuesOf(after);
   return [...new Set([...old.keys(), ...current.keys()])].filter(
     (key) => !isDeepStrictEqual(old.get(key), current.get(key)),
   );

@@ -90,7 +90,7 @@ export function statementScene() {
     'a repeated signature': signed(claim, [0, 1, 1]),
     'other seats than those of its block': signed({ ...claim, seatSet: seed }),
     'a time after its block': signed({ ...claim, untilMs: final.timeMs + 1 }),
-    'a signed line that is no row': signedLine('["a",1,2]'),
+    'a signed line that is not a row': signedLine('["a",1,2]'),
     'a signed value that is not canonical': signedLine('["a",1.0]'),
   };
   const forged = Object.entries(changes).map(
