@@ -84,7 +84,7 @@ async function startMirror(
       const isDone = async () =>
         (await select('select version as n from anwansi_mirrors')) === version;
       const { ms } = await take(() => until('the mirror has caught up', isDone, waitMsMax));
-      await says('version ').then(() => child.kill('SIGSTOP'));
+      await says('complete up to').then(() => child.kill('SIGSTOP'));
       const changed = await select(
         `select sum(length(key) + length(value) + 6) as n from ${changes} where version > ${since}`,
       );
