@@ -1,7 +1,8 @@
 // Goal: slow, absent or flooding peers delay an attestation only within limits, and no subject stays behind.
 // Method: scripted peers in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { collectMsMax, type SeatAnswer } from '../../../../node/api-schema/routes/attestations.ts';
+import type { SeatAnswer } from '../../../../node/api-schema/routes/attestations.ts';
+import { workMsMax } from '../../../../node/api-schema/routes/declaration.ts';
 import { subjectHolder } from '../../../../node/validator/attest/asking.ts';
 import { attestPlugin } from '../../../../node/validator/attest/attester.ts';
 import {
@@ -68,7 +69,7 @@ function collect(seats: string) {
 test.each([
   ['signed signed signed waiting', 10_000],
   ['refused refused waiting waiting', 10_000],
-  ['signed signed refused waiting', collectMsMax],
+  ['signed signed refused waiting', workMsMax],
 ])('with the answers %s, the node waits for %i ms', async (seats, ms) => {
   const { after } = collect(seats);
   expect(await after(ms - 1)).toBeNull();
