@@ -23,6 +23,11 @@ import type { SavedVersion } from './tables/input.ts';
 
 export type FileContent = { readonly name: string; readonly bytes: Uint8Array };
 
+export type BuiltProgram = FileContent & {
+  /** For a table example: the content ids of its builds in earlier releases, which match too. */
+  readonly earlierIds?: readonly string[];
+};
+
 /** The reader's copy of a program: a module, or something from which the front end builds one. */
 export type ProgramSource = {
   readonly name: string;
@@ -36,7 +41,7 @@ export type ProgramSource = {
   readonly build: (
     ran: Uint8Array,
     link: (module: Uint8Array) => Uint8Array,
-  ) => Promise<FileContent>;
+  ) => Promise<BuiltProgram>;
 };
 
 export type InputSource = {

@@ -24,7 +24,7 @@ import {
   type ReportFinding,
   reportFinding,
 } from './evidence.ts';
-import type { FileContent, InputSource, VerifyRequest } from './request.ts';
+import type { BuiltProgram, FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
 import { oneBatch } from './tables/batch.ts';
@@ -126,11 +126,14 @@ async function compareCopies(
 
 export function compareBlob(
   cid: Uint8Array | null,
-  copy: FileContent | undefined,
+  copy: BuiltProgram | undefined,
   objection: { readonly code: string; readonly reason: string },
 ): CopyComparison {
   if (copy === undefined) return notCompared;
-  if (cid !== null && sameBytes(cid, blobCid(copy.bytes)))
+  if (
+    cid !== null &&
+    (sameBytes(cid, blobCid(copy.bytes)) || copy.earlierIds?.includes(idText(cid)))
+  )
     return { status: 'same', copy: copy.name };
   return { status: 'different', copy: copy.name, ...objection };
 }
@@ -138,7 +141,7 @@ export function compareBlob(
 function programRow(
   { program, isEdit = false, isUnknown = false }: ProgramHolder,
   details: readonly string[],
-  copy: FileContent | undefined,
+  copy: BuiltProgram | undefined,
 ): Fact | Dependency {
   const description = isEdit
     ? 'none: the owner edited the rows directly'

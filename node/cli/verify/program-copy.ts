@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { compareProgram, identify, isSameExample } from '../../../protocol/receipt/job/question.ts';
+import { compareProgram, isSameExample } from '../../../protocol/receipt/job/question.ts';
 import { recipesDiffer } from '../../engines/python/recipe.ts';
 import { programOrigin } from '../../engines/wasi/origin.ts';
 import { readCommand } from '../../engines/wasi/read-command.ts';
@@ -11,7 +11,7 @@ import { earlierBuildsOf, loadProgram } from '../../extras/authoring/load-progra
 import { openProject } from '../../extras/authoring/project.ts';
 import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
 import { AuthoringError } from '../../program/error.ts';
-import type { FileContent } from '../../verifier/request.ts';
+import type { BuiltProgram, FileContent } from '../../verifier/request.ts';
 import type { Context } from '../frame/command.ts';
 
 /**
@@ -26,7 +26,7 @@ export async function programCopy(
   ran: Uint8Array,
   asRun: (module: Uint8Array) => Uint8Array,
   { resolvePath, output, signal }: Context,
-): Promise<FileContent> {
+): Promise<BuiltProgram> {
   const folder = resolvePath(name);
   if (programOrigin(ran) !== null && (await isFile(folder))) {
     const command = await readCommand(folder, name);
@@ -36,10 +36,9 @@ export async function programCopy(
   }
   if (!existsSync(join(folder, projectFile))) {
     const program = await loadProgram(name, resolvePath);
-    const isExample =
-      (program.bundled && isSameExample(program.bytes, ran)) ||
-      earlierBuildsOf(program).includes(identify(ran).id);
-    return { name, bytes: isExample ? ran : asRun(program.bytes) };
+    const isExample = program.bundled && isSameExample(program.bytes, ran);
+    const bytes = isExample ? ran : asRun(program.bytes);
+    return { name, bytes, earlierIds: earlierBuildsOf(program) };
   }
   const project = await openProject(folder);
   const kept = await loadProgram(project.target, resolvePath).catch(() => null);
