@@ -1,12 +1,22 @@
 /** Explains to a person how sure a result is. JSON reports have the fixed wording of `bounds.ts`. */
 import { unreachable } from '../../protocol/assert.ts';
+import { adversaryDenominator } from '../../protocol/job/job.ts';
+import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { compare, formatRatio, one } from '../../protocol/ratio.ts';
+import { seatSetsOf } from '../../protocol/receipt/handover.ts';
 import type { Assurance } from '../../protocol/receipt/job/assurance.ts';
+import { type StateTerms, termsSentence } from '../../protocol/receipt/state/terms.ts';
+import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { counted } from '../base/text.ts';
-import { boundSentences, chainBound } from './bounds.ts';
-import type { ErrorBound } from './evidence.ts';
+import { chainBound } from './bounds.ts';
+import type { ErrorBound, SignedPart } from './evidence.ts';
+import { sentence } from './text.ts';
 
-export function confidenceSentences(bound: ErrorBound): readonly string[] {
+/** @param history - That of the file's latest part. */
+export function confidenceSentences(
+  bound: ErrorBound,
+  history: SignedPart['history'],
+): readonly string[] {
   switch (bound.kind) {
     case 'job':
       return [jobConfidence(bound.assurance)];
@@ -15,7 +25,7 @@ export function confidenceSentences(bound: ErrorBound): readonly string[] {
     case 'chain':
       return [chainConfidence(bound.steps, bound.hasOtherTables)];
     case 'state':
-      return boundSentences(bound);
+      return [stateConfidence(bound.terms, seatCountsOf(history))];
     case 'consensus':
       return [
         'The validators signed this state. It is correct if fewer than a third of them collude.',
@@ -23,6 +33,27 @@ export function confidenceSentences(bound: ErrorBound): readonly string[] {
     default:
       return unreachable(bound);
   }
+}
+
+/** Every size that the network has had. */
+function seatCountsOf({ genesis, handovers = [] }: SignedPart['history']): readonly number[] {
+  const sets = seatSetsOf(genesisCodec.decode(genesis).seats, handovers);
+  return [...new Set(sets.map(({ seats }) => seats.length))];
+}
+
+/** Each job gets a part of the state's loss, so it is certain if a job with the whole loss would be. */
+export function stateConfidence(terms: StateTerms, seatCounts: readonly number[]): string {
+  const plans = seatCounts.map((seats) =>
+    planFor({
+      seats,
+      adversarial: tolerableSeats(seats, adversaryDenominator(terms.adversary)),
+      lossExponent: terms.lossExponent,
+      skippedViews: 0,
+    }),
+  );
+  if (!plans.every(({ certain }) => certain)) return sentence(termsSentence(terms));
+  const needed = 1 + Math.min(...plans.map(({ adversarial }) => adversarial));
+  return sentence(`${terms.subject} is correct unless ${needed} or more validators colluded`);
 }
 
 function chainConfidence(steps: readonly Assurance[], hasOtherTables: boolean): string {

@@ -96,6 +96,7 @@ export function conclude<Fields extends KindFields>(
   const signers = parts.map((part) => part.signers);
   const validators = isVerified ? vouchingValidators(parts, trust) : null;
   const isDevelopment = verdict !== 'refuted' && signers.some((one) => one.isDevelopment);
+  const history = isVerified ? latestPart(parts).history : null;
   const asked = verdict === 'refuted' ? [] : question;
   const accounts = verdict === 'refuted' ? [] : describeSubmitters(parts, trust, isVerified);
   return {
@@ -118,7 +119,9 @@ export function conclude<Fields extends KindFields>(
     assumptions: isVerified ? [...new Set(bounds.flatMap(boundSentences))] : [],
     warnings: isVerified ? [...new Set(outcome?.warnings), ...signerWarnings(signers)] : [],
     display: {
-      assumptions: isVerified ? [...new Set(bounds.flatMap(confidenceSentences))] : [],
+      assumptions: history
+        ? [...new Set(bounds.flatMap((one) => confidenceSentences(one, history)))]
+        : [],
       warnings: isVerified
         ? [
             ...(isDevelopment ? [developmentSentence] : []),
@@ -133,7 +136,7 @@ export function conclude<Fields extends KindFields>(
     signers: signers.length === 0 ? null : jointSigners(signers),
     submitters: isVerified ? accounts.map(({ submitter }) => submitter) : [],
     validators,
-    history: isVerified ? latestPart(parts).history : null,
+    history,
   };
 }
 

@@ -3,7 +3,11 @@
 import { expect, test } from 'vitest';
 import { validatorWarnings } from '../../../node/base/validator-warnings.ts';
 import { boundSentences } from '../../../node/verifier/bounds.ts';
-import { confidenceSentences, jobConfidence } from '../../../node/verifier/confidence.ts';
+import {
+  confidenceSentences,
+  jobConfidence,
+  stateConfidence,
+} from '../../../node/verifier/confidence.ts';
 import { one, ratio } from '../../../protocol/ratio.ts';
 import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
 import { signerSentences } from '../../../protocol/receipt/signers.ts';
@@ -44,13 +48,21 @@ test('lists a waiting submitter and discarded stages as assumptions only where t
   expect(sentences('stages', {})).toEqual([expect.stringContaining('only if 3 or more')]);
 });
 
-test('speaks of validators for chains and stored state', () => {
-  const terms = { subject: 'it', lossExponent: 9, adversary: 'max', rules: 4 } as const;
-  for (const bound of [
-    { kind: 'state', terms },
-    { kind: 'chain', steps: [base as Assurance], hasOtherTables: false },
-  ] as const)
-    expect(confidenceSentences(bound).join()).toContain('validators collude');
+test('speaks of validators for chains', () => {
+  const chain = { kind: 'chain', steps: [base as Assurance], hasOtherTables: false } as const;
+  expect(confidenceSentences(chain, null as never).join()).toContain('validators colluded');
+});
+
+test.each([
+  [[4], 9, 'It is correct unless 2 or more validators colluded.'],
+  [[50], 9, 'unless 11 or more'],
+  [[7, 4, 10], 9, 'unless 2 or more'],
+  [[51], 9, 'a probability of at most 1e-9'],
+  [[64, 4], 9, 'a probability of at most 1e-9'],
+  [[50], 2, 'a probability of at most'],
+])('a state on networks of %j seats with a loss of 1e-%i: %s', (sizes, lossExponent, text) => {
+  const terms = { subject: 'it', lossExponent, adversary: '1/5', rules: 5 } as const;
+  expect(stateConfidence(terms, sizes)).toContain(text);
 });
 
 test('displays a warning for each one that the JSON report has', () => {
