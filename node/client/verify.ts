@@ -24,8 +24,8 @@ export type VerifyOptions = Requirements & {
   readonly trust?: TrustOption | null | undefined;
   /** Your copy of the input, in the order of the job's files. For a query, one file for each table. */
   readonly input?: FileCopy | readonly FileCopy[] | undefined;
-  /** Your copy of the built program, WASI command or Python source. */
-  readonly program?: Bytes | undefined;
+  /** Your copy of the built program, WASI command or Python source. A table's audit takes several. */
+  readonly program?: Bytes | readonly Bytes[] | undefined;
   /** RECEIPT.wasm, for a receipt that only names its program. It is not compared with anything. */
   readonly supplied?: Bytes | readonly Bytes[] | undefined;
   /** Your copies of the files that are linked into a command, with their names. */
@@ -101,7 +101,14 @@ async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<Re
     import('../verifier/program.ts'),
     import('../engines/outputs/compare.ts'),
   ]);
-  const { input, program, table, output } = options;
+  const { input, table, output } = options;
+  const [program, ...morePrograms] = await Promise.all(
+    listOf(options.program).map(async (one) =>
+      moduleSource({ name: 'your program', bytes: await bytesOf(one, 'program') }),
+    ),
+  );
+  if (options.program !== undefined && program === undefined)
+    throw new VerifyError('program', 'the option program is an empty list');
   const readOutput = async () => ({
     name: 'your output',
     isFolder: Array.isArray(output),
@@ -110,10 +117,8 @@ async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<Re
   const next = await Promise.all(listOf(options.next).map((one) => bytesOf(one, 'next')));
   return {
     input: input === undefined ? undefined : memoryInput(filesOf(input, 'input')),
-    program:
-      program === undefined
-        ? undefined
-        : moduleSource({ name: 'your program', bytes: await bytesOf(program, 'program') }),
+    program,
+    morePrograms,
     file: filesOf(options.file, 'file'),
     table: table === undefined ? undefined : await bytesOf(table, 'table'),
     rows: filesOf(options.rows, 'rows'),

@@ -84,6 +84,8 @@ export type Reexecution = {
 export type ReaderCopies = {
   readonly input?: InputSource | undefined;
   readonly program?: ProgramSource | undefined;
+  /** For the history of a table whose program was replaced. */
+  readonly morePrograms?: readonly ProgramSource[] | undefined;
   /** Copies of the files that are linked into a command, under the names that the command sees. */
   readonly file?: readonly InputFile[] | undefined;
   /** The side file RECEIPT.table, which proves the versions of the tables that a job read. */

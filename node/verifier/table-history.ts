@@ -12,8 +12,14 @@ import {
 } from '../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { counted, oneLine } from '../base/text.ts';
-import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
-import type { VerifyRequest } from './request.ts';
+import {
+  type CopyComparison,
+  type Dependency,
+  type FileEvidence,
+  notCompared,
+  type ProvedOutcome,
+} from './evidence.ts';
+import type { BuiltProgram, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { accountText } from './submitters.ts';
 import { compareBlob } from './table.ts';
@@ -51,11 +57,16 @@ export async function tableHistoryEvidence(
   bytes: Uint8Array,
   { trust, host, copies }: VerifyRequest,
 ): Promise<FileEvidence<TableHistoryFields>> {
-  const copy = await copies.program?.build(new Uint8Array(), (module) => module);
+  const built: BuiltProgram[] = [];
+  for (const source of [copies.program ?? [], copies.morePrograms ?? []].flat())
+    built.push(await source.build(new Uint8Array(), (module) => module));
   const reason = 'the history includes a program other than yours';
-  return evidenceOfHistory(auditTableHistory(bytes, trust, host), trust, (program) =>
-    compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
-  );
+  return evidenceOfHistory(auditTableHistory(bytes, trust, host), trust, (program) => {
+    const compared = built.map((copy) =>
+      compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
+    );
+    return compared.find(({ status }) => status === 'same') ?? compared[0] ?? notCompared;
+  });
 }
 
 /** @param compare - The file's author chose the allowed programs, so the reader must compare them. */

@@ -100,7 +100,11 @@ function isGiven(copy: unknown): boolean {
 }
 
 /** A copy that would be ignored must not pass for one that was compared. */
-function checkCopies(name: string, kind: FileKind, copies: ReaderCopies): void {
+function checkCopies(
+  name: string,
+  kind: FileKind,
+  { morePrograms, ...copies }: ReaderCopies,
+): void {
   const { noun, accepts, reasons = {} } = fileKinds[kind];
   for (const role of Object.keys(copies) as CopyRole[])
     if (isGiven(copies[role]) && !accepts.includes(role))
@@ -108,6 +112,8 @@ function checkCopies(name: string, kind: FileKind, copies: ReaderCopies): void {
         role,
         `${name} is ${noun}, so the option ${role} does not apply${role in reasons ? `: ${reasons[role]}` : ''}`,
       );
+  if (isGiven(morePrograms) && kind !== 'table-history')
+    throw new VerifyError('program', `${name} is ${noun}, so it has only one program to compare`);
   if (isGiven(copies.rows) && !isGiven(copies.table))
     throw new VerifyError('rows', 'the option rows needs the option table');
   for (const next of copies.next ?? []) {

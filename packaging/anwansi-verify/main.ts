@@ -42,6 +42,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, its folder, a Python script or a .sql file.
                     Needed for a program above 4 MiB that the receipt only names.
+                    Repeat it for the audit of a table whose program was replaced.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
   --rows FILE       With --table, the output of \`table export\`. Can be repeated.
@@ -61,7 +62,7 @@ Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell.`;
 const options = {
   trust: { type: 'string' },
   input: { type: 'string', multiple: true },
-  program: { type: 'string' },
+  program: { type: 'string', multiple: true },
   file: { type: 'string', multiple: true },
   table: { type: 'string' },
   rows: { type: 'string', multiple: true },
@@ -120,7 +121,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     files: (mayBeEmpty: boolean) => findFiles(paths, { mayBeEmpty }),
   };
   const requirements = await readRequirements({ ...values, maxAge: values['max-age'] }, resolve);
-  const program = requirements.query === undefined ? values.program : undefined;
+  const [program, ...morePrograms] =
+    requirements.query === undefined ? (values.program ?? []).map(programSource) : [];
   const copies = {
     ...(await readSideFiles({
       file: values.file ?? [],
@@ -128,7 +130,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
       rows: values.rows ?? [],
     })),
     input: paths.length === 0 ? undefined : input,
-    program: program === undefined ? undefined : programSource(program),
+    program,
+    morePrograms,
   };
   const supplied = copies.program && (await savedPrograms([{ name: file, bytes }]));
   const modules = {

@@ -9,7 +9,7 @@ import { usageError } from '../frame/error.ts';
 import { durationMs, paramsOf } from '../frame/options.ts';
 
 export type RequirementFlags = {
-  readonly program?: string | undefined;
+  readonly program?: readonly string[] | undefined;
   readonly dialect?: string | undefined;
   readonly param?: readonly string[] | undefined;
   readonly submitter?: string | undefined;
@@ -19,14 +19,17 @@ export type RequirementFlags = {
 
 /** If the result has a query, `--program` named it, and there is no program to compare. */
 export async function readRequirements(
-  { program = '', dialect, param = [], submitter, maxAge, require = [] }: RequirementFlags,
+  { program = [], dialect, param = [], submitter, maxAge, require = [] }: RequirementFlags,
   resolvePath: (path: string) => string,
 ): Promise<Requirements> {
   const maxAgeMs = maxAge === undefined ? undefined : durationMs(maxAge);
   if (Number.isNaN(maxAgeMs))
     throw usageError(`--max-age ${maxAge} is not a duration`, 'Write it like 30min, 12h or 7d.');
+  const query = program.find((name) => /\.sql$/i.test(name));
+  if (query !== undefined && new Set(program).size > 1)
+    throw usageError('--program is given twice', 'A receipt has only one query to compare.');
   return {
-    query: /\.sql$/i.test(program) ? await readQuery(resolvePath(program)) : undefined,
+    query: query && (await readQuery(resolvePath(query))),
     dialect: dialect as Requirements['dialect'],
     params: paramsOf(param),
     submitter,

@@ -89,10 +89,10 @@ export const verify = defineCommand({
       describe: 'Check that the job ran on this data set. Reads the whole data set.',
     },
     program: {
-      kind: 'text',
+      kind: 'repeated',
       placeholder: 'FOLDER|FILE',
       describe:
-        'Check that the job ran this program, WASI command, Python script, .sql file or named example.',
+        'Check that the job ran this program, WASI command, Python script, .sql file or named example. Repeat it for a table’s audit.',
     },
     file: {
       kind: 'inputs',
@@ -189,15 +189,16 @@ export const verify = defineCommand({
     for (const file of values.next) next.push({ name: file, bytes: await readProof(file) });
     const trust = await readTrust(trustName, context);
     const host = commandHost(values, context);
-    const program =
-      values.program === undefined || requirements.query !== undefined
-        ? undefined
-        : programSource(values.program, context);
+    const [program, ...morePrograms] =
+      requirements.query === undefined
+        ? [...new Set(values.program)].map((one) => programSource(one, context))
+        : [];
     const input = inputSource(values.input, values.data, context);
     const copies = {
       ...(await readSideFiles({ file: values.file, table: values.table, rows: values.rows ?? [] })),
       input: input && { ...input, key: values.key },
       program,
+      morePrograms,
       output: values.output.map(
         (path) => (hidden: ReadonlySet<string>) => readOutputCopy(path, hidden, context),
       ),
@@ -215,7 +216,7 @@ export const verify = defineCommand({
     if (confirm) {
       // Confirm first, so that the report does not repeat the warnings that this clears.
       const { verifyFile } = await import('../../verifier/verify.ts');
-      await remember(await verifyFile(bytes, { ...request, copies: { program } }));
+      await remember(await verifyFile(bytes, { ...request, copies: { program, morePrograms } }));
       request.trust = await readTrust(trustName, context);
     }
     return verdictCode(

@@ -33,6 +33,7 @@ test.each([
   expect(await release.report(name)).toMatchObject({ verdict: 'verified', hasFailed: false });
   const found = await release.report(name, { program: read('cat.wasm') });
   expect(found).toMatchObject(undecided('AUDIT_OTHER_PROGRAM'));
+  await expect(release.report(name, { program: [] })).rejects.toThrow('empty list');
 });
 
 test.each([
