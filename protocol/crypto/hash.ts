@@ -40,6 +40,21 @@ export type HashPart = Uint8Array | string | number;
 /** A reusable buffer for short inputs: allocating a new one costs more than hashing them. */
 const scratch = new Uint8Array(1_024);
 
+function inputBuffer(length: number): Uint8Array {
+  return length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
+}
+
+/** {@link sha256} of the parts, joined without separators. */
+export function sha256OfParts(...parts: readonly Uint8Array[]): Digest {
+  const bytes = inputBuffer(parts.reduce((length, part) => length + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return sha256(bytes);
+}
+
 const prefixes = new Map<HashDomain, Uint8Array>();
 
 /** The prefix of everything that is hashed under a domain. */
@@ -67,7 +82,7 @@ export function hash(domain: HashDomain, ...parts: readonly HashPart[]): Digest 
     pieces.push(piece);
     length += 4 + (typeof piece === 'number' ? 8 : piece.length);
   }
-  const bytes = length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
+  const bytes = inputBuffer(length);
   bytes.set(head);
   let at = head.length;
   for (const piece of pieces) {

@@ -16,9 +16,9 @@
  * The rules are in spec/protocol/merkle.md.
  */
 import { assert, mark } from '../assert.ts';
-import { concatBytes, sameBytes } from '../bytes.ts';
+import { sameBytes } from '../bytes.ts';
 import { fixedBytes, list } from '../codec/schema.ts';
-import { type Digest, sha256 } from '../crypto/hash.ts';
+import { type Digest, sha256, sha256OfParts } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';
 
 /** Maximum number of digests in a proof: a list has fewer than 2^53 leaves. */
@@ -45,12 +45,12 @@ const emptyRoot = sha256(new Uint8Array(0));
 
 /** Hash of a leaf's data: SHA-256(0x00 || data). */
 export function leafHash(data: Uint8Array): Digest {
-  return sha256(concatBytes(leafPrefix, data));
+  return sha256OfParts(leafPrefix, data);
 }
 
 /** Hash of an inner node: SHA-256(0x01 || left || right). */
 export function listNodeHash(left: Uint8Array, right: Uint8Array): Digest {
-  return sha256(concatBytes(nodePrefix, left, right));
+  return sha256OfParts(nodePrefix, left, right);
 }
 
 /**

@@ -135,7 +135,7 @@ export function saltedLeaves(
   mark('Z93');
   return lines
     .map((line) =>
-      concatBytes(hash('statement-salt', seed, line).subarray(0, statementSaltBytes), line),
+      concatBytes(hash('statement-salt', seed, line).slice(0, statementSaltBytes), line),
     )
     .sort(compareBytes);
 }
