@@ -1,21 +1,16 @@
 // Goal: the payments guide works as it is written.
 // Method: run its shell blocks and its server against a closed network of four processes. Each comment
 // after a command must appear in that command's output.
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
-import { packageRoot, script } from '../support/cli/anwansi-process.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { codeBlocks, paste } from '../support/cli/pasted.ts';
 import { founders, newConsortium } from '../support/nodes/consortium.ts';
 
-const guide = readFileSync(join(packageRoot, 'docs/guides/payments.md'), 'utf8');
-const blocks = (language: string): string[] =>
-  [...guide.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'gms'))].map(
-    ([, text]) => text!,
-  );
+const blocks = (language: string): string[] => codeBlocks('docs/guides/payments.md', language);
 
 test('a back end on a closed network applies a payment once', { timeout: 480_000 }, async () => {
   const { firms, path, start, advances, found, remove } = newConsortium();
@@ -31,17 +26,8 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     INIT_CWD: undefined,
   };
   const options = { cwd: path(), env };
-  const run = async (block: string): Promise<void> => {
-    const command = `anwansi() { "${process.execPath}" "${script}" "$@"; }`;
-    const marked = block.replaceAll(/ +# .*/g, '; echo @@');
-    const { stdout } = await promisify(execFile)('bash', ['-ec', `${command}\n${marked}`], options);
-    const comments = [...block.matchAll(/ # (.*)/g)].map(([, text]) =>
-      expect.stringContaining(text!),
-    );
-    expect(stdout.split('@@').slice(0, -1)).toEqual(comments);
-  };
   const [setUp, ...uses] = blocks('sh');
-  await run(setUp!);
+  await paste(setUp!, options);
 
   mkdirSync(path('node_modules'));
   symlinkSync(packageRoot, path('node_modules', 'anwansi'));
@@ -54,7 +40,7 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
   const ended = once(server, 'exit');
   await Promise.race([once(server.stdout, 'data'), ended]);
   expect(uses).toHaveLength(4);
-  for (const block of uses) await run(block);
+  for (const block of uses) await paste(block, options);
   server.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);
 });
