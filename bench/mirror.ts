@@ -190,30 +190,14 @@ async function catchingUp(effort: Effort, cleanup: Cleanup, place: Place): Promi
   await check();
   type Name = keyof (typeof all)[number];
   const of = (name: Name): number[] => all.slice(1).map((figures) => figures[name]);
-  const row = (
-    what: string,
-    unit: string,
-    own: Name,
-    name: string,
-    other: Name,
-    goal: string,
-  ): Row => ({
-    ...paired(what, unit, of(own), { name, values: of(other) }),
-    note: `goal: ${goal}`,
-  });
+  const row = (what: string, unit: string, own: Name, name: string, other: Name): Row =>
+    paired(what, unit, of(own), { name, values: of(other) });
   return [
     ...(['SQLite', 'PostgreSQL'] as const).map((name) =>
-      row(`${name}: transfers`, '/s', name, 'written', 'written', 'at least 1.5'),
+      row(`${name}: transfers`, '/s', name, 'written', 'written'),
     ),
-    row('followed per transfer', 'bytes', 'followed', 'changed rows', 'changed', 'at most 2'),
-    row(
-      'journal: processor time per transfer',
-      'ms',
-      'journalMs',
-      'a validator',
-      'validatorMs',
-      'at most 0.05',
-    ),
+    row('followed per transfer', 'bytes', 'followed', 'changed rows', 'changed'),
+    row('journal: processor time per transfer', 'ms', 'journalMs', 'a validator', 'validatorMs'),
     { what: 'journal: size per transfer', unit: 'bytes', figure: spread(of('journalBytes')) },
   ];
 }

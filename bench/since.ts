@@ -53,10 +53,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
             values: [of(all)],
           });
         return [
-          {
-            ...row('fuel', 'M units', ({ value }) => Number(value.fuel.mapFuel) / 1e6),
-            note: 'goal: 0.02 or less',
-          },
+          row('fuel', 'M units', ({ value }) => Number(value.fuel.mapFuel) / 1e6),
           row('wall time', 'ms', ({ ms }) => ms),
         ];
       },

@@ -69,24 +69,21 @@ function sqlSamples(): { orders: LinkedTable; users: LinkedTable } {
   };
 }
 
-/** `goals` are the least ratios of speed to the shell and to DuckDB. */
-const sqlQueries: readonly { what: string; text: string; goals?: readonly string[] }[] = [
+const sqlQueries: readonly { what: string; text: string }[] = [
   {
     what: '50 groups',
     text: 'select g, count(*), avg(x) from orders group by g',
-    goals: ['2', '1/3'],
   },
   {
     what: 'a filter',
     text: 'select sum(x), min(x), max(x) from orders where n > 500',
-    goals: ['2', '1/3'],
   },
   { what: 'top 5 rows', text: 'select * from orders order by x desc limit 5' },
   {
     what: 'expressions',
     text: "select substr(path, 1, 12), sum(n * x) from orders where uid like 'u1%' group by 1",
   },
-  { what: '20,000 groups', text: 'select uid, sum(x) from orders group by uid', goals: ['1'] },
+  { what: '20,000 groups', text: 'select uid, sum(x) from orders group by uid' },
   { what: 'count(distinct)', text: 'select g, count(distinct n) from orders group by g' },
   {
     what: 'a join with 20,000 rows',
@@ -157,7 +154,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       ]);
     }
     const rows: Row[] = [];
-    for (const { what, text, goals = [] } of sqlQueries) {
+    for (const { what, text } of sqlQueries) {
       const query = parseQuery(text);
       const linked = query.tables.includes(users.name) ? [users] : [];
       const { parameters } = planQuery(query, { input: orders, linked, options: null });
@@ -182,9 +179,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
         processor(taken[name]!).map((ms) => (megabytes / ms) * 1_000);
       if (installed.length === 0) rows.push({ what, unit: 'MB/s', figure: spread(speeds('ours')) });
       for (const name of installed) {
-        const goal = goals[Object.keys(peers).indexOf(name)];
-        const row = paired(what, 'MB/s', speeds('ours'), { name, values: speeds(name) });
-        rows.push(goal === undefined ? row : { ...row, note: `goal: ${goal} or more` });
+        rows.push(paired(what, 'MB/s', speeds('ours'), { name, values: speeds(name) }));
       }
     }
     return rows;

@@ -59,15 +59,11 @@ async function measure(
       what: 'the largest statement',
       unit: 'bytes',
       figure: exactly(Math.max(...sizes)),
-      note: 'goal: at most 3,500',
     },
-    {
-      ...paired('a million statements: processor time of a validator', 'ms', [validatorMs], {
-        name: "a mirror's rebuild",
-        values: [rebuildMs],
-      }),
-      note: 'goal: at most 1.5',
-    },
+    paired('a million statements: processor time of a validator', 'ms', [validatorMs], {
+      name: "a mirror's rebuild",
+      values: [rebuildMs],
+    }),
     { what: 'a million statements: elapsed time', unit: 'ms', figure: exactly(ms) },
   ];
 }

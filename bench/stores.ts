@@ -156,7 +156,6 @@ async function run(effort: Effort): Promise<readonly Row[]> {
         what: `${size}: a node's whole data directory afterwards, by input`,
         unit: '‰',
         figure: spread(disks.map((disk) => (1_000 * disk) / bytes)),
-        note: 'goal: at most 1',
       },
       {
         what: `${objectMegabytes} MB in S3: peak memory of a node`,
@@ -167,7 +166,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
         what: `${size}: peak memory of a node`,
         unit: 'MB',
         figure: spread(peaks),
-        note: `the largest is ${growth.toFixed(2)} times the largest above; goal: at most 1.2`,
+        note: `the largest is ${growth.toFixed(2)} times the largest above`,
       },
       {
         what: `${size}: bytes that a seat fetched, by input`,
@@ -179,13 +178,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
         what: `${size}: bytes that a seat hashed, by bytes fetched`,
         unit: '×',
         figure: spread(busy.map(({ hashed, fetched }) => hashed / fetched)),
-        note: 'goal: 1',
       },
       {
         what: `${objectMegabytes} MB by --input: bytes sent for a second program, by input`,
         unit: '‰',
         figure: exactly((1_000 * sent) / smallBytes),
-        note: 'goal: at most 1; with all headers, and following the job',
+        note: 'with all headers, and following the job',
       },
     ];
   } finally {

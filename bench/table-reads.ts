@@ -108,7 +108,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       plain.push(await readAll(rows));
       slowed.push(await readWhileSlow(rows, slowPid));
     }
-    const note = `goal: at most 3; the holder of the most rows stops for ${slowMs.suspended} ms at a time`;
+    const note = `the holder of the most rows stops for ${slowMs.suspended} ms at a time`;
     return [{ ...latencyRow('one slow holder', slowed), note }, latencyRow('none slow', plain)];
   } finally {
     await fleet.remove();

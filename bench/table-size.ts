@@ -49,7 +49,7 @@ async function transferRows(
   // The first of each has warmed up.
   const row = (unit: string, of: typeof wall) =>
     paired(what, unit, of(many.slice(1)), { name, values: of(few.slice(1)) });
-  return [{ ...row('processor ms', processor), note: 'goal: at most 2' }, row('wall ms', wall)];
+  return [row('processor ms', processor), row('wall ms', wall)];
 }
 
 function shareRow(network: Embedded, table: Uint8Array): Row {

@@ -10,9 +10,9 @@ import type { TransitionCost } from './table-speed-process.ts';
 
 const rows = Number(process.env.BENCH_ROWS ?? 1_000_000);
 const cases = [
-  { transfers: 1, runs: 9, goal: 0.7 },
-  { transfers: Math.ceil(rows / 1_000), runs: 5, goal: 0.45 },
-  { transfers: Math.ceil(rows / 10), runs: 3, goal: 0.75 },
+  { transfers: 1, runs: 9 },
+  { transfers: Math.ceil(rows / 1_000), runs: 5 },
+  { transfers: Math.ceil(rows / 10), runs: 3 },
 ];
 const transitions = cases.flatMap((one) => Array.from({ length: one.runs }, () => one));
 
@@ -38,10 +38,7 @@ async function run(): Promise<readonly Row[]> {
         ? { what, unit, figure: spread(valuesOf(ours)) }
         : paired(what, unit, valuesOf(ours), { name: 'released', values: valuesOf(theirs) });
     };
-    return [
-      { ...row('processor time', 'ms', 'cpuMs'), note: `goal: at most ${one.goal} of 6aac2c4` },
-      row('fetched', 'MB', 'megabytes'),
-    ];
+    return [row('processor time', 'ms', 'cpuMs'), row('fetched', 'MB', 'megabytes')];
   });
 }
 

@@ -29,8 +29,6 @@ const heavyTurns = 14_500;
 type TableCase = {
   readonly name: string;
   readonly asked: PlainBatch;
-  /** The ratio that it should stay within, in units of l / n. */
-  readonly goal?: number;
 };
 
 function casesOf(rows: number): readonly TableCase[] {
@@ -45,10 +43,9 @@ function casesOf(rows: number): readonly TableCase[] {
     {
       name: `${formatNumber(many)} transfers`,
       asked: { batch: transfersBatch(many, rows) },
-      goal: 1,
     },
-    { name: 'a message to each row', asked: { each: '{"kind":"interest"}' }, goal: 1 },
-    { name: `${formatNumber(some)} heavy messages`, asked: heavy, goal: 1.25 },
+    { name: 'a message to each row', asked: { each: '{"kind":"interest"}' } },
+    { name: `${formatNumber(some)} heavy messages`, asked: heavy },
   ];
 }
 
@@ -109,13 +106,10 @@ async function run(): Promise<readonly Row[]> {
     // Not in turns: collecting the heap of one would count for the other.
     const { taken, perLane, lines } = await onNetwork(seats, cases);
     const peer = await onReplicas(seats, cases, lines);
-    for (const [at, { name, goal }] of cases.entries()) {
+    for (const [at, { name }] of cases.entries()) {
       const what = `n = ${seats}, l = ${perLane}, ${formatNumber(tableRows)} rows: ${name}`;
       const replicas = { name: 'PBFT with a root', values: processor(peer[at]!) };
-      rows.push({
-        ...paired(what, 'ms', processor(taken[at]!), replicas),
-        ...(goal && { note: `goal: at most ${formatNumber((goal * perLane) / seats)}` }),
-      });
+      rows.push(paired(what, 'ms', processor(taken[at]!), replicas));
     }
   }
   return rows;

@@ -1,4 +1,4 @@
-/** Measures many small writes to one table, against the checkout in `BENCH_RELEASED` and PBFT. */
+/** Measures many small writes to one table, against PBFT and, if set, the checkout in `BENCH_RELEASED`. */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { nativeKeys } from '../node/base/crypto.ts';
@@ -69,39 +69,39 @@ async function startPbft(cleanup: Cleanup): Promise<() => Promise<number>> {
 const latencyMs = async (act: BenchTable['read']): Promise<number> =>
   1_000 / (await rateOf(1, roundMs / 2, act));
 
-async function onLoopback(released: string, runs: number, cleanup: Cleanup) {
+const applyRate = async ({ apply }: BenchTable): Promise<number> =>
+  Math.max(await rateOf(128, roundMs, apply), await rateOf(256, roundMs, apply));
+
+async function onLoopback(released: string | undefined, runs: number, cleanup: Cleanup) {
   const ours = await startSite(packageRoot, cleanup);
-  const theirs = await startSite(released, cleanup);
+  const theirs = released ? await startSite(resolve(released), cleanup) : null;
   const ledger = await openBenchTable(ours.accounts, 'ledger', rowCounts.small);
   const pbft = await startPbft(cleanup);
   const oneRun = async () => {
     const small = await rateOf(flight, roundMs, ours.small.send);
-    const applyRates = [
-      await rateOf(128, roundMs, theirs.small.apply),
-      await rateOf(256, roundMs, theirs.small.apply),
-    ];
     const before = writtenBytes(ours.pid);
     const { value: count, ms } = await take(() => keepUp(flight, roundMs, ours.large.send));
     return {
       small,
       large: (1_000 * count) / ms,
       kilobytes: (writtenBytes(ours.pid) - before) / count / 1_000,
-      oldRate: Math.max(...applyRates),
+      applyRate: await applyRate(ours.small),
+      oldRate: theirs ? await applyRate(theirs.small) : NaN,
       pbft: await pbft(),
       readMs: await latencyMs(ours.large.read),
-      oldReadMs: await latencyMs(theirs.large.read),
+      oldReadMs: theirs ? await latencyMs(theirs.large.read) : NaN,
       ledger: await rateOf(flight / 4, roundMs, ledger.send),
       sendMs: await latencyMs(ours.small.send),
       applyMs: await latencyMs(ours.small.apply),
       bulkMs: (await take(() => ours.large.bulk(bulkCount))).ms,
-      oldBulkMs: (await take(() => theirs.large.bulk(bulkCount))).ms,
+      oldBulkMs: theirs ? (await take(() => theirs.large.bulk(bulkCount))).ms : NaN,
     };
   };
   // The first run is for the compiler.
   await oneRun();
   const all: Awaited<ReturnType<typeof oneRun>>[] = [];
   while (all.length < runs) all.push(await oneRun());
-  for (const table of [ours.small, ours.large, ledger, theirs.small]) await table.check();
+  for (const table of [ours.small, ours.large, ledger, theirs?.small]) await table?.check();
   return (name: keyof (typeof all)[number]): number[] => all.map((figures) => figures[name]);
 }
 
@@ -120,63 +120,41 @@ function wideAreaRates(runs: number): Promise<number[]> {
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const released = process.env.BENCH_RELEASED;
-  if (released === undefined) throw new Error('set BENCH_RELEASED to a checkout after `npm ci`');
   const runs = effort.runs(5);
   const cleanup: Cleanup = [];
-  const of = await onLoopback(resolve(released), runs, cleanup).finally(() =>
+  const of = await onLoopback(released, runs, cleanup).finally(() =>
     Promise.all(cleanup.map((stop) => stop())),
   );
   type Name = Parameters<typeof of>[0];
-  const row = (
-    what: string,
-    unit: string,
-    own: Name,
-    name: string,
-    other: Name,
-    goal: string,
-  ): Row => ({
-    ...paired(what, unit, of(own), { name, values: of(other) }),
-    note: `goal: ${goal}`,
+  const row = (what: string, unit: string, own: Name, name: string, other: Name): Row =>
+    paired(what, unit, of(own), { name, values: of(other) });
+  const large = (what: string, unit: string, values: readonly number[]): Row => ({
+    what: `a million rows: ${what}`,
+    unit,
+    figure: spread(values),
   });
-  const versions = { name: 'released', values: [await keptVersions(resolve(released))] };
+  const versions = [await keptVersions(packageRoot)];
   const rows: Row[] = [
-    row(
-      '10,000 rows: transfers',
-      '/s',
-      'small',
-      'released, one `apply` each',
-      'oldRate',
-      'at least 10',
-    ),
-    row('10,000 rows: transfers', '/s', 'small', 'PBFT', 'pbft', 'at least 0.8'),
-    row('a million rows: transfers', '/s', 'large', '10,000 rows', 'small', 'at least 0.5'),
-    {
-      what: 'a million rows: written per transfer',
-      unit: 'kB',
-      figure: spread(of('kilobytes')),
-      note: 'goal: at most 35',
-    },
-    {
-      ...paired(
-        'a million rows: earlier versions in 256 MiB',
-        'versions',
-        [await keptVersions(packageRoot)],
-        versions,
-      ),
-      note: 'goal: at least 5',
-    },
-    row(
-      `a million rows: a batch of ${bulkCount}`,
-      'ms',
-      'bulkMs',
-      'released',
-      'oldBulkMs',
-      'at most 1.1',
-    ),
-    row('a million rows: one read', 'ms', 'readMs', 'released', 'oldReadMs', 'at most 1.1'),
-    row('idle: one `send`', 'ms', 'sendMs', 'one `apply`', 'applyMs', 'at most 1.1'),
-    row('`ledger`, 5% overdrafts: transfers', '/s', 'ledger', '`bank`', 'small', 'at least 0.25'),
+    row('10,000 rows: transfers', '/s', 'small', 'one `apply` each', 'applyRate'),
+    row('10,000 rows: transfers', '/s', 'small', 'PBFT', 'pbft'),
+    row('a million rows: transfers', '/s', 'large', '10,000 rows', 'small'),
+    large('written per transfer', 'kB', of('kilobytes')),
+    large('earlier versions in 256 MiB', 'versions', versions),
+    large(`a batch of ${bulkCount.toLocaleString('en')}`, 'ms', of('bulkMs')),
+    large('one read', 'ms', of('readMs')),
+    row('idle: one `send`', 'ms', 'sendMs', 'one `apply`', 'applyMs'),
+    row('`ledger`, 5% overdrafts: transfers', '/s', 'ledger', '`bank`', 'small'),
   ];
+  if (released) {
+    const values = [await keptVersions(resolve(released))];
+    const compared = [
+      row('10,000 rows: transfers', '/s', 'small', 'released, one `apply` each', 'oldRate'),
+      paired('earlier versions', 'versions', versions, { name: 'released', values }),
+      row('a large batch', 'ms', 'bulkMs', 'released', 'oldBulkMs'),
+      row('one read', 'ms', 'readMs', 'released', 'oldReadMs'),
+    ];
+    rows.push(...compared.map((one) => ({ ...one, isDetail: true })));
+  }
   if (lacksWideArea) {
     console.error('The wide-area figure is skipped: it needs root, iproute2 and a C compiler.');
     return rows;

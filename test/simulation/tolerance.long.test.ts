@@ -1,4 +1,4 @@
-// Goal: jobs succeed under lost messages and crashed seats as often as docs/concepts/reliability.md predicts.
+// Goal: jobs succeed under lost messages and crashed seats as often as bench/experiments.md predicts.
 // Method: for each row of its table, run 100 jobs in five complete networks, and print the row.
 import { expect, test } from 'vitest';
 import { deviations, measured, predicted } from './tolerance.ts';

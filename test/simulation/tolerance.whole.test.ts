@@ -1,5 +1,5 @@
 // Goal: jobs succeed under lost messages and crashed seats as often as predicted.
-// Method: two rows of the table in docs/concepts/reliability.md, and worlds that violate its assumptions.
+// Method: two rows of the table in bench/experiments.md, and worlds that violate its assumptions.
 import { expect, test } from 'vitest';
 import { deviations, measured } from './tolerance.ts';
 
