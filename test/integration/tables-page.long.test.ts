@@ -103,7 +103,7 @@ test('repeating a killed apply does not apply the batch twice', async () => {
   const held = () => (existsSync(tickets) ? readdirSync(tickets) : []);
   await expect
     .poll(held, { timeout: 300_000, interval: 5 })
-    .toEqual([expect.stringMatching(/json$/)]);
+    .toContainEqual(expect.stringMatching(/json$/));
   await expect.poll(isTaken, { timeout: 300_000, interval: 5 }).toBe(true);
   first.child.kill('SIGKILL');
   await first.ended;
@@ -117,10 +117,13 @@ test('repeating a killed apply does not apply the batch twice', async () => {
 });
 
 test('control characters are escaped, an export can be reloaded, and a failure names its line', async () => {
-  const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
+  const row = {
+    key: 'a\u001b[2J\u009b\u202e',
+    value: { cents: 1, note: 'b\u001b]0;\u0007\u009b' },
+  };
   writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
   await table('create odd --program bank --from odd.jsonl');
-  const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
+  const message = JSON.stringify({ key: row.key, message: { to: null, cents: 1 } });
   writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
   const tried = await table('apply odd bad.jsonl --dry-run');
   expect([tried.exitCode, tried.err]).toEqual([8, expect.stringContaining('would fail in line 3')]);

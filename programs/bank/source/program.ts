@@ -10,8 +10,8 @@ type Order =
 export function step(row: Account | null, order: Order, context: Step): Account | null {
   const account = row ?? { cents: 0 };
   // An imported balance may be a string, to which `+` would append.
-  if (!Number.isInteger(account.cents))
-    return context.refuse('the cents of this row are not a whole number');
+  if (typeof account.cents !== 'number')
+    return context.refuse('the cents of this row are not a number');
   switch (order?.kind) {
     case undefined:
       // Only this step sends, and only what it has debited.
