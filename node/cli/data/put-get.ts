@@ -9,6 +9,7 @@ import { type Cid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { blobBytesMax } from '../../../protocol/params.ts';
 import { isMissing, systemReason } from '../../base/system-error.ts';
 import type { Client } from '../../client/http/http.ts';
+import { transportOf } from '../../client/http/transport.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
@@ -24,9 +25,12 @@ export const dataPut = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const bytes = await checkFile(values.file);
-      const source = createReadStream(values.file, { highWaterMark: 1024 * 1024 });
-      const sent = client.putBlob(counted(source, bytes, context), { signal, keep: true });
-      const cid = formatCid(await sent.finally(() => source.destroy()));
+      const upload = (): Promise<Cid> => {
+        const source = createReadStream(values.file, { highWaterMark: 1024 * 1024 });
+        const sent = client.putBlob(counted(source, bytes, context), { signal, keep: true });
+        return sent.finally(() => source.destroy());
+      };
+      const cid = formatCid(await transportOf(client).again(upload, { signal }));
       output.result({ cid, bytes }, cid);
     }),
 });

@@ -524,13 +524,15 @@ function blobEndpoints(
       return named(await explained(transport, put, asking), cid);
     },
     hasBlob: async (cid, asking) => {
-      const answer = await transport.open({
-        ...requestTo(routes.blob, byCid(cid)),
-        method: 'HEAD',
-        accept: bytesType,
-        expected: 404,
-        ...asking,
-      });
+      const open = () =>
+        transport.open({
+          ...requestTo(routes.blob, byCid(cid)),
+          method: 'HEAD',
+          accept: bytesType,
+          expected: 404,
+          ...asking,
+        });
+      const answer = await transport.again(open, asking);
       answer.close();
       return answer.status !== 404;
     },
@@ -550,7 +552,12 @@ async function explained<T>(
   try {
     return await put();
   } catch (error) {
-    if (!(error instanceof ClientError) || !isTransient(error)) throw error;
+    if (
+      !(error instanceof ClientError) ||
+      !isTransient(error) ||
+      error.code === 'CLIENT_PROXY_BUSY'
+    )
+      throw error;
     await call(transport, routes.status, {}, asking);
     const reason = 'it is reachable, but closed the connection in the middle of the upload';
     throw new ClientError(

@@ -1,8 +1,10 @@
 // Goal: the client waits out a busy proxy, explains one that refuses, and never prints a password.
 // Method: a listener that responds as a proxy does. proxy.long.test.ts has the real nginx.
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { commandsFor } from '../../../../node/cli/commands.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
+import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { status } from '../../../support/nodes/client-answers.ts';
 import {
@@ -31,6 +33,26 @@ test.each([429, 502, 503, 504])('status %i is waited out, but not forever', asyn
   for (const type of ['text/html', 'application/json'])
     expect(await statusAfter(10, code, type)).toEqual(status);
   await expect(statusAfter(Infinity, code)).rejects.toMatchObject({ code: 'CLIENT_PROXY_BUSY' });
+});
+
+test('a streamed upload is repeated', async () => {
+  const file = import.meta.filename;
+  const bytes = readFileSync(file);
+  const cid = formatCid(blobCid(bytes));
+  let failures = 4;
+  server.on(
+    'POST /v1/blobs',
+    (request, response) =>
+      void request.resume().once('end', () => {
+        if (failures-- > 0) response.writeHead(502).end();
+        else says({ cid, bytes: bytes.length })(request, response);
+      }),
+  );
+  const words = ['data', 'put', file, '--api', server.url];
+  expect(await runWords(await commandsFor(words), words)).toMatchObject({
+    err: '',
+    out: `${cid}\n`,
+  });
 });
 
 test.each([
