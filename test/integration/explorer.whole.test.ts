@@ -192,7 +192,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     await search('payments');
     await shows(
       new RegExp(
-        `owned by ${hex(other.account).slice(0, 12)}.*owned by ${hex(tables.account).slice(0, 12)}`,
+        `owned by ${hex(other.account).slice(0, 12)}.*owned by (?=.*Firm B).*${hex(tables.account).slice(0, 12)}`,
         's',
       ),
     );
@@ -222,8 +222,17 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     }
   });
 
+  test('a transfer is found among many other kinds of row', async () => {
+    const rows = Array.from({ length: 2_000 }, (_, at) => ({ key: `kind${at}/x`, value: at }));
+    await tables.create('mixed', { rows: [...rows, { key: 'transfer/rare', value: 1 }] });
+    await advances('a');
+    await search('rare');
+    await shows(/transfer\/rare.*Verified/s);
+  });
+
   test('every page is accessible, in light and dark, and fits a phone', async () => {
     const { height } = (await tables.changes(address)).data[0]!;
+    await cli('a', 'run wordcount --input trust.json --key-file jobs.key');
     const { data: jobs } = await client('a').jobs({ limit: 1 });
     await open(links.block(height));
     const pages = {
@@ -243,7 +252,8 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       account: links.account(hex(tables.account)),
       validators: '#/validators',
       jobs: '#/jobs',
-      ...(jobs[0] && { job: links.job(jobs[0].id) }),
+      job: links.job(jobs[0]!.id),
+      machines: '#/machines',
       run: '#/run',
       search: links.search('payments'),
     };
@@ -279,6 +289,17 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     await page.evaluate("document.querySelector('main').append(document.createElement('button'))");
     expect(await violations(), 'the twin').toHaveLength(1);
     await page.reload();
+  });
+
+  test('a version whose messages have expired says so', async () => {
+    const texts = { type: '', title: '', detail: '', remedy: '' };
+    const json = { ...texts, status: 404, code: 'API_TABLE_UNKNOWN', retryable: false };
+    await browser.context.route(/\/batch/, (route) =>
+      route.fulfill({ status: 404, contentType: 'application/problem+json', json }),
+    );
+    await open(links.version(address, 2));
+    await shows(/Verified.*not shown: the node no longer has.*A mirror/s);
+    await browser.context.unrouteAll({ behavior: 'ignoreErrors' });
   });
 
   test('a node that lies gets nothing shown as verified', async () => {

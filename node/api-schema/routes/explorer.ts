@@ -10,9 +10,9 @@ const searchResultSchema = z
     id: digestText,
     /** The height of a block or a transaction. */
     height: z.number().int().optional(),
-    /** The name and the owner of the table, and the key of the row. */
+    /** The name and the owners of the table, and the key of the row. */
     name: z.string().optional(),
-    owner: digestText.optional(),
+    owners: z.array(digestText).optional(),
     key: z.string().optional(),
   })
   .openapi('SearchResult');

@@ -20,37 +20,42 @@ const matchCountMax = 20;
 const idDigitCountMin = 4;
 /** A key is looked up in this many tables, which are the most recently changed, for this many milliseconds. */
 const rowSearch = { tableCountMax: 16, prefixCountMax: 4, msMax: 3_000 };
+/** The kinds of row in the ledger example. */
+const usualPrefixes = ['transfer/', 'account/'];
 
-const tableResult = ({ address, name, owner }: ListedTable): SearchResult => ({
-  kind: 'table',
-  id: hex(address),
-  name,
-  owner: hex(owner),
-});
+const headOf = (node: AnwansiNode, address: Uint8Array) =>
+  tableStore(new StateCursor(node.state().final.map)).head(address).get();
+
+function tableResult(node: AnwansiNode, { address, name, owner }: ListedTable): SearchResult {
+  const owners = headOf(node, address)?.control?.owners ?? [owner];
+  return { kind: 'table', id: hex(address), name, owners: owners.map(hex) };
+}
 
 export function searchRoute({ node }: ApiParts): Route {
   const searches = places(searchCountMax, 'searches');
   const reader = tableReader(node);
 
-  /** Keys often begin with their kind, as in `transfer/ID`. The first page shows which kinds a table has. */
+  /** Keys often begin with their kind, as in `transfer/ID`. The first page shows a table's common kinds. */
   const rowsIn = async (
     table: ListedTable,
     text: string,
     signal: AbortSignal,
   ): Promise<readonly SearchResult[]> => {
     const { address } = table;
-    const head = tableStore(new StateCursor(node.state().final.map)).head(address).get()!;
+    const head = headOf(node, address)!;
     const { pages, find } = await reader.list(address, head.root, signal);
     const sample = linesOfBytes(await reader.page(address, pages[0]!, signal));
     const prefixes = new Set(
       sample.flatMap((line) => /^[^/:]{1,32}[/:]/.exec(textAt(line))?.[0] ?? []),
     );
     const found: SearchResult[] = [];
-    for (const prefix of ['', ...[...prefixes].slice(0, rowSearch.prefixCountMax)]) {
+    const sampled = [...prefixes].slice(0, rowSearch.prefixCountMax);
+    for (const prefix of new Set(['', ...usualPrefixes, ...sampled])) {
       const key = prefix + text;
       if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
       const lines = await reader.page(address, pages[find(pathOf(key))]!, signal);
-      if (rowInPage(lines, key) !== null) found.push({ ...tableResult(table), kind: 'row', key });
+      if (rowInPage(lines, key) !== null)
+        found.push({ ...tableResult(node, table), kind: 'row', key });
     }
     return found;
   };
@@ -61,7 +66,9 @@ export function searchRoute({ node }: ApiParts): Route {
       const lower = text.toLowerCase();
       const named = tables.filter(({ name }) => name.toLowerCase().includes(lower));
       const exact = named.filter(({ name }) => name.length === text.length);
-      const matches = [...new Set([...exact, ...named])].slice(0, matchCountMax).map(tableResult);
+      const matches = [...new Set([...exact, ...named])]
+        .slice(0, matchCountMax)
+        .map((table) => tableResult(node, table));
       if (text === '') return json({ data: matches, isPartial: false });
       const signal = AbortSignal.any([request.signal, AbortSignal.timeout(rowSearch.msMax)]);
       const rows = await Promise.all(
@@ -110,7 +117,9 @@ async function idResults(
   const addresses = starting(node.tables.addresses(digits));
   if (addresses.length > 0)
     found.push(
-      ...tables.filter(({ address }) => addresses.includes(hex(address))).map(tableResult),
+      ...tables
+        .filter(({ address }) => addresses.includes(hex(address)))
+        .map((table) => tableResult(node, table)),
     );
   // The state has accounts only under the hashes of their keys, so few can be found by their first digits.
   const known = [

@@ -21,7 +21,13 @@ function hrefOf({ kind, id, height, key }: SearchResult): string {
 }
 
 function cellsOf(result: SearchResult) {
-  const { kind, id, height, name, owner, key } = result;
+  const { kind, id, height, name, owners = [], key } = result;
+  const owned = owners.map((owner, at) => (
+    <>
+      {at > 0 ? ', ' : 'owned by '}
+      <Account id={owner} />
+    </>
+  ));
   const href = hrefOf(result);
   if (kind === 'account') return ['Account', <Account id={id} />, null];
   if (kind === 'block') return ['Block', <a href={href}>{figure(height!)}</a>, <Id id={id} />];
@@ -31,9 +37,7 @@ function cellsOf(result: SearchResult) {
       <a href={href}>
         <bdi>{oneLine(name!)}</bdi>
       </a>,
-      <>
-        owned by <Account id={owner!} />
-      </>,
+      owned,
     ];
   if (kind === 'row')
     return [
@@ -42,7 +46,7 @@ function cellsOf(result: SearchResult) {
         <bdi>{oneLine(key!)}</bdi>
       </a>,
       <>
-        in <bdi>{oneLine(name!)}</bdi>, owned by <Account id={owner!} />
+        in <bdi>{oneLine(name!)}</bdi>, {owned}
       </>,
     ];
   return [
@@ -77,7 +81,7 @@ export function SearchPage({ text }: { readonly text: string }) {
               label="results"
               columns={['Kind', 'Match', 'Details']}
               rows={results.map(cellsOf)}
-              empty="Nothing was found. A hash needs at least four digits, and the key of a row must be complete."
+              empty="Nothing was found. A hash needs at least four digits, and the key of a row must be complete, with any prefix such as order/."
             />
           )}
         </Loaded>
