@@ -1,8 +1,10 @@
 // Goal: four firms change who has access without a restart, and the commands tell them what is left.
 // Method: a closed network of processes, with a fifth node that is first a guest and then admitted.
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { commandsFor } from '../../node/cli/commands.ts';
+import { createClient } from '../../node/client/index.ts';
+import { packageRoot, startAnwansi } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { founders, newConsortium } from '../support/nodes/consortium.ts';
 import { says, scriptedServer } from '../support/nodes/scripted-server.ts';
@@ -86,6 +88,7 @@ test('a low balance, a missing address and an unapplied setting are reported', a
   expect(out).toMatch(/WARN {2}balance: account/);
   expect(out).toMatch(/WARN {2}attestation: .*seats 0, 1, 2, 3/);
   expect(out).toMatch(/WARN {2}node settings: a change of log.level needs a restart/);
+  expect((await cli('a', 'node doctor --key-file lost.key', 'any')).out).toContain('attestation');
 });
 
 test('job forget counts the validators itself', async () => {
@@ -120,7 +123,7 @@ test('an admitted key is refused for good, and is voted on if it joins', async (
   await advances('a', 'e');
   const { out } = await cli('a', `node expel ${key.slice(0, 12)}`);
   expect(out).toMatch(/refuses it for good\n.*until every partner/);
-  expect(out).toMatch(/API tokens +api-token, firm-e/);
+  expect(out).toMatch(/API tokens +firm-e.*\nown token .*a\/api-token/);
   expect(out).toMatch(/shared .*HAS A KEY OF THIS FIRM\n +small /);
   for (const name of ['b', 'c', 'd']) await cli(name, `node expel ${key}`);
   await until('it is disconnected', async () => !(await isConnected('e')));
@@ -139,4 +142,24 @@ test('an admitted key is refused for good, and is voted on if it joins', async (
     remedy: expect.stringContaining(`node expel ${key}`),
   });
   expect((await cli('a', `node expel ${key}`)).out).toMatch(/votes that it needs|no vote on it/);
+});
+
+test('the documented backup restores the settings, the tokens and the refusals', async () => {
+  const named = (await cli('b', 'node token reports --scope read')).out.trim();
+  const tokens = [named, tokenOf('b')];
+  await stop('b');
+  const page = readFileSync(`${packageRoot}/docs/operating/keys-and-backup.md`, 'utf8');
+  const listed = page
+    .match(/^\| `[^|]*/gm)!
+    .join()
+    .match(/[\w.-]+/g)!;
+  const lost = readdirSync(path('b')).filter((name) => !listed.includes(name));
+  expect(lost).toContain('store');
+  for (const name of lost) rmSync(path('b', name), { recursive: true });
+  firms.b!.process = startAnwansi(['node', 'restore', '--data-dir', 'b'], { place });
+  await advances('a', 'b');
+  for (const token of tokens) {
+    const { findings } = await createClient({ url: client('b').url, token }).health();
+    expect(findings.map(({ name }) => name)).toContain('refused key');
+  }
 });

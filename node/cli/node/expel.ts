@@ -64,12 +64,12 @@ export const nodeExpel = defineCommand({
           );
       const known = [...keys, ...(seat?.owner ? [seat.owner] : [])];
       // The vote is final by now, so its result is printed in any case.
-      const leftovers = await leftoversOf(client, known, await ownDirectory(place), context).catch(
-        (error: Error) => {
+      const leftovers = await ownDirectory(place)
+        .then((directory) => leftoversOf(client, known, directory, context))
+        .catch((error: Error) => {
           context.output.warn(`cannot list what the firm may still hold: ${error.message}`);
           return null;
-        },
-      );
+        });
       const lines = leftovers === null ? [] : leftoverLines(leftovers);
       context.output.result({ ...data, leftovers }, [text, ...lines].join('\n'));
     }),
@@ -87,11 +87,17 @@ async function keyOf(named: string, epoch: EpochView): Promise<string> {
   );
 }
 
-/** The data directory on this computer, as `operatorPaths` takes it; undefined if there is none. */
-async function ownDirectory({ context, values }: ExpelPlace): Promise<string | null | undefined> {
+/** The data directory on this computer, as `operatorPaths` takes it; undefined if there is none for this network. */
+async function ownDirectory({
+  client,
+  context,
+  values,
+}: ExpelPlace): Promise<string | null | undefined> {
   const directory = dataDirectory(context, values.dataDir);
   const paths = await operatorPaths(directory).catch(() => null);
-  return paths !== null && existsSync(paths.genesis) ? directory : undefined;
+  if (paths === null || !existsSync(paths.genesis)) return undefined;
+  const { network } = await client.status({ signal: context.signal });
+  return hex((await genesisOf(paths, null)).network) === network ? directory : undefined;
 }
 
 async function vote(key: string, session: SeatState): Promise<Expulsion> {

@@ -3,13 +3,15 @@ import { operatorPaths } from '../../base/paths.ts';
 import { plainText } from '../../base/text.ts';
 import type { Client } from '../../client/http/http.ts';
 import { listTokens } from '../../validator/api/named-tokens.ts';
-import { settingsOf } from '../../validator/operator/local-settings.ts';
+import { requiredTokenFile, settingsOf } from '../../validator/operator/local-settings.ts';
 import { everyPage, latestList, shortened } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 
 export type Leftovers = {
   /** Null if the command does not run on the node's computer. */
   readonly tokens: readonly string[] | null;
+  /** The file with the node's own token. */
+  readonly tokenFile: string | null;
   readonly guests: readonly string[];
   readonly tables: readonly {
     readonly address: string;
@@ -51,12 +53,13 @@ export async function leftoversOf(
   });
   return {
     tokens: named?.map(({ name }) => name) ?? null,
+    tokenFile: isLocal && settings ? await requiredTokenFile(directory, environment) : null,
     guests: [...guests],
     tables: tables.toSorted((a, b) => Number(b.hasKnownKey) - Number(a.hasKnownKey)),
   };
 }
 
-export function leftoverLines({ tokens, guests, tables }: Leftovers): readonly string[] {
+export function leftoverLines({ tokens, tokenFile, guests, tables }: Leftovers): readonly string[] {
   const listed = (words: readonly string[]): string => words.join(', ') || 'none';
   const more = tables.length - shownTableCountMax;
   return [
@@ -64,7 +67,12 @@ export function leftoverLines({ tokens, guests, tables }: Leftovers): readonly s
     'The firm may still hold these. Each partner must check the tokens and guests of its own node.',
     tokens === null
       ? 'API tokens  run `anwansi node token` on the node’s computer'
-      : `API tokens  ${listed(['api-token', ...tokens])}; revoke with \`anwansi node token NAME --revoke\`, or delete the file api-token`,
+      : `API tokens  ${listed(tokens)}; revoke with \`anwansi node token NAME --revoke\``,
+    ...(tokenFile === null
+      ? []
+      : [
+          `own token   if you shared it, write a new one into ${tokenFile}, or replace its systemd credential and restart`,
+        ]),
     `guests      ${listed(guests)}${guests.length > 0 ? '; remove its guests from network.guests' : ''}`,
     `tables      ${tables.length === 0 ? 'none' : 'change owners and writers with `anwansi table configure`'}`,
     ...tables

@@ -284,7 +284,7 @@ export const nodeDoctor = defineCommand({
       max: 65_535,
     },
     keyFile: {
-      kind: 'source',
+      kind: 'path',
       placeholder: 'FILE',
       describe: 'Also check the balance of this account.',
     },
@@ -297,7 +297,9 @@ export const nodeDoctor = defineCommand({
     const client = await openClient(values, context);
     const { p2pPort: port = null } = values;
     const { keysIn } = await import('../account/keys.ts');
-    const account = values.keyFile === undefined ? null : (await keysIn(values.keyFile)).publicKey;
+    const skip = ({ message }: Error): void => output.warn(`skipped the balance check: ${message}`);
+    const keys = values.keyFile === undefined ? null : await keysIn(values.keyFile).catch(skip);
+    const account = keys?.publicKey ?? null;
     const options = { directory, port, environment, account };
     const findings = await diagnose(client, options, context.signal);
     if (directory === null)

@@ -238,7 +238,7 @@ async function askForSeat(session: SeatState, staked: string | undefined): Promi
     throw catalogued(
       'SEAT_NOT_ADMITTED',
       `the key ${shortened(key)} is ${admission.text}`,
-      `Ask the owners of ${admission.missing} more to run: anwansi node admit ${key}\nThen run this command again.`,
+      `A guest needs no seat, and can stop here.\nAsk the owners of ${admission.missing} more to run: anwansi node admit ${key}\nThen run this command again.`,
     );
   const action = { kind: 'join', seat, consent, bond } as const;
   const otherwise = 'Or let another account own the seat: --key-file FILE.';

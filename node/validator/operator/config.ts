@@ -259,6 +259,7 @@ export type ResolvedConfig = {
   readonly origins: Origins;
   /** Warnings about ignored settings. */
   readonly warnings: readonly string[];
+  readonly file: string;
   /** Whether the file is missing, or has nothing but comments. */
   readonly isFileEmpty: boolean;
 };
@@ -340,7 +341,7 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   const stores = fromFile.has('stores') ? { stores: storesOf(fromFile.get('stores'), file) } : {};
   const config = { ...withMultiaddrs(read.data), ...stores };
   checkRemote(config, origins);
-  return { config, origins, warnings, isFileEmpty: Object.keys(tables ?? {}).length === 0 };
+  return { config, origins, warnings, file, isFileEmpty: Object.keys(tables ?? {}).length === 0 };
 }
 
 /** A relative path is looked up in the current folder, and then next to the settings. */

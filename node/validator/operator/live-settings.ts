@@ -1,5 +1,7 @@
 /** Applies changes of the operator's files to a running node, and reports those that have no effect. */
 import { existsSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Finding } from '../../api-schema/schemas.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
@@ -42,6 +44,13 @@ export async function watchSettings(parts: LiveSettingsParts): Promise<LiveSetti
     if (tokenFile === paths.apiToken && !existsSync(tokenFile)) await makeKey(tokenFile);
     return tokenFile === null ? null : readTokenFile(tokenFile);
   };
+  const { collections, fleet } = started;
+  const readOnce = new Map<string, number | undefined>();
+  const fleetFiles = [fleet.credentials_file, fleet.ca_file].map(
+    (file) => file && resolve(dirname(paths.config), file),
+  );
+  for (const file of [collections.token_file, ...fleetFiles])
+    if (file !== undefined) readOnce.set(file, await modifiedMs(file));
   let token = await readToken();
   let config = started;
   let lastRead: Config | undefined;
@@ -57,13 +66,16 @@ export async function watchSettings(parts: LiveSettingsParts): Promise<LiveSetti
     };
     const keepsOld = unusable('The node keeps its earlier settings.');
     const noEffect = 'What you wrote there has no effect.';
-    for (const [file, used] of paths.ignored())
+    const settled = await reread?.().catch(keepsOld);
+    const ignored = [...paths.ignored()];
+    if (settled && (await hasOtherSettings(paths.config, settled.file)))
+      ignored.push([paths.config, settled.file]);
+    for (const [file, used] of ignored)
       report(
         `${file} is ignored, because the node reads ${used}`,
         noEffect,
         'Keep one of the two.',
       );
-    const settled = await reread?.().catch(keepsOld);
     // A file that is being saved or moved must not lift a refusal.
     const isGone =
       settled?.isFileEmpty && config.network.refuse.length > settled.config.network.refuse.length;
@@ -78,6 +90,8 @@ export async function watchSettings(parts: LiveSettingsParts): Promise<LiveSetti
     for (const warning of settled?.warnings ?? [])
       report(warning, noEffect, 'Remove or correct it.');
     const waiting = changedKeys(started, config).filter((key) => !liveKeys.includes(key));
+    for (const [file, timeMs] of readOnce)
+      if ((await modifiedMs(file)) !== timeMs) waiting.push(file);
     if (waiting.length > 0)
       report(
         `a change of ${waiting.join(', ')} needs a restart`,
@@ -104,6 +118,19 @@ export async function watchSettings(parts: LiveSettingsParts): Promise<LiveSetti
     refresh,
     stop: () => clearInterval(timer),
   };
+}
+
+async function modifiedMs(file: string): Promise<number | undefined> {
+  return (await stat(file).catch(() => null))?.mtimeMs;
+}
+
+/** Whether a file sets anything, and is not a copy of the one that is used. */
+async function hasOtherSettings(file: string, used: string): Promise<boolean> {
+  if (file === used) return false;
+  const [text, usedText] = await Promise.all(
+    [file, used].map((one) => readFile(one, 'utf8').catch(() => '')),
+  );
+  return text !== usedText && text!.split('\n').some((line) => /^[^#=]*=/.test(line));
 }
 
 function changedKeys(before: Config, after: Config): readonly string[] {

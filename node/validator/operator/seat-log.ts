@@ -49,8 +49,7 @@ export function seatWords(log: FactLog): (epoch: EpochView) => void {
     const of = seats.filter((one) => one.seat !== null).length;
     if (seat !== null) log.info({ module, epoch, seat, of }, 'this node votes with its seat');
     else if (had) log.info({ module, epoch }, 'the seat has ended: this node only observes');
-    else if (joins === null)
-      log.info({ module, epoch }, 'no seat yet: `anwansi node join` asks for one');
+    else if (joins === null) log.info({ module, epoch }, 'no seat: this node only observes');
     had = seat !== null;
     if (joins !== null) log.info({ module, ...joins }, 'this node is scheduled to start voting');
     if (leaves !== null)

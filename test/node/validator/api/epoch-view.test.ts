@@ -143,7 +143,7 @@ test('a node reports the state of its own seat from joining to leaving', () => {
   };
   expect(look()).toMatchObject({
     state: 'unseated',
-    told: [{ msg: expect.stringContaining('no seat yet') }],
+    told: [{ msg: 'no seat: this node only observes' }],
   });
   expect(act(world, 7, join(world, 7, 500n))).toEqual([]);
   expect(look()).toMatchObject({ state: 'joining', told: [{ epoch: 2 }] });

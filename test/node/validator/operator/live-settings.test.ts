@@ -1,6 +1,6 @@
 // Goal: whatever an operator writes takes effect, or the node says why not.
 // Method: change each file of a data directory, and each setting, under the watcher of a node.
-import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { operatorPaths } from '../../../../node/base/paths.ts';
@@ -21,11 +21,11 @@ function newFolder(): string {
   return directory;
 }
 
-async function watched(text = '', environment = {}) {
+async function watched(text = '', environment = {}, file?: string) {
   const paths = await operatorPaths(newFolder());
   writeFileSync(paths.config, text);
   const reread = () =>
-    settleConfig({ flags: {}, environment, file: paths.config, fileGiven: false });
+    settleConfig({ flags: {}, environment, file: file ?? paths.config, fileGiven: false });
   const setLists = vi.fn();
   const warn = vi.fn();
   const { config } = await reread();
@@ -73,6 +73,24 @@ test('a setting that a variable overrides is reported', async () => {
   expect(await write(`network.refuse = ["${second}"]`)).toEqual([
     expect.stringMatching(/^network.refuse in .* is overridden by ANWANSI_NETWORK_REFUSE$/),
   ]);
+});
+
+test('settings beside those of --config are reported', async () => {
+  const { write } = await watched('', {}, join(newFolder(), 'other.toml'));
+  expect(await write('[network]\n# refuse = []')).toEqual([]);
+  expect(await write('[network]\nrefuse = []')).toEqual([
+    expect.stringMatching(/is ignored.*other.toml$/),
+  ]);
+});
+
+test('a change of a secret that is read only at the start is reported', async () => {
+  const file = join(newFolder(), 'token');
+  writeFileSync(file, first);
+  utimesSync(file, 1, 1);
+  const { write } = await watched('', { ANWANSI_COLLECTIONS_TOKEN_FILE: file });
+  expect(await write('')).toEqual([]);
+  writeFileSync(file, second);
+  expect(await write('')).toEqual([`a change of ${file} needs a restart`]);
 });
 
 test('the token follows its file, and an unusable file leaves none', async () => {
