@@ -39,5 +39,11 @@ export const attestOptions = {
     max: 2 ** 48,
     describe: 'What epoch() of your contract returns. Default: the latest.',
   },
+  trust: {
+    kind: 'text',
+    placeholder: 'FILE|dev',
+    orSource: true,
+    describe: 'Trust file for the file and the node. Default: accept the network that they name.',
+  },
   ...accountOptions,
 } as const;

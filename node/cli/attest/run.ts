@@ -3,6 +3,7 @@ import { abiType, evmHex } from '../../../protocol/attest/abi.ts';
 import { AttestError } from '../../../protocol/attest/error.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import {
@@ -15,6 +16,7 @@ import { contractSigners } from '../../client/attest/signers.ts';
 import { readAttestation } from '../../verifier/attest/file.ts';
 import { verifyFile } from '../../verifier/verify.ts';
 import { type AccountValues, keysOf } from '../account/keys.ts';
+import { checkNetwork } from '../connection/check-network.ts';
 import { askNode } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -22,7 +24,7 @@ import { table } from '../frame/output.ts';
 import { checkTarget } from '../frame/write-files.ts';
 import { adversaryWord } from '../job/check-options.ts';
 import { commandHost } from '../verify/host.ts';
-import { readProof } from '../verify/read-proof.ts';
+import { readProof, readTrust } from '../verify/read-proof.ts';
 import { inputSource } from '../verify/verify.ts';
 import type { attestOptions } from './options.ts';
 
@@ -41,11 +43,18 @@ export async function runAttest(values: AttestValues, context: Context): Promise
       'expected one of three forms',
       'Write attest FILE --abi TYPES, attest FILE --row COLUMN=VALUE, or attest --signers.',
     );
-  if (file === undefined) return printSigners(values, context);
+  const trusted = await readTrust(values.trust ?? null, context);
+  if (file === undefined) return printSigners(values, trusted, context);
   const bytes = await readProof(file);
   const copies = { input: inputSource(input, data, context) };
-  const verify: ProofVerifier = (proof, trust) =>
+  const verifyWith: ProofVerifier = (proof, trust) =>
     verifyFile(proof, { name: file, trust, copies, host: commandHost(values, context) });
+  // The statement must come from the validators' own policy, so the user's trust is a separate check.
+  const verify: ProofVerifier = async (proof, trust) => {
+    const own = trusted && (await verifyWith(proof, trusted));
+    if (own !== null && own.verdict !== 'verified') throw new AttestError(own.code!, own.reason!);
+    return verifyWith(proof, trust);
+  };
   if (row !== undefined) return printRows(await loadAttestation(bytes, verify), row, context);
 
   const { output, signal } = context;
@@ -107,12 +116,17 @@ function verifyArguments({ result, signatures }: Attestation): object {
   return { result: `(${Object.values(result)})`, signatures };
 }
 
-async function printSigners(values: AttestValues, context: Context): Promise<number> {
+async function printSigners(
+  values: AttestValues,
+  trust: Trust | null,
+  context: Context,
+): Promise<number> {
   const { output, signal } = context;
   const { epoch } = values;
-  const { updates, warnings, ...latest } = await askNode(values, context, (node) =>
-    contractSigners({ node, epoch, signal }),
-  );
+  const { updates, warnings, ...latest } = await askNode(values, context, async (node) => {
+    if (trust !== null) checkNetwork(trust, await node.genesis({ signal }));
+    return contractSigners({ node, epoch, signal });
+  });
   warnings.forEach(output.warn);
   if (epoch === undefined)
     output.note(

@@ -38,8 +38,14 @@ export async function savedOptions(
   context: Context,
 ): Promise<readonly SavedOption[]> {
   const isJob = 'nodes' in declared;
+  // Even a local query fetches and verifies the tables of the network.
+  const needsNode = [given.table]
+    .flat()
+    .some((one) => typeof one === 'string' && !one.includes('='));
   const isLocal =
-    isJob && localOptions.some((name) => given[name] !== undefined && given[name] !== false);
+    isJob &&
+    !needsNode &&
+    localOptions.some((name) => given[name] !== undefined && given[name] !== false);
   const wanted = (Object.keys(settingNames) as SavedName[]).filter(
     // An output file, such as the key that `account new` creates, is never filled in.
     (name) =>
@@ -61,7 +67,7 @@ export async function savedOptions(
     if (name === 'tokenFile') return origin === savedApi?.origin;
     if (name === 'keyFile') return given.account === undefined;
     // A job that finds no node starts a development network, which takes no --trust.
-    return !(isJob && api === undefined && value === 'dev');
+    return !(isJob && !needsNode && api === undefined && value === 'dev');
   });
 }
 

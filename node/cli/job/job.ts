@@ -9,12 +9,14 @@ import { refusePrefix } from '../../client/jobs/outputs.ts';
 import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import { hasFiles } from '../../program/output.ts';
 import { resultDocument } from '../../verifier/document.ts';
+import { checkNetwork } from '../connection/check-network.ts';
 import { agoText, askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/choose-trust.ts';
+import { readTrust } from '../verify/read-proof.ts';
 import { everyJob, findJob } from './find-job.ts';
 import { jobOptions } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
@@ -103,20 +105,29 @@ export const jobShow = defineCommand({
   summary: 'Show the state of a job, and what it is waiting for.',
   examples: [['anwansi job show 1a2b3c4d', 'The first digits of the id are enough.']],
   arguments: { job: jobArgument },
-  options: nodeOptions,
+  options: { ...nodeOptions, trust: jobOptions.trust },
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const job = await client.job(await findJob(client, values.job, signal), { signal });
-      const failure = job.state === 'failed' ? await failureOf(client, job.id, context) : null;
+      const failure =
+        job.state === 'failed' ? await failureOf(client, job.id, values.trust, context) : null;
       const lines = failure === null ? [] : failureLines(failure);
       output.result({ ...job, failure }, [...jobLines(job, client.url), ...lines].join('\n'));
     }),
 });
 
 /** The failure of a job according to its receipt; null if the node has no receipt. */
-async function failureOf(client: Client, id: string, { signal, output }: Context) {
-  return receiptFailure(client, id, signal).catch((error: unknown) => {
+async function failureOf(
+  client: Client,
+  id: string,
+  trustName: string | undefined,
+  context: Context,
+) {
+  const { signal, output } = context;
+  const trust = await readTrust(trustName ?? null, context);
+  if (trust !== null) checkNetwork(trust, await client.genesis({ signal }));
+  return receiptFailure(client, id, trust, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     output.detail(
       `could not read the cause of the failure from the receipt: ${(error as Error).message}`,

@@ -106,15 +106,16 @@ export async function auditRemote(
 }
 
 /**
- * Explains why a job failed, from its receipt, which is audited with the node's own trust file.
+ * Explains why a job failed, from its receipt. Without `trusted`, the node's own trust file is used.
  * Returns null if the job did not fail or the receipt does not prove the failure.
  */
 export async function receiptFailure(
   client: Client,
   job: string,
+  trusted: Trust | null,
   signal: AbortSignal,
 ): Promise<(FailureWords & JobFailure) | null> {
-  const trust = parseTrust(await client.trust({ signal }));
+  const trust = trusted ?? parseTrust(await client.trust({ signal }));
   const receipt = await client.receipt(job, { signal });
   const {
     failure,

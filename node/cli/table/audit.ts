@@ -17,8 +17,8 @@ import {
   changedRowLines,
   countOption,
   fileOption,
-  provingOptions,
   tableArgument,
+  tableOptions,
   withTables,
 } from './open.ts';
 
@@ -33,7 +33,7 @@ export const tableAudit = defineCommand({
   ],
   arguments: { table: tableArgument },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     since: countOption('VERSION', 'The last version that you accept as it is.'),
     program: {
       kind: 'repeated',
@@ -57,7 +57,7 @@ export const tableAudit = defineCommand({
     ).flat();
     const { printReport, verdictCode } = await import('../verify/print-report.ts');
     let exitCode: number | undefined;
-    await withTables(context, values, true, async ({ tables, table }) => {
+    await withTables(context, values, 'read', async ({ tables, table }) => {
       const { report, edits, evidence } = await tables.audit(table, {
         since,
         saved,

@@ -7,8 +7,8 @@ import { databaseOpener } from './archive.ts';
 import {
   countOption,
   printResult,
-  provingOptions,
   tableArgument as table,
+  tableOptions,
   withTables,
 } from './open.ts';
 
@@ -17,7 +17,7 @@ const progressMs = 5_000;
 const staleMs = 60_000;
 
 const followOptions = {
-  ...provingOptions,
+  ...tableOptions,
   once: { kind: 'flag', describe: 'Stop at the version that is the latest now.' },
   skipGaps: {
     kind: 'flag',
@@ -48,7 +48,7 @@ export const tableWatch = defineCommand({
     since: countOption('VERSION', 'The last version that you have processed.'),
   },
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table }) => {
+    withTables(context, values, 'read', async ({ tables, table }) => {
       const { output } = context;
       let wasStale = false;
       const onHead = ({ timeMs }: { readonly timeMs: number }): void => {
@@ -97,7 +97,7 @@ export const tableMirror = defineCommand({
     since: countOption('VERSION', 'The first version of a new mirror. Default: the latest.'),
   },
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table, session }) => {
+    withTables(context, values, 'read', async ({ tables, table, session }) => {
       const { output } = context;
       const { runMirror } = await import('../../extras/mirror/mirror.ts');
       const { since, once, skipGaps } = values;

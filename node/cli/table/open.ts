@@ -9,6 +9,7 @@ import type { TableAccount } from '../../client/tables/tables.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
+import { checkNetwork } from '../connection/check-network.ts';
 import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
@@ -29,10 +30,6 @@ export const tableOptions = {
   keyFile,
   account: textOption('devN', 'Act as dev0 to dev9 of a development network.'),
   dataDir: dataDirOption,
-};
-/** Options for the commands that verify the node's responses. */
-export const provingOptions = {
-  ...tableOptions,
   trust: {
     ...textOption('FILE|dev', 'Trust file for the proofs (default: fetched from the node).'),
     orSource: true,
@@ -46,7 +43,6 @@ export const tableArgument = {
 type TableValues = OptionValues<typeof tableOptions> &
   PriceValues & {
     readonly table?: string;
-    readonly trust?: string | undefined;
   };
 /** `table` is the table argument in the form that the client library expects. */
 type Opened = {
@@ -56,11 +52,14 @@ type Opened = {
   readonly session: TableSession;
 };
 
-/** @param isReading - Whether the command only reads. Reading another owner's table needs no key. */
+/**
+ * @param use - A `report` repeats what the node says, and ignores `--trust`. Only a `write` needs a key
+ *   for another owner's table.
+ */
 export function withTables(
   context: Context,
   values: TableValues,
-  isReading: boolean,
+  use: 'report' | 'read' | 'write',
   work: (opened: Opened) => Promise<void>,
 ): Promise<void> {
   return askNode(values, context, async (node) => {
@@ -71,8 +70,10 @@ export function withTables(
     ]);
     const { table: given = '' } = values;
     const { table, isOwn } = await tableOfWord(given, genesis);
-    const needsKey = !isReading || isOwn;
-    const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
+    const needsKey = use === 'write' || isOwn;
+    const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context);
+    // Some changes are sent before any proof is read.
+    if (use === 'write') checkNetwork(trust!, genesis);
     const session = await openSession({
       node,
       signal,

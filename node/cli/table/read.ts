@@ -23,6 +23,7 @@ import {
   versionText,
 } from '../../client/tables/text.ts';
 import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
+import { keysOf } from '../account/keys.ts';
 import {
   type AdminChanges,
   adminChangeLine,
@@ -40,7 +41,6 @@ import {
   countOption,
   fileOption,
   printResult,
-  provingOptions,
   tableArgument as table,
   tableOptions,
   withTables,
@@ -63,7 +63,7 @@ const get = defineCommand({
   ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     ...versionOptions,
     proof: proofOption,
     statement: {
@@ -94,7 +94,7 @@ const get = defineCommand({
     if (known && values.statement === undefined) return report(known);
     const at = archived ? undefined : parseAt(values.at);
     const named = { ...values, table: archived ? hex(archived.table) : values.table };
-    return withTables(context, named, true, async ({ tables, table, session }) => {
+    return withTables(context, named, 'read', async ({ tables, table, session }) => {
       const row =
         known ??
         (at === undefined
@@ -130,7 +130,7 @@ const exportRows = defineCommand({
   ],
   arguments: { table },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     ...versionOptions,
     out: {
       ...fileOption('Output file. It is created or replaced once the export is complete.'),
@@ -142,7 +142,7 @@ const exportRows = defineCommand({
     if (out !== '-') await checkTarget(out);
     if (mirror === undefined) {
       const at = parseAt(values.at);
-      return withTables(context, values, true, async ({ tables, table }) => {
+      return withTables(context, values, 'read', async ({ tables, table }) => {
         const rows = await tables.rows(table, at);
         const { version, root, count, blockTimeMs, staleWarning } = rows;
         await writeRows(context, out, rows, {
@@ -215,7 +215,7 @@ const log = defineCommand({
   ],
   arguments: { table },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     at: countOption(
       'VERSION',
       'Show who sent which messages in this version, and the rows that changed. Verified.',
@@ -228,7 +228,7 @@ const log = defineCommand({
     receipt: fileOption('Output file for that receipt.'),
   },
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table, session }) => {
+    withTables(context, values, 'read', async ({ tables, table, session }) => {
       if (values.at !== undefined) {
         if ((values.number ?? values.receipt) !== undefined)
           throw usageError(
@@ -292,7 +292,7 @@ const status = defineCommand({
   arguments: { table },
   options: tableOptions,
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table }) => {
+    withTables(context, values, 'report', async ({ tables, table }) => {
       const view = await tables.status(table);
       const holdings = await tables.holdings(table).catch((error: unknown) => {
         if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
@@ -304,27 +304,40 @@ const status = defineCommand({
     }),
 });
 
+/** A list takes at most 100 requests. */
+const listedCountMax = 10_000;
+
 const list = defineCommand({
   name: 'table list',
-  summary: 'List your tables.',
+  summary: 'List the tables that you have created or co-own.',
   examples: [['anwansi table list --all', 'List all tables on the network.']],
   options: {
     ...tableOptions,
     all: { kind: 'flag', describe: 'Include the tables of other accounts.' },
   },
   run: (context, values) =>
-    withTables(context, values, values.all, async ({ tables: account }) => {
-      const owner = values.all ? undefined : account.account;
-      const { data: tables, ...freshness } = await latestList((page) =>
-        account.list(owner, { ...page, limit: 100 }),
+    withTables(context, values, 'report', async ({ tables: account, genesis }) => {
+      const listOf = (creator?: Uint8Array) =>
+        latestList((page) => account.list(creator, { ...page, limit: 100 }), listedCountMax);
+      const { data: all, ...freshness } = await listOf();
+      if (all.length === listedCountMax)
+        context.output.warn(
+          `other accounts' tables after the first ${listedCountMax} are not listed`,
+        );
+      const key = values.all ? null : (await keysOf(values, genesis, context)).publicKey;
+      const user = key && hex(key);
+      // A node indexes tables only by their creator.
+      const shared = all.filter(
+        (one) => one.owner !== user && one.control?.owners.includes(user ?? ''),
       );
+      const tables = key === null ? all : [...(await listOf(key)).data, ...shared];
       const lines = tables.map(
         (one) =>
-          `${one.address}  ${one.name}  ${versionText(one)}${values.all ? `  owner ${one.owner}` : ''}`,
+          `${one.address}  ${one.name}  ${versionText(one)}${one.owner === user ? '' : `  owner ${one.owner}`}`,
       );
       if (lines.length === 0 && !values.all)
         context.output.note(
-          'Only tables that this account owns are listed. Add --all for the others.',
+          'Only tables that this account has created or co-owns are listed. Add --all for the others.',
         );
       printResult(context, { tables, ...freshness }, lines.length === 0 ? ['no tables'] : lines);
     }),

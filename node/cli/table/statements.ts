@@ -16,7 +16,7 @@ import { howMany } from '../../client/tables/text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { archivedVersion, parseAt, versionOptions } from './archive.ts';
-import { printResult, provingOptions, tableArgument, withTables } from './open.ts';
+import { printResult, tableArgument, tableOptions, withTables } from './open.ts';
 
 const suffix = '.statement';
 const concurrentPageCount = 3;
@@ -101,7 +101,7 @@ export const tableStatements = defineCommand({
     table: tableArgument,
     folder: { kind: 'path', describe: 'Folder for the statements of one version.' },
   },
-  options: { ...provingOptions, ...versionOptions },
+  options: { ...tableOptions, ...versionOptions },
   run: async (context, values) => {
     const { folder, mirror } = values;
     await mkdir(folder, { recursive: true });
@@ -111,7 +111,7 @@ export const tableStatements = defineCommand({
       mirror === undefined ? undefined : await archivedVersion(context, mirror, { ...values, at });
     const requested = archived ? undefined : parseAt(at);
     const table = archived ? hex(archived.table) : values.table;
-    return withTables(context, { ...values, table }, true, async ({ tables, table, session }) => {
+    return withTables(context, { ...values, table }, 'read', async ({ tables, table, session }) => {
       const other = usageError(
         `${folder} has statements of another table or version`,
         'Choose a new folder.',

@@ -38,7 +38,6 @@ import {
   fileOption,
   parseTime,
   printResult,
-  provingOptions,
   tableArgument as table,
   tableArgument,
   tableOptions,
@@ -57,7 +56,7 @@ const restore = defineCommand({
   arguments: { table: tableArgument, file: { kind: 'source', describe: 'The export.' } },
   options: tableOptions,
   run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table }) => {
+    withTables(context, values, 'report', async ({ tables, table }) => {
       const { output, signal } = context;
       const [file, another] = await findFiles([values.file]);
       if (another !== undefined)
@@ -108,7 +107,7 @@ const create = defineCommand({
   ],
   arguments: { name: { kind: 'text', describe: 'Your name for the table.' } },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     priceLimit,
     program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
     from: { kind: 'source', placeholder: 'FILE', describe: 'File with the initial rows.' },
@@ -122,7 +121,7 @@ const create = defineCommand({
     adversary: textOption('SHARE', 'Share of validators that may collude: 0.05, 0.1, 0.2 or max.'),
   },
   run: (context, values) =>
-    withTables(context, values, false, async ({ tables, genesis }) => {
+    withTables(context, values, 'write', async ({ tables, genesis }) => {
       const { output } = context;
       const { name, from } = values;
       const source = await openInputFile(from, values, context, 'Add --from FILE.');
@@ -240,7 +239,7 @@ const apply = defineCommand({
     },
   },
   options: {
-    ...provingOptions,
+    ...tableOptions,
     priceLimit,
     each: textOption(
       'JSON',
@@ -301,7 +300,7 @@ const apply = defineCommand({
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
       budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
     };
-    return withTables(context, values, false, async ({ tables, table }) => {
+    return withTables(context, values, 'write', async ({ tables, table }) => {
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
       const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
@@ -415,7 +414,7 @@ const configure = defineCommand({
         'there is nothing to change',
         'Give --program or --writers, or --owners, --threshold, --bulk or --seal.',
       );
-    return withTables(context, values, false, async ({ tables, table, genesis }) => {
+    return withTables(context, values, 'write', async ({ tables, table, genesis }) => {
       const before = await tables.status(table);
       const view = await tables.configure(table, {
         ...(await ownerSettings(values, genesis)),
@@ -439,7 +438,7 @@ const cancel = defineCommand({
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>
-    withTables(context, values, false, async ({ tables, table, genesis }) => {
+    withTables(context, values, 'write', async ({ tables, table, genesis }) => {
       const { tag } = values;
       const { run, queue, waitingOrders = 0 } = await tables.status(table);
       const meant = [...(run === null || run.group ? [] : [run]), ...queue].filter(
@@ -467,7 +466,7 @@ const remove = defineCommand({
   arguments: { table },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>
-    withTables(context, values, false, async ({ tables, table }) => {
+    withTables(context, values, 'write', async ({ tables, table }) => {
       await tables.delete(table);
       printResult(context, { address: hex(tables.address(table)) }, [`${values.table} is deleted`]);
     }),
