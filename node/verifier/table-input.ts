@@ -27,7 +27,7 @@ import {
   versionOfRows,
   versionText,
 } from './tables/input.ts';
-import { objectTexts } from './tables/json-file.ts';
+import { exportedRows } from './tables/json-file.ts';
 
 /** The check of the side file and of the exports. */
 export const sideFileCheck = 'table-input';
@@ -145,7 +145,7 @@ async function readExports(
 ): Promise<CheckOutcome<ReadonlyMap<SavedVersion, MatchedExport>>> {
   const pages = new Map<SavedVersion, MatchedExport>();
   for (const file of copies.rows ?? []) {
-    const made = await versionOfRows(objectTexts(file, host.signal));
+    const made = await versionOfRows(exportedRows(file, host.signal));
     const same = versions.filter(({ root }) => sameBytes(root, made.root));
     const wanted = versions.map(versionText).join(' or ');
     if (same.length === 0)

@@ -1,7 +1,9 @@
-/** The input file of `table create` and `table apply`, and the options for reading it. */
+/** The input file of `table create`, `apply` and `restore`, and the options for reading it. */
 
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
+import { keyTwice, type TableMessage } from '../../verifier/tables/batch.ts';
+import type { TableError } from '../../verifier/tables/error.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -18,22 +20,30 @@ export const inputFileOptions = {
   headerLine: countOption('N', readOptions.headerLine.describe),
 } as const;
 
+type RowSource = { readonly file: InputFile; readonly options: RowFileOptions };
+
 /**
- * Finds the file, if one is given. Each distinct warning about it is printed once.
+ * Finds the file, if one is given.
  * @param hint - What to do if there are options but no file.
  */
 export async function openInputFile(
   path: string | undefined,
   values: OptionValues<typeof inputFileOptions>,
-  { output, signal }: Context,
+  context: Context,
   hint: string,
-): Promise<{ readonly file: InputFile; readonly options: RowFileOptions } | undefined> {
+): Promise<RowSource | undefined> {
   const { key, text } = values;
   const reading = readOptionsOf(values);
   if (path === undefined) {
     if ((key ?? text[0] ?? Object.keys(reading)[0]) === undefined) return undefined;
     throw usageError('--key, --text and the other reading options are for a file', hint);
   }
+  const { file, options } = await openRowsFile(path, context);
+  return { file, options: { ...reading, key, text, ...options } };
+}
+
+/** Each distinct warning about the file is printed once. */
+export async function openRowsFile(path: string, { output, signal }: Context): Promise<RowSource> {
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
   const warned = new Set<string>();
@@ -42,5 +52,21 @@ export async function openInputFile(
     warned.add(warning);
     output.warn(`${path}: ${warning}`);
   };
-  return { file: file!, options: { ...reading, key, text, note, signal } };
+  return { file: file!, options: { note, signal } };
+}
+
+/** Passes on the rows of an edit, and reports the first key that is repeated. */
+export async function* reportingRepeats(
+  rows: AsyncIterable<TableMessage>,
+  onRepeat: (error: TableError) => void,
+): AsyncGenerator<TableMessage> {
+  let lines: Map<string, number> | null = new Map();
+  for await (const row of rows) {
+    if (lines?.has(row.key)) {
+      onRepeat(keyTwice(row.key, lines.get(row.key)!, row.line!));
+      lines = null;
+    }
+    lines?.set(row.key, row.line!);
+    yield row;
+  }
 }

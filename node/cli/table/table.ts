@@ -14,14 +14,15 @@ import { defaultLoss } from '../../base/defaults.ts';
 import { plainText, shellWord, withoutControls } from '../../base/text.ts';
 import type { AppliedBatch } from '../../client/tables/apply.ts';
 import type { BatchCost } from '../../client/tables/batch-cost.ts';
+import { checkRows } from '../../client/tables/check-rows.ts';
 import type { DryRunResult } from '../../client/tables/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
 import { loadStepProgram } from '../../extras/authoring/load-program.ts';
-import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { messagesIn } from '../../verifier/tables/json-file.ts';
 import { batchIn, rowsIn } from '../../verifier/tables/rows-file.ts';
 import { accountKey, keyForms, parseTokens, priceLimit } from '../account/keys.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
@@ -31,7 +32,7 @@ import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { tableMirror, tableWatch } from './follow.ts';
-import { inputFileOptions, openInputFile } from './input-file.ts';
+import { inputFileOptions, openInputFile, openRowsFile, reportingRepeats } from './input-file.ts';
 import {
   changedRowLines,
   countOption,
@@ -53,17 +54,19 @@ const restore = defineCommand({
   name: 'table restore',
   summary: 'Restore lost pages from an export. This is free, and changes no row.',
   examples: [['anwansi table restore bank bank.jsonl', 'Use a file that `table export` wrote.']],
-  arguments: { table: tableArgument, file: { kind: 'source', describe: 'The export.' } },
+  arguments: {
+    table: tableArgument,
+    file: { kind: 'source', describe: 'The export, in JSON Lines.' },
+  },
   options: tableOptions,
   run: (context, values) =>
     withTables(context, values, 'report', async ({ tables, table }) => {
-      const { output, signal } = context;
-      const [file, another] = await findFiles([values.file]);
-      if (another !== undefined)
-        throw usageError(`${values.file} is several files`, 'Give one file.');
-      const { messagesIn } = await import('../../verifier/tables/json-file.ts');
-      const rows = messagesIn(file!, 'value', { note: (text) => output.warn(text), signal });
-      const result = await tables.restore(table, rows);
+      const { output } = context;
+      const { file, options } = await openRowsFile(values.file, context);
+      const rows = () => messagesIn(file, 'value', options);
+      // A stream can be read only once.
+      if (file.bytes !== null) await checkRows(rows);
+      const result = await tables.restore(table, rows());
       const { version, available, restored } = result;
       printResult(context, result, [
         `version ${version}: restored ${howMany(restored, 'page')}, ${available} already available`,
@@ -228,6 +231,7 @@ const apply = defineCommand({
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
     ['anwansi table apply bank pay.jsonl --id invoice-4711', 'Safe to repeat, from any computer.'],
     ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
+    ['anwansi table apply bank old.jsonl --edit --replace --expect 3', 'Go back to an export.'],
     ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
   ],
   arguments: {
@@ -249,6 +253,11 @@ const apply = defineCommand({
       kind: 'flag',
       describe:
         'Replace whole rows, bypassing the program. Each line is {"key":…,"value":…}; null deletes a row.',
+    },
+    replace: {
+      kind: 'flag',
+      describe:
+        'With --edit, also delete all rows that the file lacks. Use --expect to protect later writes.',
     },
     ...inputFileOptions,
     dryRun: {
@@ -289,8 +298,14 @@ const apply = defineCommand({
       throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
     if (values.dryRun && receiptFile !== undefined)
       throw usageError('a dry run has no receipt', 'Leave out --receipt or --dry-run.');
+    if (values.replace && (!values.edit || values.each !== undefined))
+      throw usageError(
+        '--replace needs --edit and a file, without --each',
+        'Write: anwansi table apply TABLE FILE --edit --replace',
+      );
     const requested = {
-      each: parseEach(values.each),
+      // The transition itself deletes the rows, so the request does not depend on what they are now.
+      each: values.replace ? null : parseEach(values.each),
       isEdit: values.edit,
       id: values.id,
       firstSentMs:
@@ -304,9 +319,21 @@ const apply = defineCommand({
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
       const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
-      const messages =
+      const entries =
         source && (await batchIn(source.file, values.edit ? 'value' : 'message', source.options));
-      if (messages === null && values.each === undefined)
+      const messages =
+        entries && values.edit
+          ? reportingRepeats(entries, (error) => {
+              if (values.replace) throw error;
+              source!.options.note(`${error.message}; only the last row of each key is written`);
+            })
+          : entries;
+      if (messages === null && values.replace && values.expect === undefined)
+        throw usageError(
+          `${plainText(values.file!, 200)} has no rows, so --replace would delete every row`,
+          'To confirm that, add --expect with the current version.',
+        );
+      if (messages === null && requested.each === undefined)
         throw catalogued(
           'TABLE_BATCH',
           `${plainText(values.file!, 200)} has no messages, so the table is unchanged`,

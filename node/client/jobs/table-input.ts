@@ -2,6 +2,7 @@
 import { invalidOptions } from '../../program/job-error.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import {
+  hasNoRows,
   type InputVersion,
   inputTableCountMax,
   saveVersions,
@@ -14,6 +15,7 @@ import type { EngineContext } from './engine.ts';
 export async function openInputTables(
   names: readonly string[],
   { openTable, emit }: EngineContext,
+  { isQuery = false } = {},
 ): Promise<{ readonly versions: readonly InputVersion[]; readonly proof: Uint8Array }> {
   if (names.length > inputTableCountMax)
     throw invalidOptions(`a job can read at most ${inputTableCountMax} tables`, 'Name fewer.');
@@ -23,8 +25,11 @@ export async function openInputTables(
     const { session, address } = await openTable(name!);
     const requested = number === undefined ? undefined : Number(number);
     const version = await provedVersion(session, address, requested);
-    if (version.pages.every(({ rows }) => rows === 0))
-      throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
+    if (hasNoRows(version)) {
+      const text = `${versionText(version)} has no rows`;
+      if (!isQuery) throw new TableError('INPUT_EMPTY', text);
+      emit({ kind: 'warning', text: `${text}, so its only column is key` });
+    }
     emit({ kind: 'note', isRoutine: true, text: `${versionText(version)}, root ${version.root}` });
     if (requested === undefined && version.staleWarning !== null)
       emit({ kind: 'warning', text: `${versionText(version)}: ${version.staleWarning}` });

@@ -1,12 +1,12 @@
-/** Validates the rows of a new table, and rejects duplicate keys. */
+/** Validates the rows of a whole table, and rejects duplicate keys. */
 
 import {
   checkedKey,
   checkedValue,
+  keyTwice,
   type Streamed,
   type TableRow,
 } from '../../verifier/tables/batch.ts';
-import { quoted, TableError } from '../../verifier/tables/error.ts';
 
 /** A 53-bit hash, so that a key takes 8 bytes of memory. Keys with equal hashes are compared later. */
 function fingerprint(key: string): number {
@@ -46,12 +46,7 @@ export async function checkRows(
   for await (const row of open()) {
     count++;
     const { key, line = count } = row;
-    if (seen.has(key))
-      throw new TableError(
-        'TABLE_KEY_TWICE',
-        `lines ${seen.get(key)} and ${line} have the same key ${quoted(key)}`,
-        { key, line },
-      );
+    if (seen.has(key)) throw keyTwice(key, seen.get(key)!, line);
     if (suspects.has(fingerprint(key))) seen.set(key, line);
   }
   return { rows, bytes };

@@ -27,11 +27,6 @@ export type RestoredTable = {
   readonly restored: number;
 };
 
-async function* exportLines(rows: Streamed<TableRow>): AsyncGenerator<string> {
-  for await (const { key, value, line = null } of rows)
-    yield `{"key":${checkedKey(key, line)},"value":${checkedValue(value, key, line)}}`;
-}
-
 type PageOffer = readonly [index: number, bytes: Uint8Array];
 /** Offered for a page that the export does not have. The node still reports whether it is lost. */
 const nothing = new Uint8Array(0);
@@ -65,7 +60,7 @@ async function* offersFor(
 ): AsyncGenerator<PageOffer> {
   if ((await ask.restoreList(table, version, nothing)).state !== 'lost')
     return yield* pagesOfRows(await openVersion({ ask }, table, { version, root }), rows);
-  const rebuilt = await versionOfRows(exportLines(rows));
+  const rebuilt = await versionOfRows(rows);
   if (!sameBytes(rebuilt.root, root))
     throw new TableError(
       'TABLE_PAGES_LOST',

@@ -56,6 +56,8 @@ export type CellTrait =
   | ('date' | 'time' | 'timestamp' | 'offset' | 'noOffset' | 'shortYear')
   /** A date that is not in ISO 8601 format. */
   | 'localDate'
+  /** A date or time that a result may spell differently. */
+  | 'respelled'
   /** A date that is valid in several orders. The format of a `customaryDate` suggests one of them. */
   | ('ambiguousDate' | 'customaryDate')
   /** A date that is invalid in this order. */
@@ -110,6 +112,7 @@ const doubleDigits = 15;
 /** The digits of the widest decimals of databases. Longer numbers are reals. */
 const decimalDigitsMax = 77;
 const exampleLengthMax = 400;
+const resultSpelling = /^\d{4}-\d\d-\d\d$|^(\d{4}-\d\d-\d\d )?([01]\d|2[0-3]):\d\d:[0-5]\d$/;
 
 /** The evidence about one column of one file. */
 export class CellTally {
@@ -160,6 +163,7 @@ export class CellTally {
     const number = isNumeric(type) || (type === undefined && !isString) ? readNumber(text) : null;
     if (number !== null) return this.#writtenNumber(number, text);
     const moment = readMoment(text, isTemporal(type) ? (order ?? 'ymd') : undefined);
+    if (moment !== null && !resultSpelling.test(written)) this.note('respelled', written);
     return moment === null ? this.#text(written, text) : this.#moment(moment, text);
   }
 

@@ -3,7 +3,12 @@
 import type { AstNode, FromClause } from 'sqlite3-parser';
 import { SqlError } from '../../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../../program/input.ts';
-import { changedTypeWarnings, hasNul, nulWarning } from '../reader/changed-values.ts';
+import {
+  changedTypeWarnings,
+  hasNul,
+  nulWarning,
+  retypedWarnings,
+} from '../reader/changed-values.ts';
 import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
@@ -105,6 +110,7 @@ export function tableReader(
       : table.decided();
   const { changedValues } = readerFeatures(versions);
   let isPartial = false;
+  let hasExactTypes = false;
   return {
     isPartial: () => isPartial,
     form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null],
@@ -127,6 +133,7 @@ export function tableReader(
         }
       });
       isPartial ||= columns.isPartial;
+      hasExactTypes ||= file.hasExactTypes === true;
       return {
         columns: columns.evidence(),
         notes: foundNul ? [...notes, `${file.path}: ${nulWarning}`] : notes,
@@ -148,6 +155,7 @@ export function tableReader(
       return uses.flatMap(({ column, demands, literals }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
         ...(changedValues && dialect !== 'sqlite' ? changedTypeWarnings(columns.get(column)!) : []),
+        ...(hasExactTypes ? retypedWarnings(columns.get(column)!, tableName) : []),
         ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),
       ]);
     },

@@ -119,6 +119,11 @@ export async function* batchesOf(
   if (bytes > 0) yield batch();
 }
 
+export function keyTwice(key: string, first: number, line: number): TableError {
+  const message = `lines ${first} and ${line} have the same key ${quoted(key)}`;
+  return new TableError('TABLE_KEY_TWICE', message, { key, line });
+}
+
 export function tooManyMessages(line: number): TableError {
   return new TableError(
     'TABLE_TOO_LARGE',

@@ -34,19 +34,22 @@ import {
 import {
   bytesOfLines,
   compareKeys,
-  InvalidRow,
-  keyText,
   linesOfBytes,
   parseJsonText,
   valueText,
 } from '../../../protocol/table/row.ts';
 import { oneLine } from '../../base/text.ts';
-import type { InputFile } from '../../program/input.ts';
+import { type InputFile, memoryFile } from '../../program/input.ts';
 import { driveTable, TableBlobs } from '../../program/local-table.ts';
+import { checkedKey, checkedValue, keyTwice, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
 import { type PageSource, pagesOf } from './pages.ts';
 
 export type InputVersion = PageSource & { readonly name: string };
+
+export function hasNoRows({ pages }: PageSource): boolean {
+  return pages.every(({ rows }) => rows === 0);
+}
 
 /** Each non-empty page becomes a file, and therefore an item, unless the program's input is rewritten. */
 export function pageFiles({ name, pages, page }: InputVersion): readonly InputFile[] {
@@ -70,10 +73,11 @@ export function pageFiles({ name, pages, page }: InputVersion): readonly InputFi
 
 /**
  * The input of a query: one object per row, with `key` and the row's fields. A row that is not an object
- * goes into the field `value`.
+ * goes into the field `value`. An empty table is a header row with the column `key`.
  */
 export function rowsFile(version: InputVersion): InputFile {
   const { name, pages } = version;
+  if (hasNoRows(version)) return memoryFile(name, bytesOfLines(['key']));
   async function* open(): AsyncGenerator<Uint8Array> {
     for await (const page of pagesOf(version))
       if (page.length > 0) yield bytesOfLines(linesOfBytes(page).map(rowObject));
@@ -172,28 +176,23 @@ export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>
 
 /**
  * Rebuilds the pages from exported rows, in memory. The rows alone determine the pages.
- * @param lines - Lines of the form `{"key":…,"value":…}`, in any order.
- * @throws TableError TABLE_BATCH
+ * @param given - The rows, in any order.
+ * @throws TableError TABLE_BATCH, TABLE_KEY_TWICE
  */
 export async function versionOfRows(
-  lines: AsyncIterable<string>,
+  given: Streamed<TableRow>,
 ): Promise<Pick<InputVersion, 'pages' | 'page'> & { readonly root: Uint8Array }> {
-  const rows: { readonly key: string; readonly line: string }[] = [];
-  const blobs = new TableBlobs();
-  try {
-    for await (const line of lines) {
-      if (line.trim() === '') continue;
-      const { key, value = null } = Object(parseJsonText(line));
-      rows.push({ key, line: `[${keyText(key)},${valueText(value)}]` });
-    }
-    const sorted = rows.sort((a, b) => compareKeys(a.key, b.key)).map(({ line }) => line);
-    const host = { blobs, sandbox: null };
-    const drafts = await driveTable(splitPage('', sorted, pageLimits), host);
-    const pages = await driveTable(writePages(drafts), host);
-    const page = async (index: number) => drafts[index]!.blob;
-    return { root: listBlob(pages.map(pageCodec.encode)).cid, pages, page };
-  } catch (error) {
-    if (!(error instanceof InvalidRow)) throw error;
-    throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
-  }
+  const rows: { readonly key: string; readonly line: number; readonly text: string }[] = [];
+  for await (const { key, value, line = rows.length + 1 } of given)
+    rows.push({ key, line, text: `[${checkedKey(key, line)},${checkedValue(value, key, line)}]` });
+  rows.sort((a, b) => compareKeys(a.key, b.key));
+  const sorted = rows.map(({ key, line, text }, at) => {
+    if (key === rows[at - 1]?.key) throw keyTwice(key, rows[at - 1]!.line, line);
+    return text;
+  });
+  const host = { blobs: new TableBlobs(), sandbox: null };
+  const drafts = await driveTable(splitPage('', sorted, pageLimits), host);
+  const pages = await driveTable(writePages(drafts), host);
+  const page = async (index: number) => drafts[index]!.blob;
+  return { root: listBlob(pages.map(pageCodec.encode)).cid, pages, page };
 }

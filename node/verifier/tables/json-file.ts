@@ -77,11 +77,15 @@ export async function* messagesIn(
     }
 }
 
-/** The text of each object in an export. @throws TableError TABLE_BATCH */
-export async function* objectTexts(file: InputFile, signal: AbortSignal): AsyncGenerator<string> {
-  const unreadable = (_line: number | null, what: string): never => {
-    throw new TableError('TABLE_BATCH', `these are not exported rows: ${file.path} ${what}`);
-  };
-  for await (const some of jsonObjects(textOf(file, { note: () => {}, signal }), unreadable))
-    for (const [text] of some) yield text;
+/** The rows of an export. @throws TableError TABLE_BATCH */
+export async function* exportedRows(
+  file: InputFile,
+  signal: AbortSignal,
+): AsyncGenerator<TableRow> {
+  try {
+    yield* messagesIn(file, 'value', { note: () => {}, signal });
+  } catch (error) {
+    if (!(error instanceof TableError)) throw error;
+    throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
+  }
 }

@@ -1,4 +1,6 @@
 /** Reads the rows of a new table, or the messages of a batch, from a file in any table format. */
+
+import { utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { lineCountMax } from '../../../protocol/table/row.ts';
 import { decoded } from '../../engines/reader/decode.ts';
@@ -24,7 +26,14 @@ async function startOf(
       jsonTestBytes,
     );
     if (startsLikeJson(start)) return 'json';
-    return /\S/.test(decodeText(start.subarray(0, jsonTestBytes))) ? 'other' : 'blank';
+    const lines = decodeText(start.subarray(0, jsonTestBytes))
+      .split('\n')
+      .map((line) => line.trim());
+    const first = lines.findIndex((line) => line !== '');
+    const data = lines.filter((line) => !/^(#|\/[/*]|--|```)/.test(line));
+    if (startsLikeJson(utf8(data.join('\n'))))
+      refuse(file, first + 1, 'is a comment, which JSON does not allow: remove it');
+    return first >= 0 ? 'other' : 'blank';
   } catch (error) {
     if (error instanceof InputError && error.code === 'INPUT_NOT_TEXT') return 'other';
     throw error;

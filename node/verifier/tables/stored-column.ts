@@ -170,9 +170,29 @@ function stringConverter(column: SourceColumn): CellConverter {
       column.evidence.examples.null,
       `which is stored as null; ${textAdvice(column)}`,
     );
-  return (cell) => {
+  let isSpaceReported = false;
+  let isJsonReported = given.type === 'text';
+  return (cell, line) => {
     if (cell === '') return isDeclared ? null : '';
-    return keepsMarkers || cell === emptyString || !nulls.has(cell) ? unescapeCell(cell) : null;
+    if (!keepsMarkers && cell !== emptyString && nulls.has(cell)) return null;
+    const text = unescapeCell(cell);
+    if (!isSpaceReported && text !== text.trim()) {
+      isSpaceReported = true;
+      warnAbout(
+        column,
+        column.example(cell, line),
+        'whose surrounding spaces are kept, unlike those of a key; if it names a row, remove them',
+      );
+    }
+    if (!isJsonReported && /^(\[.*\]|\{.*\})$/s.test(text)) {
+      isJsonReported = true;
+      warnAbout(
+        column,
+        column.example(cell, line),
+        'which is stored as a string; for lists and objects, use JSON Lines',
+      );
+    }
+    return text;
   };
 }
 
@@ -281,7 +301,9 @@ function reportingChanges(column: SourceColumn, convert: CellConverter): CellCon
   const zone = column.evidence.examples.offset ? ' in UTC' : '';
   return (cell, line) => {
     const value = convert(cell, line);
-    if (!isReported && value !== null && value !== '' && value !== cell) {
+    // Among dates, a declared NULL becomes the empty string.
+    const isChanged = value === '' ? column.isDeclared : value !== null && value !== cell;
+    if (!isReported && isChanged) {
       isReported = true;
       warnAbout(
         column,

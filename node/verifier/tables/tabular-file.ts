@@ -109,7 +109,10 @@ export async function tabularRows(
   const table = new TableColumns(options);
   table.add(columns.evidence());
   const names = fieldNames(file, table.names);
-  if (names.length === 0) refuse(file, null, 'is empty');
+  if (names.length === 0) {
+    options.note('the file is empty');
+    return async function* () {};
+  }
   const key = keyIndex(file, names, options);
   const fields: { name: string; index: number; convert: CellConverter }[] = [];
   for (const [index, decided] of table.decided().entries()) {
@@ -141,6 +144,7 @@ export async function tabularRows(
   }
   // A copy of this object owns all its fields, so that even `__proto__` can be assigned.
   const blank: Record<string, unknown> = Object.fromEntries(fields.map(({ name }) => [name, null]));
+  let isTrimReported = false;
   return async function* () {
     for await (const [rows, lines] of numberedRows(file, options))
       for (let at = 0; at < rows.length; at++) {
@@ -155,7 +159,14 @@ export async function tabularRows(
         const value = { ...blank };
         for (const { name, index, convert } of fields)
           value[name] = convert(cells[index] ?? '', line);
-        yield { key: unescapeCell(cells[key] ?? '').trim(), value, line };
+        const written = unescapeCell(cells[key] ?? '');
+        if (!isTrimReported && written !== written.trim()) {
+          isTrimReported = true;
+          options.note(
+            `${columns.unit} ${line} has the key ${quoted(written)}, whose surrounding spaces are removed; to keep them, use JSON Lines`,
+          );
+        }
+        yield { key: written.trim(), value, line };
       }
   };
 }

@@ -68,13 +68,14 @@ async function networkSources(
   context: EngineContext,
 ): Promise<{ readonly sources: readonly SqlSource[]; readonly proof?: Uint8Array }> {
   if (names.length === 0) return { sources: [] };
-  const { versions, proof } = await openInputTables(names, context);
+  const { versions, proof } = await openInputTables(names, context, { isQuery: true });
   const sources = versions.flatMap((version, at) => {
     const given = `${context.option('table')} ${names[at]}`;
     const own = tables.filter((table) => isSameTable(table, version.name));
     if (versions.slice(0, at).some(({ name }) => isSameTable(name, version.name)))
       throw invalidOptions(`${given}: another table has the same name`, 'Give one of them.');
-    if (own.length > 0) return own.map((name) => ({ name, files: [rowsFile(version)] }));
+    const file = { ...rowsFile(version), hasExactTypes: true };
+    if (own.length > 0) return own.map((name) => ({ name, files: [file] }));
     throw invalidOptions(
       `${given}: the query reads no such table`,
       `Write FROM "${oneLine(version.name)}". It reads ${tables.join(', ')}.`,
