@@ -25,9 +25,9 @@ export function savedResults(
     return { label: `${name} (${format})`, bytes: () => (bytes ??= encode()) };
   };
   const text =
-    (format: ResultFormat, rawStrings = false) =>
+    (format: ResultFormat, rawStrings = false, mark = '') =>
     async (): Promise<Uint8Array> =>
-      utf8(formatResult(rows, format, { rawStrings }));
+      utf8(mark + formatResult(rows, format, { rawStrings }));
   return [
     saved('CSV', text('csv')),
     ...(parquetOf === undefined ? [] : [saved('Parquet', () => parquetOf(rows))]),
@@ -36,7 +36,10 @@ export function savedResults(
     saved('TSV', text('tsv')),
     saved('CSV with --raw-strings', text('csv', true)),
     saved('TSV with --raw-strings', text('tsv', true)),
-    saved('CSV from the audit page', async () => utf8(`\ufeff${formatResult(rows, 'csv')}`)),
+    saved('CSV from the audit page or with --bom', text('csv', false, '\ufeff')),
+    saved('TSV with --bom', text('tsv', false, '\ufeff')),
+    saved('CSV with --raw-strings and --bom', text('csv', true, '\ufeff')),
+    saved('TSV with --raw-strings and --bom', text('tsv', true, '\ufeff')),
     saved('aligned table', text('table')),
     saved('as in the receipt', async () => result),
   ];

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { formatResult, type ResultFormat } from '../../engines/sql/format.ts';
+import { type FormatOptions, formatResult, type ResultFormat } from '../../engines/sql/format.ts';
 import { readSqlResult, type SqlResult } from '../../engines/sql/result.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -21,15 +21,21 @@ export const outputOptions = {
     describe:
       "In CSV and TSV, do not put ' before strings that a spreadsheet would run as formulas.",
   },
+  bom: {
+    kind: 'flag',
+    describe: 'Begin CSV or TSV with a byte order mark, so that Excel reads it as UTF-8.',
+  },
 } as const;
 
 export type OutputFormat = ResultFormat | 'parquet';
 
-export type OutputValues = {
+export type DelimitedValues = { readonly rawStrings: boolean; readonly bom?: boolean };
+
+export type OutputValues = DelimitedValues & {
   readonly query: string;
   readonly out: string | undefined;
   readonly format: OutputFormat | undefined;
-  readonly rawStrings: boolean;
+  readonly table?: readonly string[];
 };
 
 type OutputContext = Pick<Context, 'isTerminal'> & {
@@ -71,10 +77,11 @@ const unsupported = new Set(
 export async function presenter(values: OutputValues, context: OutputContext): Promise<Present> {
   const { output } = context;
   const { format, compress } = targetOf(values, context);
+  const mark = byteOrderMark(values, format);
   const encode =
     format === 'parquet'
       ? (await import('../../engines/sql/format-parquet.ts')).parquetOf
-      : textEncoder(format, values.rawStrings);
+      : textEncoder(format, values, mark);
   return async (bytes) => {
     const result = readSqlResult(bytes);
     const encoded = encode(result, output.warn);
@@ -112,20 +119,59 @@ function targetOf(
   return { format: format ?? named ?? 'csv', compress };
 }
 
-function textEncoder(format: ResultFormat, rawStrings: boolean) {
-  return (result: SqlResult, warn: (text: string) => void): Uint8Array => {
-    const changed: string[] = [];
-    const text = formatResult(result, format, {
-      rawStrings,
-      onGuarded: (cell) => changed.push(cell),
-    });
-    if (changed.length > 0)
-      warn(
-        `a ' was put before ${changed.length === 1 ? '1 cell' : `${changed.length} cells`} that a spreadsheet could run as a formula, ` +
-          `starting with ${JSON.stringify(changed[0]!.slice(0, 40))}; use --raw-strings to write strings unchanged`,
-      );
-    return utf8(text);
+const isDelimited = (format: string): boolean => format === 'csv' || format === 'tsv';
+
+/** The text that precedes the header row. @throws CliError USAGE */
+export function byteOrderMark({ bom }: DelimitedValues, format: string): string {
+  if (bom && !isDelimited(format))
+    throw usageError('--bom is only for CSV and TSV', 'Use --out FILE.csv, or leave out --bom.');
+  return bom ? '\ufeff' : '';
+}
+
+/** Counts the cells that the guard against formulas changes, for one warning at the end. */
+export function formulaGuard(
+  { rawStrings }: DelimitedValues,
+  warn: (text: string) => void,
+): { readonly options: FormatOptions; readonly report: () => void } {
+  let count = 0;
+  let first = '';
+  const onGuarded = (cell: string): void => {
+    if (count++ === 0) first = cell;
   };
+  const report = (): void => {
+    if (count > 0)
+      warn(
+        `a ' was put before ${count === 1 ? '1 cell' : `${count} cells`} that a spreadsheet could run as a formula, ` +
+          `starting with ${JSON.stringify(first.slice(0, 40))}; use --raw-strings to write strings unchanged`,
+      );
+  };
+  return { options: { rawStrings, onGuarded }, report };
+}
+
+function textEncoder(format: ResultFormat, values: OutputValues, mark: string) {
+  const readsNetworkTable = values.table?.some((one) => !one.includes('='));
+  return (result: SqlResult, warn: (text: string) => void): Uint8Array => {
+    const guard = formulaGuard(values, warn);
+    const text = formatResult(result, format, guard.options);
+    guard.report();
+    const untyped = readsNetworkTable && isDelimited(format) ? untypedColumns(result) : [];
+    if (untyped.length > 0)
+      warn(
+        `${format.toUpperCase()} does not keep the types or NULLs in ${untyped.map((name) => JSON.stringify(name)).join(', ')}; to write these rows to a table, save them as .jsonl`,
+      );
+    return utf8(mark + text);
+  };
+}
+
+/** The columns that would return from CSV to a table with other values. Keys always stay strings. */
+function untypedColumns({ columns, types, rows }: SqlResult): readonly string[] {
+  return columns.filter((name, at) => {
+    if (name === 'key' || rows.length === 0) return false;
+    if (/boolean|json|nested|list/.test(types?.[at]?.name ?? '')) return true;
+    const cells = rows.map((row) => row[at]);
+    if (cells.some((cell) => typeof cell === 'bigint' || typeof cell === 'number')) return false;
+    return cells.some((cell) => cell === null || /^-?\d+(\.0)?$/.test(`${cell}`.trim()));
+  });
 }
 
 /** The rows for `--json`, where a number that a double cannot hold becomes a string. */

@@ -13,7 +13,6 @@ import {
   type TransitionView,
 } from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
-import { withoutControls } from '../../base/text.ts';
 import type { ManyRows } from '../../client/tables/many-rows.ts';
 import {
   batchText,
@@ -22,7 +21,7 @@ import {
   stageText,
   versionText,
 } from '../../client/tables/text.ts';
-import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
+import { checkedKey } from '../../verifier/tables/batch.ts';
 import { keysOf } from '../account/keys.ts';
 import {
   type AdminChanges,
@@ -35,8 +34,10 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
+import { outputOptions } from '../job/sql-output.ts';
 import { archivedVersion, parseAt, versionOptions } from './archive.ts';
 import { tableAudit } from './audit.ts';
+import { jsonLinesOf, type OpenRows, type RowEncoder, rowEncoder } from './export-formats.ts';
 import {
   countOption,
   fileOption,
@@ -110,42 +111,37 @@ const get = defineCommand({
   },
 });
 
-/** The number of lines per write. */
-const exportedLineCount = 1_024;
-
-async function* linesOf(rows: AsyncIterable<TableRow>): AsyncGenerator<string> {
-  const lines: string[] = [];
-  for await (const row of rows)
-    if (lines.push(withoutControls(JSON.stringify(row))) === exportedLineCount)
-      yield `${lines.splice(0).join('\n')}\n`;
-  if (lines.length > 0) yield `${lines.join('\n')}\n`;
-}
-
 const exportRows = defineCommand({
   name: 'table export',
-  summary: 'Export all rows of a version as JSON Lines, verified against its root.',
+  summary: 'Export all rows of a version, verified against its root.',
   examples: [
     ['anwansi table export bank', 'Lines of {"key":…,"value":…}.'],
     ['anwansi table export bank --at before --out old.jsonl', 'The version before the latest.'],
+    ['anwansi table export bank --out bank.csv --bom', 'For Excel.'],
   ],
   arguments: { table },
   options: {
     ...tableOptions,
     ...versionOptions,
     out: {
-      ...fileOption('Output file. It is created or replaced once the export is complete.'),
+      ...fileOption(
+        'Output file, written once the export is complete. It has JSON Lines, unless it is named .csv, .tsv or .parquet. Add .gz or .zst to compress it.',
+      ),
       orOutput: true,
     },
+    rawStrings: outputOptions.rawStrings,
+    bom: outputOptions.bom,
   },
   run: async (context, values) => {
     const { out = '-', mirror } = values;
+    const encoder = rowEncoder(out, values, context.output.warn);
     if (out !== '-') await checkTarget(out);
     if (mirror === undefined) {
       const at = parseAt(values.at);
       return withTables(context, values, 'read', async ({ tables, table }) => {
         const rows = await tables.rows(table, at);
         const { version, root, count, blockTimeMs, staleWarning } = rows;
-        await writeRows(context, out, rows, {
+        await writeRows(context, out, encoder, () => rows, {
           version,
           root,
           rows: count,
@@ -158,14 +154,19 @@ const exportRows = defineCommand({
     const { version, root, pages } = archived;
     const { rowsOfPages } = await import('../../client/tables/many-rows.ts');
     const count = pages.reduce((sum, page) => sum + page.rows, 0);
-    await writeRows(context, out, rowsOfPages(archived), { version, root, rows: count });
+    await writeRows(context, out, encoder, () => rowsOfPages(archived), {
+      version,
+      root,
+      rows: count,
+    });
   },
 });
 
 async function writeRows(
   { output, signal, onExit }: Context,
   out: string,
-  rows: AsyncIterable<TableRow>,
+  { encode, compressor }: RowEncoder,
+  open: OpenRows,
   summary: Partial<Freshness> & {
     readonly version: number;
     readonly root: string;
@@ -176,14 +177,16 @@ async function writeRows(
     const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
     onExit(() => rm(part, { force: true }));
     try {
-      await pipeline(linesOf(rows), createWriteStream(part, { flags: 'wx' }), { signal });
+      const file = createWriteStream(part, { flags: 'wx' });
+      if (compressor === undefined) await pipeline(encode(open), file, { signal });
+      else await pipeline(encode(open), compressor(), file, { signal });
       await rename(part, out);
     } catch (error) {
       if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
       throw unwritable(out, systemReason(error), error as Error);
     }
-  } else if (output.json) for await (const row of rows) output.event(row, '');
-  else for await (const lines of linesOf(rows)) output.event(null, lines.slice(0, -1));
+  } else if (output.json) for await (const row of open()) output.event(row, '');
+  else for await (const lines of jsonLinesOf(open())) output.event(null, lines.slice(0, -1));
   output.note(
     `${howMany(summary.rows, 'row')} of version ${summary.version}, root ${summary.root}`,
   );

@@ -12,6 +12,33 @@ import { exactText, type ParquetColumn, parquetColumn, stringType } from './parq
 import type { SqlResult } from './result.ts';
 
 export function parquetOf(result: SqlResult, warn: (text: string) => void): Uint8Array {
+  const writer = new ByteWriter();
+  const { columnData, ...layout } = contentOf(result, warn);
+  const file = new ParquetWriter({ writer, ...layout });
+  file.write({ columnData });
+  finish(file);
+  return new Uint8Array(writer.getBuffer());
+}
+
+/** Streams one or more parts as the row groups of a file. All cells must fit the types of the first part. */
+export async function* parquetParts(
+  parts: AsyncIterable<SqlResult>,
+  warn: (text: string) => void,
+): AsyncGenerator<Uint8Array> {
+  const writer = new ByteWriter();
+  let file: ParquetWriter | undefined;
+  for await (const part of parts) {
+    const { columnData, ...layout } = contentOf(part, warn);
+    file ??= new ParquetWriter({ writer, ...layout });
+    file.write({ columnData, rowGroupSize: part.rows.length });
+    yield new Uint8Array(writer.getBuffer());
+    writer.index = 0;
+  }
+  finish(file!);
+  yield new Uint8Array(writer.getBuffer());
+}
+
+function contentOf(result: SqlResult, warn: (text: string) => void) {
   const columns = distinctNames(result.columns).map((name, at) => ({
     name,
     ...columnOf(result, at, warn),
@@ -25,14 +52,14 @@ export function parquetOf(result: SqlResult, warn: (text: string) => void): Uint
   ];
   const columnData = columns.map(({ name, data }) => ({ name, data }));
   const marks = result.types && { kvMetadata: [{ key: exportKey, value: '1' }] };
-  const writer = new ByteWriter();
-  const file = new ParquetWriter({ writer, schema, ...marks });
-  file.write({ columnData });
+  return { columnData, schema, ...marks };
+}
+
+function finish(file: ParquetWriter): void {
   // DuckDB needs the older annotation too. If it were set earlier, the library would encode the JSON again.
-  for (const element of schema)
+  for (const element of file.schema)
     if (element.logical_type?.type === 'JSON') element.converted_type = 'JSON';
   file.finish();
-  return new Uint8Array(writer.getBuffer());
 }
 
 /** Without a type that fits, the values decide. */

@@ -10,6 +10,8 @@ export type ResultFormat = 'table' | 'csv' | 'tsv' | 'json' | 'jsonl';
 export type FormatOptions = {
   /** Turns off the guard that puts `'` before a CSV or TSV cell that looks like a formula. */
   readonly rawStrings?: boolean | undefined;
+  /** Whether CSV or TSV begins with a header row. Default: true. */
+  readonly header?: boolean | undefined;
   /** Called with each string that the guard changes. */
   readonly onGuarded?: ((cell: string) => void) | undefined;
 };
@@ -106,7 +108,7 @@ function widthOf(text: string): number {
 function delimitedLines(
   result: SqlResult,
   delimiter: string,
-  { rawStrings, onGuarded }: FormatOptions,
+  { rawStrings, onGuarded, header = true }: FormatOptions,
 ): string[] {
   const textOf = (cell: Cell, column: number): string => {
     if (typeof cell !== 'string') return cell === null ? '' : numberText(cell);
@@ -123,7 +125,7 @@ function delimitedLines(
     const marker = rawStrings && cells.every((cell) => cell === null) ? '\\N' : '';
     return marker + rowTexts(result, row, textOf).join(delimiter);
   });
-  return [result.columns.map(textOf).join(delimiter), ...lines];
+  return header ? [result.columns.map(textOf).join(delimiter), ...lines] : lines;
 }
 
 /** A spreadsheet runs a formula even in quotes, or after splitting at another separator. */
