@@ -16,6 +16,7 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { endlessAbove, programs } from '../fixtures/programs/hostile.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { writeOtherTrust } from '../support/cli/other-trust.ts';
 import { testApi } from '../support/nodes/api.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
@@ -120,6 +121,10 @@ test('through a node, a job that ran out of fuel is shown with its item and the 
   expect(data).toMatchObject({ fuelItem: '100000', mapFuel: '200000', state: 'failed' });
   expect(data.failure).toMatchObject({ class: 'out-of-fuel', subtask: 0, item: 0 });
   expect((await there(`job show ${good} --json`)).document.data.failure).toBeNull();
+  await writeOtherTrust(place.directory, api.address);
+  expect((await there(`job show ${failed} --trust other.json`)).err).toContain(
+    'AUDIT_OTHER_NETWORK',
+  );
   const result = await there(`job result ${failed}`);
   expect([result.exitCode, result.err]).toEqual([8, expect.stringContaining('--fuel 1.6M')]);
   const paid = (await there(`job result ${good} --json`)).document.data.fuel;

@@ -25,6 +25,7 @@ import { hex, unhex } from '../../protocol/bytes.ts';
 import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { devTrust } from '../../protocol/verify.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { writeOtherTrust } from '../support/cli/other-trust.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { until } from '../support/until.ts';
 
@@ -144,6 +145,19 @@ test('a file that users pass on has no other rows, unless its command warns', as
   expect((await command('verify sum.receipt --table sum.receipt.table --trust dev')).out).toContain(
     'version 2 of the table',
   );
+});
+
+test("attest checks a proof with the user's trust file", async () => {
+  await writeOtherTrust(directory, api.address);
+  for (const line of [
+    'a.proof --fields cents --abi string,uint64',
+    'a.attestation --row key=ama',
+  ]) {
+    await command(`attest ${line} --trust dev`);
+    expect((await command(`attest ${line} --trust other.json`, 5)).err).toContain(
+      'AUDIT_OTHER_NETWORK',
+    );
+  }
 });
 
 test('statements are small, and say what they show', async () => {

@@ -96,6 +96,23 @@ test('a query reads one version of a table, and verify reports which', async () 
   await done('table export bank --out now.jsonl');
 });
 
+test('a query over an empty table is verified, and keys that look like dates get a warning', async () => {
+  expect((await done('sql --table empty --receipt zero', 'select count(*) n from empty')).out).toBe(
+    'n\n0\n',
+  );
+  await done('table export empty --out empty.jsonl');
+  await done('verify zero --trust dev --table zero.table --rows empty.jsonl');
+  await tables.create('books', { rows: [{ key: '1010.10.01', value: 1 }] });
+  const query = 'select key from books left join empty using (key)';
+  expect((await done('sql --table books --local', 'select key from books')).err).toContain(
+    '--type key=text',
+  );
+  expect(
+    (await done('sql --table books --table empty --type key=text --receipt both', query)).out,
+  ).toBe('key\n1010.10.01\n');
+  await done('verify both --trust dev --table both.table');
+});
+
 test('tables and files can be joined, and no field shadows the key', async () => {
   writeFileSync(path('names.csv'), 'id,name\na1,Ann\na2,Bo\n');
   const query = `select o.key, o.value_key, o.value, b.cents, n.name from odd o

@@ -2,8 +2,11 @@
 // Method: use the commands and the library over HTTP against four nodes in this process.
 
 import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
+import { allCommands } from '../../node/cli/commands.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
@@ -16,6 +19,7 @@ import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { writeOtherTrust } from '../support/cli/other-trust.ts';
 import { testApi } from '../support/nodes/api.ts';
 
 const directory = temporaryFolder('owners');
@@ -141,4 +145,68 @@ test('neither a false status nor a repeated command changes what an owner approv
   await expect(misled.apply(address, { ...edit, tickets })).rejects.toMatchObject({
     code: 'TABLE_ALREADY_DECIDED',
   });
+});
+
+/** Runs each line, and checks its exit code and a part of its output. */
+async function expectLines(lines: readonly (readonly [string, number, string])[], variables = {}) {
+  const environment = { HOME: directory, ANWANSI_API: api.address, ...variables };
+  for (const [line, code, text] of lines) {
+    const { exitCode, out, err } = await runWords(await allCommands(), line.split(' '), {
+      directory,
+      environment,
+    });
+    expect.soft([line, exitCode, out + err]).toEqual([line, code, expect.stringContaining(text)]);
+  }
+}
+
+test('owners replace a table, including a row that was added between their approvals', async () => {
+  const owners = [0, 1].map((at) => devAccount(at).publicKey);
+  const { root } = await tables.create('undo', { program, rows, owners, threshold: 2 });
+  writeFileSync(join(directory, 'pay'), 'key,to,cents\na,new,7\n');
+  writeFileSync(join(directory, 'twice'), '{"key":"a","value":1}\n'.repeat(2));
+  writeFileSync(join(directory, 'none'), '');
+  const apply = 'table apply dev0/undo';
+  await expectLines([
+    ['table list --account dev1', 0, 'undo'],
+    ['table list --account dev5', 0, 'no tables'],
+    ['table export undo --out old.gz', 0, '1 row'],
+    ['table mirror undo undo.db --once', 0, 'version 1'],
+    ['table export undo --mirror undo.db --trust dev --out old.parquet', 0, 'cannot use'],
+    ['table restore undo old.gz', 0, '1 already available'],
+    ['table restore undo twice', 2, 'TABLE_KEY_TWICE'],
+    [`${apply} twice --edit --replace`, 2, 'TABLE_KEY_TWICE'],
+    [`${apply} twice --edit --dry-run`, 0, 'only the last row'],
+    [`${apply} old.gz --replace`, 2, 'needs --edit'],
+    [`${apply} old.gz --edit --replace --each 1`, 2, 'without --each'],
+    [`${apply} none --edit --replace`, 2, 'would delete every row'],
+    [`${apply} old.gz --edit --replace`, 5, 'approval 1 of 2'],
+    [`${apply} pay`, 0, 'version 2'],
+    [`${apply} old.gz --edit --replace --expect 1`, 2, 'TABLE_VERSION'],
+    [`${apply} old.gz --edit --account dev1`, 5, 'a different change'],
+    [`${apply} old.parquet --edit --replace --account dev1`, 0, root],
+    ['table watch undo --since 2 --once', 0, '"op":"d"'],
+    [`${apply} none --edit --replace --expect 3`, 5, 'approval 1 of 2'],
+    [`${apply} none --edit --replace --expect 3 --account dev1`, 0, '0 rows'],
+  ]);
+});
+
+test('a saved trust file of another network stops every command that verifies', async () => {
+  await tables.create('guarded', { rows });
+  await writeOtherTrust(directory, api.address);
+  const verifying = [
+    'table configure guarded --writers anybody',
+    'table cancel guarded 1',
+    'table delete guarded',
+    'table log guarded --number 0',
+    'sql select*from"guarded" --table guarded --local',
+    'attest --signers',
+  ];
+  await expectLines(
+    [
+      ...verifying.map((line) => [line, 5, 'AUDIT_OTHER_NETWORK'] as const),
+      ['table status guarded', 0, 'version 1'],
+      ['table list --trust dev', 0, 'guarded'],
+    ],
+    { ANWANSI_TRUST: 'other.json' },
+  );
 });

@@ -88,7 +88,6 @@ test.each([
   ['id,n\na,1\nb,2\nend\n', 'TABLE_FILE', 'line 4 of f has no separator'],
   ['name,n\na,1\n', 'TABLE_FILE', '--key takes one of "name", "n"'],
   ['id,n,n\na,1,2\n', 'TABLE_FILE', 'two columns "n"'],
-  ['', 'TABLE_FILE', 'is empty'],
   ['{"id":1}\n{"id":"1"}', 'TABLE_KEY_TWICE', 'lines 1 and 2'],
   ['{"id":1}\n{"id":9007199254740993}', 'TABLE_FILE', 'line 2 of f has a key that is neither'],
   ['{"id":1,"n":9007199254740993}', 'TABLE_BATCH', 'line 1, key "1": a number is between'],

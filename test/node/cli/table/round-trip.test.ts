@@ -1,0 +1,275 @@
+// Goal: a table's keys and values survive exports, queries and imports, or a warning says that they may not.
+// Method: seeded tables, including empty ones, go through the encoders and readers of the commands.
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { presenter } from '../../../../node/cli/job/sql-output.ts';
+import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
+import { checkRows } from '../../../../node/client/tables/check-rows.ts';
+import { sqlEngine } from '../../../../node/engines/sql/engine.ts';
+import { currentVersions } from '../../../../node/engines/sql/features.ts';
+import { sqlJob } from '../../../../node/engines/sql/job.ts';
+import { parseQuery } from '../../../../node/engines/sql/planner/parse.ts';
+import { readSqlResult } from '../../../../node/engines/sql/result.ts';
+import type { QueryReading } from '../../../../node/engines/sql/table-reader.ts';
+import { type InputFile, memoryFile } from '../../../../node/program/input.ts';
+import { openProgram } from '../../../../node/sandbox/executor/program.ts';
+import type { VerifyHost } from '../../../../node/verifier/request.ts';
+import { savedResults } from '../../../../node/verifier/saved-result.ts';
+import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
+import { rowsFile, versionOfRows } from '../../../../node/verifier/tables/input.ts';
+import { exportedRows } from '../../../../node/verifier/tables/json-file.ts';
+import { batchIn, rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
+import { utf8 } from '../../../../protocol/bytes.ts';
+import { rounds } from '../../../support/effort.ts';
+import { all } from '../../../support/nodes/client-answers.ts';
+import { runItems } from '../../engines/sql/run-query.ts';
+
+const { signal } = new AbortController();
+const program = await sqlEngine(currentVersions);
+const engine = openProgram(program);
+
+const words = ['ann', 'Zoë', 'a,b', 'say "hi"', 'two\nlines', 'x\ty'];
+const strings = [
+  words,
+  ['1010.10.01', '4000.01.01'],
+  ['2024-03-01', '2024-03-02', ' 2024-03-03', 'n/a', 'inf'],
+  ['2024-03-01 09:00:00', '2024-03-01T10:00:00+01:00', '2024-03-01', '2024-03-01 00:00:00'],
+  ['09:00:00', '9:00', '09:00:00.50'],
+  ['42', '007', '1.50', '1e3', '-0', '+5'],
+  ['yes', 'false', 'Y', 'N'],
+  ['NULL', '\\N', 'NA', 'bob ', '=1+1', '#a', '[1]'],
+];
+const others = [
+  [''],
+  [null],
+  [0, -7, 2 ** 53 - 1],
+  [0.1, 5, 1e-30],
+  [true, false],
+  [[], [1, 'a'], { a: {} }],
+];
+/** Types are inferred for whole columns, so each column draws from few kinds of values. */
+const tables = fc
+  .tuple(
+    fc.oneof(fc.constant(words), fc.constantFrom(...strings)),
+    fc.subarray<unknown[]>([...strings, ...others], { minLength: 1, maxLength: 2 }),
+  )
+  .chain(([keys, kinds]) =>
+    fc.uniqueArray(
+      fc.record({
+        key: fc.constantFrom(...keys),
+        value: fc.constantFrom(...kinds.flat()).map((v) => ({ v })),
+      }),
+      { selector: ({ key }) => key, maxLength: 3 },
+    ),
+  );
+
+const byKey = (rows: readonly TableRow[]) =>
+  rows.map(({ key, value }) => JSON.stringify([key, value])).sort();
+
+async function exported(rows: readonly TableRow[], name: string, bom = false) {
+  const warnings: string[] = [];
+  const { encode, compressor } = rowEncoder(name, { rawStrings: false, bom }, (text) =>
+    warnings.push(text),
+  );
+  const plain = Readable.from(encode(() => Readable.from(rows)));
+  const bytes = await buffer(compressor ? plain.pipe(compressor()) : plain);
+  return { bytes, file: memoryFile(name, new Uint8Array(bytes)), warnings };
+}
+
+/** Reads a file as `create --from` and as `apply --edit` do. */
+async function imported(file: InputFile, key?: string) {
+  const warnings: string[] = [];
+  const options = { key, note: (text: string) => void warnings.push(text) };
+  const rows = byKey(await all((await rowsIn(file, options))()));
+  const batch = await batchIn(file, 'value', options);
+  const edits = batch === null ? [] : await all(batch);
+  expect(byKey(edits.map(({ key, message }) => ({ key, value: message })))).toEqual(rows);
+  return { rows, warnings };
+}
+
+async function queried(
+  rows: readonly TableRow[],
+  out: string,
+  options: QueryReading,
+  hasExactTypes = true,
+) {
+  const file = { ...rowsFile({ name: 't', ...(await versionOfRows(rows)) }), hasExactTypes };
+  const query = parseQuery('select * from t', { ...currentVersions, options });
+  const { input } = await sqlJob(program, query, [{ name: 't', files: [file] }], options);
+  const items: Uint8Array[] = [];
+  const { parameters, notes } = await input.read(
+    { program, parameters: utf8('') },
+    async ({ bytes }) => items.push(bytes),
+  );
+  const warnings = [...notes];
+  const shown = await presented(runItems(engine, parameters, items).rendered, { out }, warnings);
+  return { file: memoryFile(out, shown), warnings, job: [parameters, items] };
+}
+
+async function presented(
+  result: Uint8Array,
+  values: { out: string; bom?: boolean; rawStrings?: boolean },
+  warnings: string[] = [],
+) {
+  const present = await presenter(
+    { query: '', format: undefined, rawStrings: false, table: ['t'], ...values },
+    { isTerminal: false, output: { json: false, warn: (text) => void warnings.push(text) } },
+  );
+  return (await present(result, null)).shown;
+}
+
+test.each([
+  ['t.json', '7b22'],
+  ['t.xlsx', '7b22'],
+  ['t.GZ', '1f8b'],
+  ['t.jsonl.zst', '28b5'],
+])('%s is an exact copy, under any name', async (name, magic) => {
+  const law = fc.asyncProperty(
+    tables,
+    fc.constantFrom(name, 'old.csv', 'old.parquet', 'old.gz', 'old.zst'),
+    async (rows, renamed) => {
+      const { bytes, warnings } = await exported(rows, name);
+      if (rows.length > 0) expect(bytes.toString('hex', 0, 2)).toBe(magic);
+      const file = memoryFile(renamed, bytes);
+      expect([warnings, (await imported(file)).rows]).toEqual([[], byKey(rows)]);
+      expect((await versionOfRows(exportedRows(file, signal))).root).toEqual(
+        (await versionOfRows(rows)).root,
+      );
+    },
+  );
+  await fc.assert(law, { numRuns: 25, examples: [[[], name]] });
+});
+
+test.each(['t.csv', 't.tsv.gz', 't.parquet'])('%s keeps plain columns, and warns', async (name) => {
+  const word = fc.constantFrom(...words);
+  const value = fc.record({
+    b: fc.boolean(),
+    n: fc.maxSafeInteger(),
+    r: fc.constantFrom(1, 0.25),
+    s: word,
+  });
+  const plain = fc.uniqueArray(
+    fc.record({ key: fc.constantFrom('007', '1010.10.01', ...words), value }),
+    { selector: ({ key }) => key },
+  );
+  const law = fc.asyncProperty(plain, async (rows) => {
+    const { file, warnings } = await exported(rows, name);
+    expect(warnings).toEqual([expect.stringContaining('restore')]);
+    expect((await imported(file)).rows).toEqual(byKey(rows));
+  });
+  await fc.assert(law, { numRuns: 25, examples: [[[]]] });
+});
+
+test.each(['t.csv', 't.parquet'])(
+  '%s is streamed, with the columns of its last row',
+  async (name) => {
+    const s = 'x'.repeat(16_000);
+    const rows = Array.from({ length: 1_100 }, (_, at) => ({
+      key: `k${at}`,
+      value: { n: at === 1_099 ? 0.5 : at, s },
+    }));
+    const { encode } = rowEncoder(name, { rawStrings: false }, () => {});
+    const parts = (await all(encode(() => Readable.from(rows)))).map((part) => Buffer.from(part));
+    expect(parts.length).toBe(name === 't.csv' ? 2 : 3);
+    const note = (text: string) => expect(text).toContain('0.5');
+    const open = await rowsIn(memoryFile(name, new Uint8Array(Buffer.concat(parts))), { note });
+    expect(await all(open())).toMatchObject(rows);
+  },
+);
+
+test('rows of different shapes share their columns, up to a limit', async () => {
+  const rows = [
+    { key: 'a', value: { key: '=x', value: 'y' } },
+    { key: 'b', value: [1] },
+  ];
+  const { bytes, warnings } = await exported(rows, 't.csv', true);
+  expect(`${bytes}`).toBe("\ufeffkey,value_key,value\na,'=x,y\nb,,[1]\n");
+  expect(warnings[0]).toContain('--raw-strings');
+  expect((await imported((await exported(rows, 't.parquet')).file, 'key')).warnings[0]).toContain(
+    'for lists and objects',
+  );
+  await expect(exported(rows, 't.jsonl', true)).rejects.toThrow('only for CSV');
+  const wide = Array.from({ length: 2_000 }, (_, at) => ({ key: `${at}`, value: { [at]: 1 } }));
+  await expect(exported(wide, 't.csv')).rejects.toThrow('2000 columns');
+});
+
+test.each(['r.jsonl', 'r.csv', 'r.parquet'])(
+  'a query saved as %s changes nothing silently',
+  async (out) => {
+    let silentCount = 0;
+    const law = fc.asyncProperty(
+      tables,
+      fc.constantFrom<QueryReading>({}, { dialect: 'duckdb' }, { dialect: 'sqlite' }),
+      async (rows, options) => {
+        const { file, warnings } = await queried(rows, out, options);
+        if (warnings.length > 0) return;
+        const back = await imported(file, 'key').catch(
+          (error) => void expect(error.code).toBe('TABLE_FILE'),
+        );
+        if (rows.length > 0 && back?.warnings.length !== 0) return;
+        silentCount += rows.length;
+        expect(back!.rows).toEqual(byKey(rows));
+      },
+    );
+    await fc.assert(law, { numRuns: rounds(3_000, 80), examples: [[[], {}]] });
+    expect(silentCount).toBeGreaterThan(0);
+  },
+);
+
+test.each([
+  [['1010.10.01'], 1],
+  [['yes', 'no'], 1],
+  [['2024-03-01', ''], 1],
+  [['2024-03-01', '2024-03-01 09:00:00'], 1],
+  [['2024-03-01 09:00:00'], 0],
+  [['2024-03-01', null], 0],
+  [['42'], 0],
+])(
+  'a query over %j has %i warnings, which change no job and name a remedy',
+  async (cells, count) => {
+    const rows = cells.map((v, at) => ({ key: `k${at}`, value: { v } }));
+    const { warnings, job } = await queried(rows, 'r.jsonl', {});
+    expect(warnings).toEqual(Array(count).fill(expect.stringContaining('--type v=text')));
+    expect(await queried(rows, 'r.jsonl', {}, false)).toMatchObject({ warnings: [], job });
+    const kept = await queried(rows, 'r.jsonl', { types: { v: 'text' } });
+    expect([kept.warnings, (await imported(kept.file, 'key')).rows]).toEqual([[], byKey(rows)]);
+  },
+);
+
+test('a verifier recognizes results with a byte order mark', async () => {
+  const result = utf8('{"columns":["a","b"],"rows":[\n["@ada",1]\n]}\n');
+  const saved = savedResults('r', result, readSqlResult(result), {} as VerifyHost);
+  const known = await Promise.all(saved.map(({ bytes }) => bytes()));
+  for (const out of ['r.csv', 'r.tsv'])
+    for (const rawStrings of [false, true]) {
+      const shown = await presented(result, { out, rawStrings, bom: true });
+      expect(shown[0]).toBe(0xef);
+      expect(known).toContainEqual(shown);
+    }
+});
+
+test.each([
+  ['{"key":"a"}', 'line 1 of f is not of the form'],
+  ['{"key":"a","value":1,"note":2}', 'line 1 of f is not of the form'],
+  ['{"key":"","value":1}', 'line 1: the key is empty'],
+  ['{"key":"a","value":1}\n{"key":"a","value":2}', 'lines 1 and 2 have the same key'],
+])('an import and a verifier both reject %s', async (text, reason) => {
+  const file = memoryFile('f', utf8(text));
+  await expect(checkRows(await rowsIn(file, { note() {} }))).rejects.toThrow(reason);
+  await expect(versionOfRows(exportedRows(file, signal))).rejects.toThrow(reason);
+});
+
+test.each(['# May', '// May', '```json'])('JSON after %s is not read as CSV', async (comment) => {
+  const file = memoryFile('f', utf8(`\n${comment}\n{"key":"a","value":1}\n`));
+  await expect(imported(file)).rejects.toThrow('line 2 of f is a comment');
+});
+
+test.each([
+  ['ann ,bob', 'spaces are removed'],
+  ['ann,bob ', 'spaces are kept'],
+])('the spaces in %j are reported', async (line, warning) => {
+  const { warnings } = await imported(memoryFile('f', utf8(`key,to\n${line}\n`)));
+  expect(warnings[0]).toContain(warning);
+});
