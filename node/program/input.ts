@@ -23,8 +23,6 @@ export type InputFile = PackedFile & {
   readonly name: string;
   /** Whether the file was found in a folder or by a pattern, rather than named directly. */
   readonly isFound?: boolean;
-  /** Whether a query warns when it gives a JSON value another type. This changes no row and no plan. */
-  readonly hasExactTypes?: boolean;
   /** Null for a stream. */
   readonly bytes: number | null;
   readonly open: (signal?: AbortSignal) => AsyncIterable<Uint8Array>;

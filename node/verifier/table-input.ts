@@ -145,7 +145,11 @@ async function readExports(
 ): Promise<CheckOutcome<ReadonlyMap<SavedVersion, MatchedExport>>> {
   const pages = new Map<SavedVersion, MatchedExport>();
   for (const file of copies.rows ?? []) {
-    const made = await versionOfRows(exportedRows(file, host.signal));
+    const made = await versionOfRows(exportedRows(file, host.signal)).catch((error: unknown) => {
+      if (error instanceof TableError && error.code === 'TABLE_KEY_TWICE') return error.message;
+      throw error;
+    });
+    if (typeof made === 'string') return cannotTell('AUDIT_OTHER_INPUT', `${file.path}: ${made}`);
     const same = versions.filter(({ root }) => sameBytes(root, made.root));
     const wanted = versions.map(versionText).join(' or ');
     if (same.length === 0)

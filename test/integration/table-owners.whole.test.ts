@@ -181,7 +181,7 @@ test('owners replace a table, including a row that was added between their appro
     [`${apply} none --edit --replace`, 2, 'would delete every row'],
     [`${apply} old.gz --edit --replace`, 5, 'approval 1 of 2'],
     [`${apply} pay`, 0, 'version 2'],
-    [`${apply} old.gz --edit --replace --expect 1`, 2, 'TABLE_VERSION'],
+    [`${apply} old.gz --edit --replace --expect 1`, 6, 'TABLE_VERSION'],
     [`${apply} old.gz --edit --account dev1`, 5, 'a different change'],
     [`${apply} old.parquet --edit --replace --account dev1`, 0, root],
     ['table watch undo --since 2 --once', 0, '"op":"d"'],

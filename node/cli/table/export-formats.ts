@@ -51,7 +51,7 @@ export function rowEncoder(
         header = false;
       }
       guard.report();
-    } else yield* (await import('../../engines/sql/format-parquet.ts')).parquetParts(parts, warn);
+    } else yield* (await import('./export-parquet.ts')).parquetParts(parts, warn);
     warn(
       `\`table restore\` and \`verify --rows\` cannot use ${out}, and importing it can change types; for an exact copy, export to .jsonl or .jsonl.gz`,
     );

@@ -20,7 +20,7 @@ export const inputFileOptions = {
   headerLine: countOption('N', readOptions.headerLine.describe),
 } as const;
 
-type RowSource = { readonly file: InputFile; readonly options: RowFileOptions };
+type OpenedRowsFile = { readonly file: InputFile; readonly options: RowFileOptions };
 
 /**
  * Finds the file, if one is given.
@@ -31,7 +31,7 @@ export async function openInputFile(
   values: OptionValues<typeof inputFileOptions>,
   context: Context,
   hint: string,
-): Promise<RowSource | undefined> {
+): Promise<OpenedRowsFile | undefined> {
   const { key, text } = values;
   const reading = readOptionsOf(values);
   if (path === undefined) {
@@ -43,7 +43,10 @@ export async function openInputFile(
 }
 
 /** Each distinct warning about the file is printed once. */
-export async function openRowsFile(path: string, { output, signal }: Context): Promise<RowSource> {
+export async function openRowsFile(
+  path: string,
+  { output, signal }: Context,
+): Promise<OpenedRowsFile> {
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
   const warned = new Set<string>();

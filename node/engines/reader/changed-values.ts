@@ -1,4 +1,4 @@
-/** Warns about values of a file that a query treats differently from their source or from DuckDB. */
+/** Warns about values of a file that a query treats differently from DuckDB, in either dialect. */
 import { shellWord } from '../../base/text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { decodeText, hasByte } from './rows.ts';
@@ -44,29 +44,4 @@ export function changedTypeWarnings({
   return changes.flatMap(([cell, change]) =>
     cell ? `the column ${JSON.stringify(name)} of ${cell.place} ${change}` : [],
   );
-}
-
-/** The warnings for a column of a network's table whose values can lose their type or spelling. */
-export function retypedWarnings(
-  { name, type, notation, given, evidence: { examples } }: DecidedColumn,
-  table: string,
-): string[] {
-  if (given.type !== undefined) return [];
-  const { declaredString, number, declaredBoolean, respelled, marker, infinite } = examples;
-  const column = `the column ${JSON.stringify(name)} of ${table}`;
-  const option = `--type ${shellWord(name)}`;
-  const nested = examples.nested ?? examples['nested[]'] ?? examples['null[]'];
-  if ([declaredString, number, declaredBoolean, nested].filter(Boolean).length > 1)
-    return [
-      `${column} has values of several types, which are all read as ${type}; to accept that, add ${option}=${type}`,
-    ];
-  if (type === 'text' || notation === 'letters') return [];
-  const changed =
-    type === 'boolean'
-      ? declaredString
-      : (respelled ?? marker ?? infinite ?? (examples.timestamp && examples.date));
-  if (changed === undefined) return [];
-  return [
-    `${column} is read as ${type}s, which can change strings such as ${JSON.stringify(changed.text.slice(0, 80))}; to keep them as they are stored, add ${option}=text`,
-  ];
 }

@@ -13,32 +13,14 @@ import type { SqlResult } from './result.ts';
 
 export function parquetOf(result: SqlResult, warn: (text: string) => void): Uint8Array {
   const writer = new ByteWriter();
-  const { columnData, ...layout } = contentOf(result, warn);
+  const { columnData, ...layout } = parquetContent(result, warn);
   const file = new ParquetWriter({ writer, ...layout });
   file.write({ columnData });
-  finish(file);
+  finishParquet(file);
   return new Uint8Array(writer.getBuffer());
 }
 
-/** Streams one or more parts as the row groups of a file. All cells must fit the types of the first part. */
-export async function* parquetParts(
-  parts: AsyncIterable<SqlResult>,
-  warn: (text: string) => void,
-): AsyncGenerator<Uint8Array> {
-  const writer = new ByteWriter();
-  let file: ParquetWriter | undefined;
-  for await (const part of parts) {
-    const { columnData, ...layout } = contentOf(part, warn);
-    file ??= new ParquetWriter({ writer, ...layout });
-    file.write({ columnData, rowGroupSize: part.rows.length });
-    yield new Uint8Array(writer.getBuffer());
-    writer.index = 0;
-  }
-  finish(file!);
-  yield new Uint8Array(writer.getBuffer());
-}
-
-function contentOf(result: SqlResult, warn: (text: string) => void) {
+export function parquetContent(result: SqlResult, warn: (text: string) => void) {
   const columns = distinctNames(result.columns).map((name, at) => ({
     name,
     ...columnOf(result, at, warn),
@@ -55,7 +37,7 @@ function contentOf(result: SqlResult, warn: (text: string) => void) {
   return { columnData, schema, ...marks };
 }
 
-function finish(file: ParquetWriter): void {
+export function finishParquet(file: ParquetWriter): void {
   // DuckDB needs the older annotation too. If it were set earlier, the library would encode the JSON again.
   for (const element of file.schema)
     if (element.logical_type?.type === 'JSON') element.converted_type = 'JSON';

@@ -3,12 +3,7 @@
 import type { AstNode, FromClause } from 'sqlite3-parser';
 import { SqlError } from '../../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../../program/input.ts';
-import {
-  changedTypeWarnings,
-  hasNul,
-  nulWarning,
-  retypedWarnings,
-} from '../reader/changed-values.ts';
+import { changedTypeWarnings, hasNul, nulWarning } from '../reader/changed-values.ts';
 import { type ColumnDemand, checkColumn, checkLowest, valueCount } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
@@ -45,6 +40,9 @@ export type UsedColumn = {
   readonly demands: readonly ColumnDemand[];
   readonly literals: readonly string[];
 };
+
+/** A file whose source adds its own warnings about the columns that a query uses. */
+export type FileWithWarnings = InputFile & { warningsOf?(column: DecidedColumn): string[] };
 
 /** Receives an item, the names of the columns so far, and whether the file may still add to them. */
 export type KeepRows = (
@@ -110,7 +108,7 @@ export function tableReader(
       : table.decided();
   const { changedValues } = readerFeatures(versions);
   let isPartial = false;
-  let hasExactTypes = false;
+  let lastFile: FileWithWarnings | undefined;
   return {
     isPartial: () => isPartial,
     form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null],
@@ -133,7 +131,7 @@ export function tableReader(
         }
       });
       isPartial ||= columns.isPartial;
-      hasExactTypes ||= file.hasExactTypes === true;
+      lastFile = file;
       return {
         columns: columns.evidence(),
         notes: foundNul ? [...notes, `${file.path}: ${nulWarning}`] : notes,
@@ -155,7 +153,7 @@ export function tableReader(
       return uses.flatMap(({ column, demands, literals }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
         ...(changedValues && dialect !== 'sqlite' ? changedTypeWarnings(columns.get(column)!) : []),
-        ...(hasExactTypes ? retypedWarnings(columns.get(column)!, tableName) : []),
+        ...(lastFile?.warningsOf?.(columns.get(column)!) ?? []),
         ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),
       ]);
     },

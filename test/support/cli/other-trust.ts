@@ -9,6 +9,6 @@ export async function writeOtherTrust(directory: string, url: string): Promise<v
   const trust = checkpointOf(await createClient({ url }).genesis(), devTrust.policy);
   writeFileSync(
     join(directory, 'other.json'),
-    formatTrust({ ...trust, network: new Uint8Array(32) }),
+    formatTrust({ ...trust, network: trust.headerHash }),
   );
 }

@@ -4,10 +4,10 @@ import { oneLine } from '../../../base/text.ts';
 import type { SqlSource } from '../../../engines/sql/job.ts';
 import { isSameTable, tablePath } from '../../../engines/sql/table.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
-import { rowsFile } from '../../../verifier/tables/input.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
+import { storedRowsFile } from './stored-rows.ts';
 
 export type SourceRequest = {
   /** Names of data sets. */
@@ -74,8 +74,7 @@ async function networkSources(
     const own = tables.filter((table) => isSameTable(table, version.name));
     if (versions.slice(0, at).some(({ name }) => isSameTable(name, version.name)))
       throw invalidOptions(`${given}: another table has the same name`, 'Give one of them.');
-    const file = { ...rowsFile(version), hasExactTypes: true };
-    if (own.length > 0) return own.map((name) => ({ name, files: [file] }));
+    if (own.length > 0) return own.map((name) => ({ name, files: [storedRowsFile(version)] }));
     throw invalidOptions(
       `${given}: the query reads no such table`,
       `Write FROM "${oneLine(version.name)}". It reads ${tables.join(', ')}.`,

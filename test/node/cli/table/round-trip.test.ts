@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { presenter } from '../../../../node/cli/job/sql-output.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
+import { storedRowsFile } from '../../../../node/client/engines/sql/stored-rows.ts';
 import { checkRows } from '../../../../node/client/tables/check-rows.ts';
 import { sqlEngine } from '../../../../node/engines/sql/engine.ts';
 import { currentVersions } from '../../../../node/engines/sql/features.ts';
@@ -93,9 +94,9 @@ async function queried(
   rows: readonly TableRow[],
   out: string,
   options: QueryReading,
-  hasExactTypes = true,
+  fileOf = storedRowsFile,
 ) {
-  const file = { ...rowsFile({ name: 't', ...(await versionOfRows(rows)) }), hasExactTypes };
+  const file = fileOf({ name: 't', ...(await versionOfRows(rows)) });
   const query = parseQuery('select * from t', { ...currentVersions, options });
   const { input } = await sqlJob(program, query, [{ name: 't', files: [file] }], options);
   const items: Uint8Array[] = [];
@@ -232,7 +233,7 @@ test.each([
     const rows = cells.map((v, at) => ({ key: `k${at}`, value: { v } }));
     const { warnings, job } = await queried(rows, 'r.jsonl', {});
     expect(warnings).toEqual(Array(count).fill(expect.stringContaining('--type v=text')));
-    expect(await queried(rows, 'r.jsonl', {}, false)).toMatchObject({ warnings: [], job });
+    expect(await queried(rows, 'r.jsonl', {}, rowsFile)).toMatchObject({ warnings: [], job });
     const kept = await queried(rows, 'r.jsonl', { types: { v: 'text' } });
     expect([kept.warnings, (await imported(kept.file, 'key')).rows]).toEqual([[], byKey(rows)]);
   },
