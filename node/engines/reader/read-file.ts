@@ -163,11 +163,16 @@ async function* formatRows(
   return null;
 }
 
-/** Web applications export such files as `.xls`. A header row like `<DATE>,<TIME>` is not markup. */
+/** Web applications export such files as `.xls`. Header rows like `<DATE>,<TIME>` and `<b>name</b>,n` are not markup. */
 function isMarkup(start: Uint8Array): boolean {
   const text = decodeText(start.subarray(0, jsonTestBytes)).trimStart();
   if (/^(<\?xml\s|<!doctype\s|<html[\s>]|MIME-Version: )/i.test(text)) return true;
-  return /^<[a-z!][^<>]*>(?![,;|\t])/i.test(text) && /<\/[\w:]+>/.test(text);
+  if (!/^<[a-z!][^<>]*>(?![,;|\t])/i.test(text) || !/<\/[\w:]+>/.test(text)) return false;
+  if (/^[ \t]*<(table|tr|head|body|meta|style|script)[\s>]/im.test(text)) return true;
+  const [first = '', second] = text.trimEnd().split('\n', 2);
+  const hasNames = /\S/.test(first.replace(/<[^<>]*>?/g, ''));
+  const isOneLineDocument = second === undefined && /^<[^<>]*>\s*</.test(first);
+  return !hasNames || isOneLineDocument || /<table[\s>]/i.test(first);
 }
 
 type OpenedContent =
