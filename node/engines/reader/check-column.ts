@@ -160,7 +160,7 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
   if (isTemporal(type) && demands.includes('spelling'))
     add(
       examples.localDate,
-      'which LIKE and string functions see exactly as written; for the ISO format, apply date(), time() or datetime() first',
+      'which LIKE and string functions see exactly as written; for the ISO format, cast it to date, time or timestamp first',
     );
   if (isTemporal(type) && isCompared) {
     add(examples.shortYear, 'whose year has two digits and is taken to be from 1969 to 2068');

@@ -92,7 +92,7 @@ function decideType(name: string, evidence: ColumnEvidence, given: GivenColumn):
     return blocked('stray', examples[stray]!, reason);
   }
   if (family === 'number') return numberType(name, evidence, given.type);
-  if (family === 'date') return dateType(examples, given);
+  if (family === 'date') return dateType(name, examples, given);
   if (family === 'time') return { type: 'time' };
   // Beside Yes and No, None and N/A are answers too. Single letters may be codes.
   const areStrings = examples.booleanWord
@@ -181,12 +181,12 @@ function decimalSign(examples: CellExamples): DecimalSign | ExampleCell {
   return comma && !examples['means.'] ? ',' : '.';
 }
 
-function dateType(examples: CellExamples, given: GivenColumn): TypeDecision {
+function dateType(name: string, examples: CellExamples, given: GivenColumn): TypeDecision {
   if (given.type === 'date' && examples.timestamp)
     return blocked(
       'open',
       examples.timestamp,
-      'which has a time of day: give it --type timestamp, and use date() for the day',
+      `which has a time of day: give it --type ${shellWord(name)}=timestamp, and use date() for the day`,
     );
   const type = given.type ?? (examples.timestamp ? 'timestamp' : 'date');
   const possible = dateOrders.filter((order) => !examples[`not-${order}`]);

@@ -90,7 +90,7 @@ export function textRefusal(
       const remedy =
         examples.numberString && !word
           ? `add --type ${shellWord(name)}=${wanted === 'number' ? 'decimal' : wanted}`
-          : `compare it with a string, declare a missing value with --null, or add --type ${shellWord(name)}=text to use SQLite's conversions`;
+          : `compare it with a string, declare a missing value with --null, or add --type ${shellWord(name)}=text to turn this check off`;
       return (
         blocking ??
         unreadValue(column) ??
@@ -131,7 +131,7 @@ function unreadValue({ name, evidence: { examples } }: DecidedColumn): CellRemar
     ) ??
     remark(
       examples.quantity,
-      `which has a unit and is a string: write cast(… as real) for the number that it begins with; ${asStrings}`,
+      `which has a unit and is a string: remove the unit, as in replace(x, 'kg', '')::double; ${asStrings}`,
     )
   );
 }

@@ -7,6 +7,7 @@ import { JobError } from '../../../program/job-error.ts';
 import type { MeasuredItem } from '../../../program/measure.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';
 import type { JobSession } from '../../jobs/plan.ts';
+import { queryFailureText } from './failure-text.ts';
 
 export type QuerySandbox = Pick<JobSession, 'executor' | 'files' | 'signal'> & {
   readonly programPath: string;
@@ -66,7 +67,7 @@ export class QueryFailure extends SqlError {
       call.class === 'out-of-fuel'
         ? `one part of it needs more than its limit of ${formatFuel(call.fuel)} units of fuel`
         : (trapOf(call.said) ?? call.said ?? call.class);
-    super(code, `the query failed: ${why}`);
+    super(code, queryFailureText(`${why}`));
     this.call = call;
   }
 }

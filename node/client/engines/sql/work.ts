@@ -30,6 +30,7 @@ import type { EngineWork } from '../../jobs/arrangement.ts';
 import type { EngineContext, Explanation, JobFault } from '../../jobs/engine.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';
 import { arrangeQuery, type QueryPreference } from './arrange.ts';
+import { queryFailureText } from './failure-text.ts';
 import { engineProgram, linkedWork, openQuery, type QueryRequest } from './open-query.ts';
 
 /** @throws SqlError, JobError, InputError, ClientError */
@@ -71,7 +72,5 @@ function explain({ code, isPaid, said }: JobFault): Explanation {
     (isTooLarge
       ? 'its rows or groups exceed 16 MiB in total, or need more fuel than a job allows'
       : null);
-  return why === null
-    ? {}
-    : { instead: { code: 'SQL_FAILED', message: `the query failed: ${why}` } };
+  return why === null ? {} : { instead: { code: 'SQL_FAILED', message: queryFailureText(why) } };
 }

@@ -18,6 +18,7 @@ import {
 import { noClock } from './dialect/advice.ts';
 import { type QuerySyntax, SyntaxMismatch } from './dialect/tokens.ts';
 import { type QueryTranslation, translateQuery } from './dialect/translate.ts';
+import { duckdbFunctions } from './duckdb/functions.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
 import {
@@ -79,7 +80,8 @@ export function parseStatement(
     ? translated(query.text, files, syntax)
     : { text: query.text, reading: {} };
   const select = parseSelect(text, locate);
-  checkTree(select, reshaping ? dialectFunctions : dialect ? basicFunctions : new Map(), locate);
+  const added = reshaping ? dialectFunctions : dialect ? basicFunctions : new Map();
+  checkTree(select, added, syntax.isDuckdb, locate);
   return { text, select, reading };
 }
 
@@ -135,6 +137,7 @@ type AddedFunctions = ReadonlyMap<string, DialectFunction>;
 function checkTree(
   select: Select,
   added: AddedFunctions,
+  isDuckdb: boolean,
   locate: QueryTranslation['locate'],
 ): void {
   let selects = 0;
@@ -150,7 +153,9 @@ function checkTree(
         node.span,
         `a query can have at most ${selectCountMax} SELECTs`,
       );
-    const reason = isCall(node) ? callRefusal(node, added) : refusal(node, added);
+    const reason = isCall(node)
+      ? callRefusal(node, added, isDuckdb)
+      : refusal(node, added, isDuckdb);
     const { span } = node.type === 'TableCallSelectTable' ? node.tblName : node;
     if (reason !== null) throw errorAt('SQL_UNSUPPORTED', span, reason);
     for (const child of childrenOf(node)) check(child, depth + 1);
@@ -158,7 +163,7 @@ function checkTree(
   check(select, 0);
 }
 
-function refusal(node: AstNode, added: AddedFunctions): string | null {
+function refusal(node: AstNode, added: AddedFunctions, isDuckdb: boolean): string | null {
   switch (node.type) {
     case 'CurrentDateLiteral':
     case 'CurrentTimeLiteral':
@@ -175,7 +180,7 @@ function refusal(node: AstNode, added: AddedFunctions): string | null {
       return `${node.op.toUpperCase()} is not available; use LIKE or GLOB`;
     case 'CollateExpr':
       if (/^["'`[]?(binary|nocase|rtrim)\W?$/i.test(node.collation)) return null;
-      return `there is no collation ${node.collation}, only BINARY, NOCASE and RTRIM`;
+      return `there is no collation ${node.collation}${isDuckdb ? '; write lower(x)' : ', only BINARY, NOCASE and RTRIM'}`;
     case 'InTableExpr':
       return node.args === undefined ? null : 'write IN (SELECT … FROM …) for a table function';
     case 'TableCallSelectTable':
@@ -189,7 +194,7 @@ function refusal(node: AstNode, added: AddedFunctions): string | null {
 }
 
 /** Suggests only what a typing error can explain: `corr` is as near to `cos` as `lenght` is to `length`. */
-function unknownFunction(name: string): string {
+function unknownFunction(name: string, isDuckdb: boolean): string {
   if (dialectFunctions.has(name)) return `the function ${name}() needs a later SQL version`;
   const letters = (word: string): string => [...word].sort().join('');
   const lacksOne = (short: string, long: string): boolean =>
@@ -200,7 +205,9 @@ function unknownFunction(name: string): string {
       (known.length > 3 && (lacksOne(name, known) || lacksOne(known, name))));
   const nearest = nearestWord(
     name,
-    [...allowedFunctions, ...dialectFunctions.keys()].filter(isMistyped),
+    [...allowedFunctions, ...dialectFunctions.keys()].filter(
+      (known) => isMistyped(known) && (!isDuckdb || duckdbFunctions.has(known)),
+    ),
   );
   const advice =
     nearest === null
@@ -225,11 +232,11 @@ function usageRefusal(call: SqlCall, { kind, parameters }: DialectFunction): str
     : null;
 }
 
-function callRefusal(call: SqlCall, added: AddedFunctions): string | null {
+function callRefusal(call: SqlCall, added: AddedFunctions, isDuckdb: boolean): string | null {
   const name = functionName(call);
   const given = argumentsOf(call);
   if (added.has(name)) return usageRefusal(call, added.get(name)!);
-  if (!allowedFunctions.includes(name)) return unknownFunction(cutText(name, 64));
+  if (!allowedFunctions.includes(name)) return unknownFunction(cutText(name, 64), isDuckdb);
   if (mergeableAggregates.has(name)) {
     const isDistinct = call.type === 'FunctionCallExpr' && call.distinctness === 'Distinct';
     const isChoice = (name === 'min' || name === 'max') && given.length > 1;
@@ -241,5 +248,6 @@ function callRefusal(call: SqlCall, added: AddedFunctions): string | null {
   const texts = values.map((value) => (value.type === 'StringLiteral' ? folded(value.value) : ''));
   if (values.length === 0 || texts.includes('now')) return noClock;
   const zone = texts.find((text) => text === 'localtime' || text === 'utc');
-  return zone === undefined ? null : `validators have no time zone for '${zone}'; write '+2 hours'`;
+  const advice = isDuckdb ? 'ts + INTERVAL 2 HOUR' : "'+2 hours'";
+  return zone === undefined ? null : `validators have no time zone for '${zone}'; write ${advice}`;
 }

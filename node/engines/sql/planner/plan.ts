@@ -106,7 +106,7 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   if (parameters.length > parameterBytesMax) {
     const size = `${parameters.length} bytes, and a job has room for ${parameterBytesMax}`;
     const reason = `the query and the names of its columns take ${size}; select fewer columns`;
-    throw new SqlError('SQL_TOO_LARGE', `${reason}, or shorten the query`);
+    throw new SqlError('SQL_TOO_LARGE', `${reason}, or shorten the query and its parameters`);
   }
   const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
   const told =

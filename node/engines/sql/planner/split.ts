@@ -5,6 +5,7 @@ import { parameterBytesMax } from '../../../../protocol/params.ts';
 import { SqlError } from '../../../base/sql-error.ts';
 import { cutText } from '../../../base/text.ts';
 import { functionName, givesJson, isAggregate, mergeableAggregates } from './allowed-functions.ts';
+import { tooLong } from './dialect/advice.ts';
 import { scanFilters } from './filters.ts';
 import { type Identities, identitiesOf } from './identities.ts';
 import { fileName, joinBits, joinType, positionOf, type SqlNames } from './names.ts';
@@ -123,7 +124,7 @@ function checkJoins({ from }: SelectFrom, names: SqlNames, input: string): void 
 /** Limits the length, because many uses of a long alias could expand to a statement of any size. */
 function bounded(statement: string): string {
   if (statement.length <= parameterBytesMax) return statement;
-  throw new SqlError('SQL_TOO_LARGE', 'the query is too long once its aliases are written out');
+  throw new SqlError('SQL_TOO_LARGE', tooLong);
 }
 
 function newSplitter(

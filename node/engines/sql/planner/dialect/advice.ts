@@ -6,6 +6,9 @@ const offsets = 'timestamps are in UTC, so add the offset, as in ts + INTERVAL 2
 const needsVersion = 'needs SQL version 3';
 export const noClock = 'the present time differs between validators; write the date into the query';
 
+export const tooLong =
+  'the query is too long once its parameters, aliases and types are written out; read long values from a file, or compute repeated expressions in a subquery';
+
 export const constructAdvice = {
   anti: 'ANTI JOIN is not available; write WHERE NOT EXISTS (SELECT 1 FROM … WHERE …)',
   asof: 'ASOF JOIN is not available; write a JOIN with QUALIFY row_number() OVER (PARTITION BY … ORDER BY time DESC) = 1',
@@ -46,7 +49,7 @@ export const constructAdvice = {
   unpivot: `UNPIVOT ${needsVersion}`,
 } as const;
 
-const alternatives: readonly (readonly [names: string, advice: string])[] = [
+const alternatives: readonly (readonly [names: string, advice: string, inDuckdb?: string])[] = [
   ['rollup|cube|grouping(_id)?', constructAdvice.rollup],
   ['(list|array)(_\\w+)?|(str(ing)?_)?split(_regex)?|string_to_array|regexp_split_to_\\w+', lists],
   [
@@ -56,14 +59,19 @@ const alternatives: readonly (readonly [names: string, advice: string])[] = [
   [
     'unnest|explode|jsonb?_array_elements(_text)?',
     'write FROM t, json_each(t.column) for the elements of a JSON array',
+    'write FROM t, unnest(t.tags) AS u(tag) for a list; JSON in a string needs the SQLite dialect',
   ],
   ['generate_series|range|approx_count_distinct', `it ${needsVersion}`],
   [
     'row|struct_\\w+|map(_\\w+)?|jsonb?_build_object',
     "write separate columns, or json_object('name', value)",
   ],
-  ['jsonb?_agg', 'write json_group_array(x)'],
-  ['json_keys', 'select key FROM t, json_each(t.column)'],
+  ['jsonb?_agg', 'write json_group_array(x)', 'write to_json(list(x))'],
+  [
+    'json_keys',
+    'select key FROM t, json_each(t.column)',
+    "write x ->> 'field' for each field; listing the keys needs the SQLite dialect",
+  ],
   ['to_json', 'write json_quote(x)'],
   ['columns', 'list the columns, or write * EXCLUDE (…)'],
   ['(approx|reservoir)_quantile', 'write quantile_cont(x, fraction)'],
@@ -77,7 +85,7 @@ const alternatives: readonly (readonly [names: string, advice: string])[] = [
   ['average', 'write avg(x)'],
   [
     'to_char|date_format|format_date',
-    "write strftime(day, '%Y-%m-%d'), or printf('%.2f', x) for a number",
+    "write strftime(day, '%Y-%m-%d'), or printf('%.2f', x::double) for a number",
   ],
   ['to_date|str_to_date|parse_date', "write strptime(text, '%d/%m/%Y')::date"],
   ['to_number|convert|try', 'write try_cast(x AS double), or another type'],
@@ -107,9 +115,10 @@ const alternatives: readonly (readonly [names: string, advice: string])[] = [
 const patterns = alternatives.map(([names]) => new RegExp(`^(${names})$`));
 
 /** The reason for refusing a function of other databases, if it is a known one. */
-export function functionAdvice(name: string): string | undefined {
+export function functionAdvice(name: string, isDuckdb: boolean): string | undefined {
   if (/^(now|today|getdate|(get_)?current_(date|time|timestamp))$/.test(name)) return noClock;
   if (/^(random|uuid|gen_random)/.test(name)) return `${name}() differs between validators`;
-  const advice = alternatives[patterns.findIndex((pattern) => pattern.test(name))]?.[1];
-  return advice && `the function ${name}() is not available; ${advice}`;
+  const [, advice, inDuckdb = advice] =
+    alternatives[patterns.findIndex((pattern) => pattern.test(name))] ?? [];
+  return advice && `the function ${name}() is not available; ${isDuckdb ? inDuckdb : advice}`;
 }

@@ -116,7 +116,8 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   const name = folded(unquoted(token));
   const { hasReshaping, isDuckdb } = cursor.syntax;
   if (hasReshaping && name === 'unnest') return readUnnest(scope, read);
-  const advice = hasReshaping && dialectFunctions.has(name) ? undefined : functionAdvice(name);
+  const advice =
+    hasReshaping && dialectFunctions.has(name) ? undefined : functionAdvice(name, isDuckdb);
   if (advice !== undefined) cursor.refuse(advice);
   if (keywordCalls.has(name) && hasKeyword(cursor, keywordCalls.get(name)!)) {
     cursor.at += 2;

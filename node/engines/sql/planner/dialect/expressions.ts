@@ -253,9 +253,10 @@ function readParameter(cursor: TokenCursor): SqlFragment {
   if (value === undefined)
     cursor.refuse(`the parameter $${name} has no value; add --param ${name}=VALUE`, sign);
   cursor.usedParams.push(name);
-  cursor.spend(`${value}`.length);
   const isString = typeof value === 'string' && !(isCount && /^\d+$/.test(value));
-  return { ...sequence(` (${isString ? stringLiteral(value) : value})`), offset: sign.offset };
+  const literal = sequence(` (${isString ? stringLiteral(value) : value})`);
+  cursor.spend(`${value}`.length);
+  return { ...literal, offset: sign.offset };
 }
 
 /** A term of GROUP BY or ORDER BY. An integer parameter would be taken as the position of a column. */

@@ -4,6 +4,7 @@ import { parameterBytesMax } from '../../../../../protocol/params.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { depthMax } from '../names.ts';
 import { quoted } from '../syntax.ts';
+import { tooLong } from './advice.ts';
 import type { QueryToken, TokenCursor } from './tokens.ts';
 
 export type SqlFragment = {
@@ -42,8 +43,7 @@ export function sequence(...given: readonly FragmentPart[]): SqlFragment {
     } else part.forEach(add);
   };
   add(given);
-  if (made.size > 4 * parameterBytesMax)
-    throw new SqlError('SQL_TOO_LARGE', 'the query is too long once its aliases are written out');
+  if (made.size > 4 * parameterBytesMax) throw new SqlError('SQL_TOO_LARGE', tooLong);
   if (made.depth > 3 * depthMax)
     throw new SqlError('SQL_TOO_LARGE', `the query is nested more than ${depthMax} levels deep`);
   return made;

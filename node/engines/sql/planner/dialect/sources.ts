@@ -240,7 +240,7 @@ export function readTable(scope: DialectScope): SourceTable {
   }
   if (!tableFunctions.includes(name))
     cursor.refuse(
-      functionAdvice(name) ??
+      functionAdvice(name, cursor.syntax.isDuckdb) ??
         `${name}() is not a supported table function; name a file as in FROM 'data.csv'`,
       token,
     );

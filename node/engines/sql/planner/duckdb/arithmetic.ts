@@ -3,7 +3,13 @@
 import { dateArithmetic, scaledInterval } from '../types/dates.ts';
 import { type DialectCall, refuseAt } from '../types/definition.ts';
 import { formulaOf, formulaSteps, formulaText, withoutOverflow } from '../types/formulas.ts';
-import { adapted, strictNumber, strictType, widestType } from '../types/strict.ts';
+import {
+  adapted,
+  conversionAdvice,
+  strictNumber,
+  strictType,
+  widestType,
+} from '../types/strict.ts';
 import {
   asPlain,
   computed,
@@ -42,7 +48,7 @@ export function arithmetic(
   const refuse = (): never =>
     typeError(
       site.span,
-      `this operator does not take the types ${types.join(' and ')}: cast an operand`,
+      `this operator does not take the types ${types.join(' and ')}: ${conversionAdvice(types) ?? 'cast an operand'}`,
     );
   if (types.some((type) => /date|time|interval/.test(type)))
     return (
@@ -116,7 +122,10 @@ export function signed(
   const type = strictType(value);
   if (op === 'Negative' && type === 'interval') return scaledInterval(value, '-1');
   if (!(op === 'BitwiseNot' ? /integer|null/ : /integer|decimal|double|null/).test(type))
-    typeError(site.span, `this sign does not take the type ${type}: cast the value`);
+    typeError(
+      site.span,
+      `this sign does not take the type ${type}: ${conversionAdvice([type, 'integer']) ?? 'cast the value'}`,
+    );
   if (op === 'Positive') return { ...value, text: `(+${value.text})` };
   if (op === 'BitwiseNot') return computed('integer', `(~(${value.text}))`);
   if (type === 'double') return computed('real', `(-(${value.text}))`);

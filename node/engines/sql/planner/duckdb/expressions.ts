@@ -84,9 +84,11 @@ function explicitCast({ typeName }: CastExpr, given: TypedExpr, site: TypeSite):
   const type = castTypes.find(([names]) => names.test(name))?.[1];
   if (/^(real|float4?)$/.test(name))
     refuseAt(site, `${name} has only 32 bits in DuckDB; write double`);
+  if (lenience && /huge|^u(bigint|int64)/.test(name))
+    refuseAt(site, `${name} has only 64 bits here; write try_cast(x as decimal(38, 0))`);
   if (
     name === 'timestamptz' ||
-    (lenience && /huge|^u(bigint|int64)|json/.test(name)) ||
+    (lenience && name.includes('json')) ||
     (typeName!.size && type && type !== 'text')
   )
     refuseAt(site, `this cast to ${name} is not available in the DuckDB dialect`);

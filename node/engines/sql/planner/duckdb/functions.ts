@@ -9,7 +9,7 @@ import {
 } from '../types/definition.ts';
 import { lowerCall } from '../types/dialect-functions.ts';
 import { jsonArray } from '../types/lists.ts';
-import { adapted, castTo, ofType, strictType, unified } from '../types/strict.ts';
+import { adapted, castTo, conversionAdvice, ofType, strictType, unified } from '../types/strict.ts';
 import {
   asPlain,
   computed,
@@ -264,7 +264,7 @@ function argumentFor(parameter: string, given: TypedExpr, call: DialectCall): Ty
   if (!types.includes(strictType(value)))
     typeError(
       call.span,
-      `${call.name}() takes ${types.join(' or ')} here, not ${strictType(value)}: cast the argument`,
+      `${call.name}() takes ${types.join(' or ')} here, not ${strictType(value)}: ${conversionAdvice([strictType(value), types[0]!]) ?? 'cast the argument'}`,
     );
   return value;
 }

@@ -78,7 +78,7 @@ function idOf(work: StageWork): Hex {
 export function statementTooLong(): SqlError {
   return new SqlError(
     'SQL_TOO_LARGE',
-    `a stage of the query takes more than the ${parameterBytesMax} bytes that a job has for it; select fewer columns, or shorten the query`,
+    `a stage of the query takes more than the ${parameterBytesMax} bytes that a job has for it; select fewer columns, or shorten the query and its parameters`,
   );
 }
 

@@ -29,6 +29,7 @@ import type {
 import { parameterBytesMax } from '../../../../../protocol/params.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { type ColumnDemand, nullsFirstAdvice } from '../../../reader/check-column.ts';
+import { tooLong } from '../dialect/advice.ts';
 import {
   depthMax,
   fileName,
@@ -362,11 +363,7 @@ class TypeRewriter implements QueryTyper {
 
   #spend(steps: number): void {
     this.#steps += steps;
-    if (this.#steps >= stepCountMax)
-      throw new SqlError(
-        'SQL_TOO_LARGE',
-        'the query is too long once its aliases and types are written out',
-      );
+    if (this.#steps >= stepCountMax) throw new SqlError('SQL_TOO_LARGE', tooLong);
   }
 
   #clauses(...nodes: readonly (AstNode | undefined)[]): SqlEdit[] {

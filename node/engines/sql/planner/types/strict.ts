@@ -51,6 +51,16 @@ export function ofType(type: StrictType, text: string): TypedExpr {
   }
 }
 
+/** How to convert between types that no cast converts; undefined for other types. */
+export function conversionAdvice(types: readonly StrictType[]): string | undefined {
+  const has = (names: RegExp): boolean => types.some((type) => names.test(type));
+  if (has(/list/)) return 'write x[1] or unnest(x) for the elements of a list';
+  if (has(/json|nested/)) return "write x ->> 'field', and cast that";
+  if (has(/integer|decimal|double/) && has(/date|time|interval/))
+    return "write to_timestamp(x) for seconds since 1970, n * INTERVAL 1 DAY for a duration, epoch(…) for a number, or a date in quotes, as in '2024-12-31'";
+  return undefined;
+}
+
 function cannotConvert(value: TypedExpr, type: StrictType, site: TypeSite): never {
   return refuseAt(
     site,
@@ -187,7 +197,10 @@ export function widestType(values: readonly TypedExpr[], site: TypeSite): Strict
   const family = widenings.find((one) => types.every((type) => one.includes(type)));
   return (
     family?.findLast((type) => types.includes(type)) ??
-    typeError(site.span, `the types ${types.join(' and ')} do not mix here: cast one of the values`)
+    typeError(
+      site.span,
+      `the types ${types.join(' and ')} do not mix here: ${conversionAdvice(types) ?? 'cast one of the values'}`,
+    )
   );
 }
 
