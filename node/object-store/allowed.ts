@@ -112,7 +112,7 @@ export function prefixAddress(prefix: ObjectName, endpoint: string | null, regio
   if (endpoint === null)
     return (bucket === null ? `${origin}/` : bucketAddress(bucket, null, region)) + path;
   const { origin: server, pathname } = new URL(endpoint);
-  const given = pathname.replace(/\/*$/, '/');
+  const given = pathname.replace(/(?<!\/)\/*$/, '/');
   const rest = bucket === null ? path : `${bucket}/${path}`;
   if (given.endsWith(`/${rest}`)) return server + given;
   return server + given + (bucket !== null && given.endsWith(`/${bucket}/`) ? path : rest);

@@ -67,7 +67,7 @@ function sectionValues(text: string, wanted: string): KeyValues {
 }
 
 function sectionName(line: string): string | undefined {
-  const name = /^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1];
+  const name = /^\s*\[\s*(?:profile\s+)?(?!\s)((?:.*?\S)??)\s*\]/.exec(line)?.[1];
   return name?.replace(/["']/g, '').replace(/\s+/g, ' ');
 }
 

@@ -84,7 +84,7 @@ export const defaultRegion = 'us-east-1';
  * @param endpoint - The server; null for Amazon's.
  */
 export function bucketAddress(bucket: string, endpoint: string | null, region: string): string {
-  if (endpoint !== null) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
+  if (endpoint !== null) return `${endpoint.replace(/(?<!\/)\/+$/, '')}/${bucket}/`;
   const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   // Amazon's certificates cover only one label before the host.
   return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}/` : `https://${host}/${bucket}/`;

@@ -97,6 +97,6 @@ export function formatFuel(fuel: bigint): string {
   const [suffix, factor] = Object.entries(suffixes).findLast(([, each]) => fuel >= each)!;
   const whole = String(fuel / factor);
   const fraction = String((fuel * 1_000n) / factor).slice(whole.length, 3);
-  const decimals = fraction.replace(/0+$/, '');
+  const decimals = fraction.replace(/(?<!0)0+$/, '');
   return `${whole}${decimals === '' ? '' : `.${decimals}`}${suffix}`;
 }

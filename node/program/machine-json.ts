@@ -59,10 +59,10 @@ export function typedValue(json: string): unknown {
  * @throws SyntaxError; MachineError MESSAGE_INVALID if that is needed but the runtime lacks it
  */
 export function receivedValue(json: string, visit: Visit): unknown {
-  const rounded = rawJSON === undefined ? tokensOf(json).find(isRounded) : undefined;
   const value = JSON.parse(json, function (key, part, { source = '' }: { source?: string } = {}) {
     return isRounded(source) ? rawJSON?.(source) : visit(key, part, this);
   });
+  const rounded = rawJSON === undefined ? tokensOf(json).find(isRounded) : undefined;
   if (rounded !== undefined)
     refuse(`this version of JavaScript would round ${rounded}, in the value ${json}`);
   return value;

@@ -9,7 +9,7 @@ export function splitReport(said: string): {
   readonly lines: readonly string[];
 } {
   const [summary = '', ...lines] = said.split(lineMark);
-  return { summary: lines.length === 0 ? summary : summary.replace(/[: ]+$/, ''), lines };
+  return { summary: lines.length === 0 ? summary : summary.replace(/(?<![: ])[: ]+$/, ''), lines };
 }
 
 /** Puts a report into a sentence. A traceback follows the sentence on its own lines. */

@@ -69,6 +69,6 @@ function shifted(whole: string, part: string, exponent: number): { text: string;
   const point = whole.length + exponent;
   const front = point > 0 ? digits.slice(0, point).padEnd(point, '0') : '0';
   const all = point >= 0 ? digits.slice(point) : digits.padStart(digits.length - point, '0');
-  const back = all.replace(/0+$/, '');
+  const back = all.replace(/(?<!0)0+$/, '');
   return { text: back === '' ? front : `${front}.${back}`, digits: back.length };
 }

@@ -219,7 +219,8 @@ export function parseValue(text: string): unknown {
 /** Whether a number keeps all the digits that the user typed. */
 function isKept(source: string, number: number): boolean {
   if (/^-?\d+$/.test(source)) return Number.isSafeInteger(number);
-  const digitsOf = (text: string): string => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
+  const digitsOf = (text: string): string =>
+    text.replace(/e.*|\D/gi, '').replace(/^0+|(?<!0)0+$/g, '');
   return Number.isFinite(number) && digitsOf(source) === digitsOf(String(number));
 }
 

@@ -96,7 +96,7 @@ export async function describeTable(
   const opened = await openQuery(request, engine);
   if (values.head !== undefined) {
     if (
-      !/^select \* from ('[^']*'|"[^"]*"|\w+\(.*\)|\S+)[\s;]*$/is.test(request.query) ||
+      !/^select \* from ('[^']*'|"[^"]*"|\w+\(.*\)|\S*[^\s;]|;)[\s;]*$/is.test(request.query) ||
       !isPlainTable(opened.query)
     )
       throw usageError(

@@ -41,7 +41,8 @@ export async function invited(
  * is a name; names never contain a colon.
  */
 export async function pastedInvitation(given: string, { stdin }: Context): Promise<string | null> {
-  if (given !== standardInput) return /:|\/.*\./.test(given) ? given.trim() : null;
+  if (given !== standardInput)
+    return /:|\/[^/\n\r\u2028\u2029]*\./.test(given) ? given.trim() : null;
   let bytes = Buffer.alloc(0);
   for await (const chunk of stdin()) {
     bytes = Buffer.concat([bytes, chunk]);

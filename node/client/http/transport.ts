@@ -159,7 +159,7 @@ function baseOf(url: string): string {
   if (parsed.username !== '' || parsed.password !== '')
     refuse('it contains a password: put that in a token file instead');
   if (parsed.search !== '' || parsed.hash !== '') refuse('it must not have a query string');
-  return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
+  return `${parsed.origin}${parsed.pathname.replace(/(?<!\/)\/+$/, '')}`;
 }
 
 /** The retry limit: `defaultTries`, or many more if the node has no free slot or is still fetching. */

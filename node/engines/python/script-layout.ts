@@ -109,7 +109,7 @@ async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<Si
     if (packs && source) index.push([`/${wheelFolder}/${source.wheel}`, source.entry, `/${path}`]);
     else visible.push({ name: path, bytes });
     const code = name.endsWith('.py') ? compiled.get(name) : undefined;
-    const cached = path.replace(/([^/]*)\.py$/, `__pycache__/$1${bytecodeEnding}`);
+    const cached = path.replace(/(?<![^/])([^/]*)\.py$/, `__pycache__/$1${bytecodeEnding}`);
     if (code !== undefined) visible.push({ name: cached, bytes: code });
   }
   if (!packs) return visible;

@@ -69,7 +69,7 @@ export class TallyingWriter implements CellWriter {
     // `readNumber` has limited the exponent to three digits.
     // The point stays in the key, because 5 beside 5.00 is an amount.
     const key = text.includes('.')
-      ? text.replace(/0+$/, '')
+      ? text.replace(/(?<!0)0+$/, '')
       : text.replace(/e(\d+)/i, (_, zeros) => '0'.repeat(Number(zeros)));
     const earlier = this.#spellings.get(key) ?? text;
     this.#spellings.set(key, text);

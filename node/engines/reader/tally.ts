@@ -209,7 +209,9 @@ export class CellTally {
 
   /** Notes the traits of `-?digits[.digits][e[+-]digits]`. */
   plainNumber(plain: string, text = plain): void {
-    const [, whole = '', fraction = '', exponent] = /^-?0*(\d*)\.?(\d*)(?:e(.*))?$/i.exec(plain)!;
+    const [, whole = '', fraction = '', exponent] = /^-?0*([1-9]\d*)?(?:\.(\d*))?(?:e(.*))?$/i.exec(
+      plain,
+    )!;
     this.note('number', text);
     if (fraction !== '' || exponent !== undefined) this.note('fraction', text);
     else if (!fits64Bits(plain)) this.note('huge', text);

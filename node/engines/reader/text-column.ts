@@ -118,7 +118,7 @@ export function sortWarning(column: DecidedColumn): CellRemark | undefined {
 function resemblesAmounts({ evidence: { examples } }: DecidedColumn): boolean {
   if (examples.spelledText && !examples.declaredPoint && !examples.formatted) return false;
   if (examples.fraction || examples.currency) return true;
-  return /^(\(?\d{1,3}( \d{3})?\)?|\d+-|.*,.*)$/.test(examples.formatted?.text ?? '');
+  return /^(\(?\d{1,3}( \d{3})?\)?|\d+-|(?=.*,).*)$/.test(examples.formatted?.text ?? '');
 }
 
 /** A date or a quantity in a form that the reader does not know. */

@@ -186,7 +186,7 @@ async function meantBy(
   program: string,
   resolvePath: (path: string) => string,
 ): Promise<string | null> {
-  const written = program.replace(/\/+$/, '');
+  const written = program.replace(/(?<!\/)\/+$/, '');
   const typed = written.slice(0, written.lastIndexOf('/') + 1);
   const words = new Map<string, string>();
   const add = (stem: string, word: string): void => {

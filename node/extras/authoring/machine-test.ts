@@ -61,7 +61,7 @@ export async function testMachine(
   const answers: string[] = [];
   for (const line of lines) {
     const [, to = 'machine', brought = 0, method = '', json] =
-      /^(?:@(\S+)\s+)?(?:\$(\d+)\s+)?(\S+)\s*(.*)$/s.exec(line)!;
+      /^(?:@(\S+)\s+)?(?:\$(\d+)\s+)?(\S+)\s*(.*)/s.exec(line)!;
     try {
       if (/^\+\d{1,6}$/.test(line)) world.pass(1_000 * Number(line));
       else await world.send(to, method, lineValue(json), BigInt(brought));

@@ -137,7 +137,7 @@ export async function addWorker(directory: string, name: string): Promise<string
     const users = await readFile(at('users.conf'), 'utf8');
     const end = users.lastIndexOf(']');
     if (end < 0) throw unusable(at('users.conf'), 'its list of users has no end');
-    if (new RegExp(`^[^#\\n]*"user":\\s*"${name}"`, 'm').test(users))
+    if (new RegExp(`^(?:(?!#).)*"user":\\s*"${name}"`, 'm').test(users))
       throw unusable(directory, `users.conf has a worker ${name} already`);
     const password = newPassword();
     const settings = [

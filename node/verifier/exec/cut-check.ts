@@ -91,7 +91,7 @@ function sampleOf(
   const half = (count >> 1) | 1;
   const parts = [rows(0, half), rows(half, count), concatBytes(rows(count - 1, count), rows(0, 1))];
   return {
-    path: / (.+)\n/s.exec(new TextDecoder().decode(item.subarray(0, start)))?.[1],
+    path: /^[^ ]* (.+)\n/s.exec(new TextDecoder().decode(item.subarray(0, start)))?.[1],
     header: item.subarray(start, starts[0]),
     parts: parts.filter(({ length }) => length > 0),
   };

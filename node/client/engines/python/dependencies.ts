@@ -9,9 +9,13 @@ export async function missingDependencies(
   source: string,
   added: readonly SideFile[],
 ): Promise<string[]> {
-  const header = /^# \/\/\/ script\n((?:#(?: .*)?\n)+?)# \/\/\/$/m.exec(source)?.[1] ?? '';
-  const list = /^\s*dependencies\s*=\s*\[(.*)/ms.exec(header.replace(/^#/gm, ''))?.[1] ?? '';
-  const tokens: string[] = list.match(/"(?:\\.|[^"\\])*"|'[^']*'|#.*|\]/g) ?? [];
+  // A block without an end matches too, so that it is scanned only once.
+  const blocks = /^# \/\/\/ script\n((?:#(?: .*)?\n)+?)(?:(# \/\/\/$)|(?!#(?: .*)?\n))/gm;
+  const header = [...source.matchAll(blocks)].find(([, , end]) => end)?.[1] ?? '';
+  const list =
+    /^[^\S\n\r\u2028\u2029]*dependencies\s*=\s*\[(.*)/ms.exec(header.replace(/^#/gm, ''))?.[1] ??
+    '';
+  const tokens: string[] = list.match(/"(?:\\.|[^"\\])*"?|'[^']*'|#.*|\]/g) ?? [];
   const wanted = tokens
     .slice(0, tokens.indexOf(']'))
     .filter((token) => !token.includes(';'))

@@ -139,7 +139,8 @@ function dateText(days: number): string {
 
 function clockText(seconds: number, ticks: bigint, perSecond: bigint): string {
   if (seconds < 0 || ticks < 0n || seconds > 86_400) throw new RangeError('invalid time of day');
-  const fraction = ticks === 0n ? '' : `.${`${perSecond + ticks}`.slice(1).replace(/0+$/, '')}`;
+  const fraction =
+    ticks === 0n ? '' : `.${`${perSecond + ticks}`.slice(1).replace(/(?<!0)0+$/, '')}`;
   const minutes = Math.floor(seconds / 60);
   return `${twoDigits[Math.floor(minutes / 60)]}:${twoDigits[minutes % 60]}:${twoDigits[seconds % 60]}${fraction}`;
 }

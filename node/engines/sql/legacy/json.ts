@@ -22,7 +22,8 @@ export async function* jsonRows(
 /** Matches a number that would lose digits as a double, or a real that would turn into an integer. */
 const needsSource = /\d{16}|\.0+[\s,}\]]/;
 
-const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+/** The closing quote is optional, so that a malformed string is scanned only once. */
+const textOrNumber = /"(?:[^"\\]|\\.)*"?|-?\d[\d.eE+-]*/g;
 /**
  * The prefix of a string that stands for a number. It is a lone surrogate, so no valid string has it.
  */

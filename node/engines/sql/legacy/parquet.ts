@@ -20,7 +20,7 @@ export async function* parquetRows(
     slice: async (start: number, end = byteLength) => new Uint8Array(await read(start, end)).buffer,
   };
   const damaged = (cause: unknown): never => {
-    const unknown = /unsupported compression codec: (\w+)|(\w+) not supported/.exec(`${cause}`);
+    const unknown = /unsupported compression codec: (\w+)|\b(\w+) not supported/.exec(`${cause}`);
     if (unknown === null)
       throw new ClientError({ code: 'INPUT_DAMAGED', path, format: 'Parquet' }, { cause });
     const reason = `${path} uses ${unknown[1] ?? unknown[2]}, which is not read here: write it with Snappy or zstd, and with plain types`;
@@ -116,7 +116,7 @@ function timeText(ticks: bigint, perSecond: bigint): string | null {
   const days = Math.floor(seconds / 86_400);
   const day = dayText(days);
   const time = seconds - days * 86_400;
-  const fraction = part === 0n ? '' : `.${`${perSecond + part}`.slice(1).replace(/0+$/, '')}`;
+  const fraction = part === 0n ? '' : `.${`${perSecond + part}`.slice(1).replace(/(?<!0)0+$/, '')}`;
   return (
     day && `${day} ${twoDigits(time / 3_600)}:${twoDigits(time / 60)}:${twoDigits(time)}${fraction}`
   );

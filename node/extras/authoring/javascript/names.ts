@@ -103,7 +103,7 @@ export function nameWarnings(
   const packages = new Map<string, Set<string>>();
   for (const { name, file, line } of unguarded) {
     if (!Object.hasOwn(missing, name)) continue;
-    const [, owner] = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file) ?? [];
+    const [, owner] = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/m.exec(file) ?? [];
     const why = missing[name] === '' ? '' : ` (${missing[name]})`;
     if (owner === undefined) warnings.push(`${file}:${line}: there is no ${name}${why}`);
     else if (hostNames.includes(name))

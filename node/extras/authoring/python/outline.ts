@@ -13,11 +13,11 @@ export type Outline = {
 };
 
 const commentOrString =
-  /#.*|("""|''')(?:\\[\s\S]|[^\\])*?(?:\1|$)|(["'])(?:\\[\s\S]|[^\\\n])*?(?:\2|(?=\n)|$)/g;
+  /#.*|("""|''')(?:\\[\s\S]|[^\\])*?(?:\1|\\?$)|(["'])(?:\\[\s\S]|[^\\\n])*?(?:\2|(?=\n)|\\?$)/g;
 const importStatement =
-  /(?:^|[;:])[ \t]*(?:from\b[ \t]*([.\p{ID_Continue}]+)[ \t]+)?import\b[ \t]*(\([^)]*\)|[^;\n]*)/gmu;
+  /(?:^|[;:])[ \t]*(?:from\b[ \t]*([.\p{ID_Continue}]+)[ \t]+)?import\b[ \t]*(\([^()]*\)|[^;\n]*)/gmu;
 const builtinMapCall =
-  /(?<![\w.]|def +)map\(\s*(lambda\b|(int|float|str|len|abs|Decimal|\w+\.\w+)\s*,)/;
+  /map\((?<!(?:[\w.]|def +)map\()\s*(lambda\b|(int|float|str|len|abs|Decimal|\w+\.\w+)\s*,)/;
 
 export function outline(source: Uint8Array): Outline {
   const lines = (sourceText(source) ?? new TextDecoder().decode(source)).replace(
@@ -40,7 +40,10 @@ export function outline(source: Uint8Array): Outline {
     mayDefine: (name) =>
       bound.has(name) ||
       bound.has('*') ||
-      new RegExp(`\\bdef\\s+${name}\\b|^[\\w, \\t]*\\b${name}\\b[\\w, ]*(:.*)?=`, 'm').test(code),
+      new RegExp(
+        `\\bdef\\s+${name}\\b|^[\\w, \\t]*\\b${name}\\b((?!\\b${name}\\b)[\\w, ])*(:.*)?=`,
+        'm',
+      ).test(code),
     takesRows: /^def\s+map\s*\(\s*rows\b/m.test(code),
     builtinMapLine: call && lines.slice(0, call.index).split('\n').length,
   };

@@ -155,7 +155,7 @@ function callTerm(call: SqlCall, { term, json, windows }: TermScope): Term {
       /^json_((group_)?(array|object)|set|insert|replace|quote)$/.test(name) ? json : term,
     ),
   );
-  const start = `${/^\w*_\w*$/.test(name) ? name : quoted(name)}(${distinctness === 'Distinct' ? 'distinct ' : ''}`;
+  const start = `${/^[^\W_]*_\w*$/.test(name) ? name : quoted(name)}(${distinctness === 'Distinct' ? 'distinct ' : ''}`;
   const { collation, isCollated } = newTerm(list);
   const parts = [start, ...list, ...sorted(orderBy?.columns), ')'];
   if (filterClause !== undefined) parts.push(' filter (where ', term(filterClause), ')');

@@ -41,7 +41,7 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
   const [first, second] = args;
   if (name === 'count') return computed('integer', site.print(args.map(({ text }) => text)));
   if (name === 'nullif' && first && second && args.length === 2) return nullIf(first, second, site);
-  if (name === 'format' && /^[^%]*\{[^%]*$/.test(first?.literal?.slice(0, 200) ?? ''))
+  if (name === 'format' && /^[^%{]*\{[^%]*$/.test(first?.literal?.slice(0, 200) ?? ''))
     site.differs(site.span, 'format() does not replace {}; write %s, %d or %.2f');
   if (/^(min|max|greatest|least)$/.test(name))
     for (const value of args) site.demand(value, 'order');

@@ -58,7 +58,7 @@ function textCast(value: TypedExpr, site: TypeSite): TypedExpr {
 /** The translation of the syntax has put `strict` or `try` before the name of the type. */
 export function castTarget({ name }: Type): { readonly name: string; readonly lenience: number } {
   return {
-    name: /\w+(?=\W*$)/.exec(folded(name).slice(-64))?.[0] ?? '',
+    name: /\b\w+(?=\W*$)/.exec(folded(name).slice(-64))?.[0] ?? '',
     lenience: Number(name.startsWith('try')),
   };
 }

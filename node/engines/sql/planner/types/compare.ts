@@ -207,7 +207,7 @@ function literalNumber(
   others: readonly TypedExpr[],
   site: ComparisonSite,
 ): TypedExpr {
-  if (/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d\d?)?$/i.test(text))
+  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d\d?)?$/i.test(text))
     return computed('constant', `(${text})`, { exactText: stringLiteral(text) });
   if (/^[+-]?inf(inity)?$/i.test(text))
     return computed('real', text[0] === '-' ? '(-9e999)' : '9e999');

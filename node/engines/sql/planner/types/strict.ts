@@ -173,7 +173,7 @@ export function adapted(value: TypedExpr, type: StrictType, site: TypeSite): Typ
   if (literal === undefined) return value;
   const refuse = (advice: string): never =>
     typeError(site.span, `${stringLiteral(literal.slice(0, 80))} is used as ${type}: ${advice}`);
-  if (type === 'timestamp' && /:.*[+-][\d:]*[1-9]/.test(literal))
+  if (type === 'timestamp' && /:[^:\n\r\u2028\u2029]*[+-][0:]*[1-9]/.test(literal))
     refuse('write it in UTC, without an offset');
   if (!/integer|decimal|double/.test(type)) return castTo(value, type, site);
   if (!(type === 'integer' ? /^-?\d{1,18}$/ : /^-?\d+(\.\d+)?$/).test(literal))
