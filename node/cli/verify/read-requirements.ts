@@ -35,7 +35,7 @@ export async function readRequirements(
     submitter,
     maxAgeMs,
     // The verifier refuses unknown names.
-    require: require.flatMap((list) => list.split(/\s*,\s*/)) as VerifyCondition[],
+    require: require.flatMap((list) => list.split(/(?:(?<!\s)\s+)?,\s*/)) as VerifyCondition[],
   };
 }
 
