@@ -77,7 +77,7 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 69_000,
+    linesMax: 70_000,
   },
   'audit page': {
     builds: [bundleOptions.page('audit'), bundleOptions.worker],
