@@ -43,6 +43,7 @@ test('the ledger runs, and its audit verifies with both programs after an upgrad
   await expect(verify('balance.statement')).rejects.toThrow('only one program');
 });
 
+// It needs a Python with pandas and pyarrow.
 test.skipIf(!process.env.PANDAS_PYTHON)('a data frame goes in, and one comes out', async () => {
   const page = 'docs/guides/notebooks.md';
   const script = `${codeBlocks(page, 'python')[0]}\nprint(totals.day.dt.day.tolist(), totals.cents.tolist())`;

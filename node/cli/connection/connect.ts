@@ -108,7 +108,9 @@ export async function toCliError(error: unknown): Promise<unknown> {
       ? '\nA refusal is not a proof. If you do not trust this node, check with another one before you submit again.'
       : '';
   const ofToken =
-    status === 401 ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE.' : null;
+    status === 401
+      ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE. If you did, it is wrong or revoked: ask the operator for a new one.'
+      : null;
   return new CliError(
     {
       code,

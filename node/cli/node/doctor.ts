@@ -49,6 +49,14 @@ const oldMs = 60_000;
 /** Timeout for connecting to a port, in milliseconds. */
 const portMs = 2_000;
 
+const expelled: Finding = {
+  name: 'seat',
+  state: 'warning',
+  cause: 'this node was expelled by a vote of the validators',
+  consequence: 'A closed network refuses it, so the network looks halted from here.',
+  remedy: 'Stop the node. To return, ask the validators to admit new keys.',
+};
+
 /** Runs all checks and returns their findings in display order. Never throws. */
 export async function diagnose(
   client: Client,
@@ -60,10 +68,13 @@ export async function diagnose(
   signal.throwIfAborted();
   const [status, health] = asked;
   const alive = status.status === 'fulfilled';
+  const epoch = alive ? await client.epoch({ signal }).catch(nullIfFailed(signal)) : null;
+  const isExpelled = epoch?.motions?.expelled.includes(epoch.own ?? '');
   const local = isThisMachine(new URL(client.url).hostname);
   const lock = directory === null ? null : await keyLock(directory, alive ? status.value : null);
   return [
     alive ? answers(client, status.value) : silent(client, status.reason, lock),
+    ...(isExpelled ? [expelled] : []),
     ...(alive ? await token(client, options, signal) : []),
     ...(alive
       ? [clock(status.value, Date.now(), local), quorum(status.value), peers(status.value)]
@@ -223,7 +234,8 @@ function quorum({ heard, quorum: needed, seats }: Status): Finding {
       state: 'warning',
       cause: `${heard.length} of ${seats} seats are online, with none to spare; missing ${names}`,
       consequence: 'The network will halt if one more validator goes offline.',
-      remedy: 'Check that the missing validators are running, or are being restored.',
+      remedy:
+        'Check that the missing validators are running, or are being restored. An expelled one needs a replacement.',
     };
   return ok('quorum', `${heard.length} of ${seats} seats are online, ${needed} are needed`);
 }

@@ -73,8 +73,8 @@ export function leftoverLines({ tokens, tokenFile, guests, tables }: Leftovers):
       : [
           `own token   if you shared it, write a new one into ${tokenFile}, or replace its systemd credential and restart`,
         ]),
-    `guests      ${listed(guests)}${guests.length > 0 ? '; remove its guests from network.guests' : ''}`,
-    `tables      ${tables.length === 0 ? 'none' : 'change owners and writers with `anwansi table configure`'}`,
+    `guests      ${listed(guests)}${guests.length > 0 ? '; `anwansi node doctor` shows who must remove each from network.guests' : ''}`,
+    `tables      ${tables.length === 0 ? 'none' : 'change owners and writers with `anwansi table configure`; `anwansi table status` shows the full keys'}`,
     ...tables
       .slice(0, shownTableCountMax)
       .map(

@@ -211,7 +211,8 @@ function peersFinding({ node, peers }: FindingParts): Finding {
       state: 'warning',
       cause,
       consequence: 'The node depends on a single peer.',
-      remedy: 'Name further peers with --peer, or open this node’s own port to others.',
+      remedy:
+        'Name further peers with --peer, or open this node’s own port to others. A guest must ask more members to list it in network.guests.',
     };
   return {
     name,
