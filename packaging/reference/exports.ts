@@ -30,7 +30,7 @@ export type EntryPoint = {
 
 export type PackageExports = {
   readonly entries: readonly EntryPoint[];
-  /** Types that are not exported, but are a parameter of an export or contribute fields to one. */
+  /** Types that are not exported, but that an export uses. */
   readonly supporting: readonly Declaration[];
 };
 
@@ -74,11 +74,13 @@ const resolveAlias = (symbol: CompilerSymbol, checker: Checker): CompilerSymbol 
 const nodesOf = (symbol: CompilerSymbol): ast.Node[] =>
   symbol.declarations.map((handle) => handle.resolve()!);
 
-/** The names of the types that a function takes, or that a type is composed of. */
+/** The names of the types that a function takes or returns, or that a type is composed of. */
 function supportingNames(node: ast.Node | undefined): ast.Node[] {
   if (node === undefined || isInferred(node)) return [];
-  if (ast.isFunctionDeclaration(node))
-    return node.parameters.flatMap(({ type }) => supportingNames(type));
+  if (ast.isFunctionDeclaration(node) || ast.isFunctionTypeNode(node))
+    return [...node.parameters, node].flatMap(({ type }) => supportingNames(type));
+  if (ast.isTypeLiteralNode(node))
+    return node.members.flatMap((member) => supportingNames(Object(member).type));
   if (ast.isTypeAliasDeclaration(node)) return supportingNames(node.type);
   if (ast.isIntersectionTypeNode(node) || ast.isUnionTypeNode(node))
     return node.types.flatMap(supportingNames);

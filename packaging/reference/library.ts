@@ -34,7 +34,7 @@ export function libraryPage({ entries, supporting }: PackageExports): string {
       ...section(name, exports, headings),
     ]),
     '## Supporting types',
-    'You cannot import these types. They are parameters of the functions above, or parts of the types above.',
+    'You cannot import these types. They are parameters or results of the functions above, or parts of the types above.',
     ...section('not exported', supporting, headings),
   ]);
 }

@@ -31,7 +31,7 @@ test('three of four owners require admission, and expel the fourth', async () =>
   });
   onTestFinished(() => network.stop());
   const { executor, scratch } = network;
-  const node = network.nodes[0]!;
+  const node = network.nodes[3]!;
   const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
   const api = await startApi({
     app,
@@ -61,6 +61,7 @@ test('three of four owners require admission, and expel the fourth', async () =>
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
   await prints(`expel ${key} --key-file 2.key`, /is expelled, and ends once another seat joins/);
   await prints('status', /expelled; ends once another seat joins/);
+  await prints('doctor', /WARN +seat: this node was expelled/);
   await prints('expel 0 --key-file 3.key', /owns no seat that can vote/);
   await prints('leave --seat 3 --key-file 3.key', /SEAT_EXPELLED/);
 });

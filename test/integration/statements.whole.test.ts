@@ -268,6 +268,8 @@ test('two spellings of a key have other ids, and an attestation of 0.4 still ope
 test('a statement needs a quorum, and its error names the others', async () => {
   await network.nodes[3]!.stop();
   await tables.statement('bank', 'ama');
+  for (const wrong of [1, { version: 1 }])
+    await expect(tables.statement('bank', 'ama', wrong as never)).rejects.toThrow('at: VERSION');
   await network.nodes[2]!.stop();
   const names = [2, 3].map((seat) =>
     hex(network.nodes[0]!.rules.seats[seat]!.publicKey).slice(0, 12),

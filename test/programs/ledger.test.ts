@@ -122,3 +122,18 @@ test('the check notices a ledger that does not take legs back', () => {
     message?.kind === 'adjust' ? row : step(row, message, context);
   expect(() => live(1, forgetful)).toThrow('to deeply equal');
 });
+
+test.each([
+  [0, false],
+  [undefined, true],
+])('with createdMs %s, a retry after a year and a retirement pays nothing', (createdMs, isKept) => {
+  const account = { currency: 'EUR', balance: 100, writer: 'one' };
+  const rows = new Map<string, Row>(['a', 'b'].map((name) => [`account/${name}`, account]));
+  const legs = [{ from: 'a', to: 'b', amount: 1, currency: 'EUR' }];
+  const payment = { key: 'transfer/1', from: null, message: copy({ createdMs, legs }) };
+  applyBatch(rows, 'one', [payment]);
+  const later = (row: Row, message: Row, context: object) =>
+    step(row, message, { ...context, timeMs: 365 * 86_400_000 });
+  applyBatch(rows, 'one', [{ ...payment, message: { kind: 'retire' } }, payment], later);
+  expect([rows.has('transfer/1'), rows.get('account/b').balance]).toEqual([isKept, 101]);
+});

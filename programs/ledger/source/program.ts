@@ -38,7 +38,7 @@ export function step(row: unknown, message: unknown, context: Step): unknown {
       : reject(row as Transfer, message as Posting, context);
   if (hasOnly(message, ['kind']) && message.kind === 'retire') return retire(row, context);
   if (!(isOfAccount || key.startsWith('transfer/')) || !isName(key.slice(key.indexOf('/') + 1)))
-    return refuse('expected the key account/NAME or transfer/ID');
+    return refuse('expected the key account/NAME or transfer/ID, with 1 to 64 letters, digits or _.:@-');
   return isOfAccount ? open(row, message, context) : begin(row, message, context);
 }
 
@@ -59,10 +59,13 @@ function begin(row: unknown, message: unknown, context: Step): Transfer {
   const { createdMs, legs, memo } = request;
   if (row !== null) {
     const isRepeat = isTransfer(row) && row.writer === from.writer && textOf(row) === textOf(request);
-    return isRepeat ? row : refuse('the id was used for another transfer');
+    if (isRepeat) return row;
+    const hasOtherTime = isTransfer(row) && row.createdMs !== createdMs;
+    return refuse(`the id was used ${hasOtherTime ? 'with another createdMs' : 'for another transfer'}`);
   }
-  if (createdMs < timeMs - idLifeMs) return refuse('createdMs is more than 90 days ago');
-  if (createdMs > timeMs + clockErrorMsMax) return refuse('createdMs is in the future');
+  const ageMs = timeMs - (createdMs ?? timeMs);
+  if (ageMs > idLifeMs) return refuse('createdMs is more than 90 days ago');
+  if (ageMs < -clockErrorMsMax) return refuse('createdMs is in the future');
   for (const [at, leg] of legs.entries())
     send(`account/${leg.to}`, { kind: 'check', id: key, at, leg });
   return { createdMs, legs, memo, state: 'settled', writer: from.writer };
@@ -125,6 +128,6 @@ function reject(row: Transfer, posting: Posting, { key, round, send }: Step): Tr
 
 /** Deletes a transfer of this writer that `begin` would now refuse, and leaves any other row as it is. */
 function retire(row: unknown, { from, timeMs }: Step): unknown {
-  const isOld = isTransfer(row) && row.createdMs < timeMs - idLifeMs;
+  const isOld = isTransfer(row) && (row.createdMs ?? timeMs) < timeMs - idLifeMs;
   return isOld && row.writer === from.writer ? null : row;
 }

@@ -16,8 +16,12 @@ export type Account = {
 
 export type Leg = { from: string; to: string; amount: number; currency: string };
 
-/** A repeat must have the same `createdMs`, which is what makes it safe to retire old ids. */
-export type TransferRequest = { createdMs: number; legs: Leg[]; memo?: string | undefined };
+export type TransferRequest = {
+  /** A repeat must have the same value. That makes it safe to retire the id, which otherwise stays forever. */
+  createdMs?: number | undefined;
+  legs: Leg[];
+  memo?: string | undefined;
+};
 
 export type Transfer = TransferRequest & {
   state: 'settled' | 'rejected';

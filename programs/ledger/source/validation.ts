@@ -49,7 +49,7 @@ export function requestFlaw(message: unknown): string | null {
     : 'expected only createdMs, legs and memo';
 }
 
-function contentFlaw({ createdMs, legs, memo }: Fields): string | null {
+function contentFlaw({ createdMs = 0, legs, memo }: Fields): string | null {
   if (!isWhole(createdMs, 0, amountMax)) return 'createdMs must be milliseconds since 1970';
   if (memo !== undefined && !(typeof memo === 'string' && memo.length <= memoLengthMax))
     return `a memo is a string of up to ${memoLengthMax} characters`;
