@@ -79,7 +79,8 @@ async function startMirror(
   return {
     /** Lets the mirror run until it has this version. */
     catchUp: async (version: number) => {
-      const [since, before] = [await select('select version as n from anwansi_mirrors'), bytes];
+      const since = await select('select version as n from anwansi_mirrors');
+      const before = bytes;
       child.kill('SIGCONT');
       const isDone = async () =>
         (await select('select version as n from anwansi_mirrors')) === version;
@@ -154,15 +155,14 @@ async function catchingUp(effort: Effort, cleanup: Cleanup, place: Place): Promi
   const { version: first } = await status();
   await Promise.all(mirrors.map(({ catchUp }) => catchUp(first)));
   const oneRun = async (run: number) => {
-    const [{ transitions }, cpuMs] = [await status(), childrenCpu(pid).allMs];
+    const { transitions } = await status();
+    const cpuMs = childrenCpu(pid).allMs;
     const { value: count, ms } = await take(() => keepUp(flight, roundMs, send));
     const validatorMs = (childrenCpu(pid).allMs - cpuMs) / urls.length;
     await accounts.synchronized();
     const after = await status();
-    const [lite, server] = [
-      await mirrors[0]!.catchUp(after.version),
-      await mirrors[1]!.catchUp(after.version),
-    ];
+    const lite = await mirrors[0]!.catchUp(after.version);
+    const server = await mirrors[1]!.catchUp(after.version);
     const numbers = Array.from(
       { length: after.transitions - transitions },
       (_, at) => transitions + at,

@@ -33,7 +33,9 @@ const sections = {
 type Parts = Readonly<Record<number, string | undefined>>;
 const numberOf = (text: string | undefined): number | undefined =>
   text === undefined ? undefined : Number(text);
-const [id, number, text] = ['([\\da-f]{64})', '(\\d{1,14})', '([^/]+)'];
+const id = '([\\da-f]{64})';
+const number = '(\\d{1,14})';
+const text = '([^/]+)';
 
 const pages = Object.entries({
   '/': () => <OverviewPage />,

@@ -21,7 +21,7 @@ const idDigitCountMin = 4;
 /** A key is looked up in this many tables, which are the most recently changed, for this many milliseconds. */
 const rowSearch = { tableCountMax: 16, prefixCountMax: 4, msMax: 3_000 };
 /** The kinds of row in the ledger example. */
-const usualPrefixes = ['transfer/', 'account/'];
+const ledgerPrefixes = ['transfer/', 'account/'];
 
 const headOf = (node: AnwansiNode, address: Uint8Array) =>
   tableStore(new StateCursor(node.state().final.map)).head(address).get();
@@ -50,7 +50,7 @@ export function searchRoute({ node }: ApiParts): Route {
     );
     const found: SearchResult[] = [];
     const sampled = [...prefixes].slice(0, rowSearch.prefixCountMax);
-    for (const prefix of new Set(['', ...usualPrefixes, ...sampled])) {
+    for (const prefix of new Set(['', ...ledgerPrefixes, ...sampled])) {
       const key = prefix + text;
       if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
       const lines = await reader.page(address, pages[find(pathOf(key))]!, signal);

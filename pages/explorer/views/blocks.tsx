@@ -33,7 +33,8 @@ export const transactionsOf = (
 
 function contentText({ items }: BlockView): string {
   const numberOf = (kind: string): number => items.filter((item) => item.kind === kind).length;
-  const [transactions, jobs] = [numberOf('transaction'), numberOf('job')];
+  const transactions = numberOf('transaction');
+  const jobs = numberOf('job');
   const others = items.length - transactions - jobs;
   const parts = [
     transactions && count(transactions, 'transaction'),
