@@ -126,7 +126,7 @@ describe.skipIf(!cable.real)('the manual', () => {
     const { publicKey } = await on('e', ofPage('init'));
     // The command that a node prints is enough to hear from all four seats.
     const lost = await start('e', /join: (.*)$/m.exec(nodes.get('a')!.out())![1]!);
-    await lost.says('ask for `node admit`');
+    await lost.says('a new validator must be admitted');
     for (const machine of 'abc') await on(machine, `anwansi node admit ${publicKey}`);
     await lost.says('"seatsHeard":4');
     await on('e', ofPage('offer').replace('2f…', owner));

@@ -123,7 +123,9 @@ test('control characters are escaped, an export can be reloaded, and a failure n
   };
   writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
   await table('create odd --program bank --from odd.jsonl');
-  const message = JSON.stringify({ key: row.key, message: { to: null, cents: 1 } });
+  // The step throws when it compares this object with a number.
+  const turns = { toString: 0 };
+  const message = JSON.stringify({ key: row.key, message: { kind: 'work', turns } });
   writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
   const tried = await table('apply odd bad.jsonl --dry-run');
   expect([tried.exitCode, tried.err]).toEqual([8, expect.stringContaining('would fail in line 3')]);

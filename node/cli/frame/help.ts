@@ -16,9 +16,9 @@ const ownOptionCountMax = 15;
 const sharedOptions = ['json', 'quiet', 'verbose'];
 /** Left out of the short help of a command that has too many options. */
 const advancedOptions = new Set(
-  `abi adversary budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
+  `abi adversary bom budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
   fault faulty fee-max fuel fuel-combine fuel-fold fuel-render head header-line key key-file memory name nodes null ok-status quote
-  next price-limit raw-strings renew rounds rows rules seal seed since source spare sql-version subtasks time token-file unchecked upload`.split(
+  next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time token-file unchecked upload`.split(
     /\s+/,
   ),
 );

@@ -170,7 +170,8 @@ export function refusalFinding(
   canVote: boolean,
 ): Finding {
   const name = 'refused key';
-  if (hasSeat && canVote)
+  const needsVote = hasSeat && canVote;
+  if (needsVote && isListed)
     return {
       name,
       state: 'warning',
@@ -184,7 +185,7 @@ export function refusalFinding(
       state: 'warning',
       cause: `A refused seat has the new key ${key}.`,
       consequence: 'This node refuses it too, but a node that starts from a snapshot may not.',
-      remedy: 'Add it to network.refuse on all nodes.',
+      remedy: `Add it to network.refuse on all nodes${needsVote ? `, or vote with: anwansi node expel ${key}` : '.'}`,
     };
   const cause = isMember
     ? `${key} belongs to a member or its owner.`

@@ -271,7 +271,7 @@ export const choices: Choice[] = [
   },
   {
     name: 'how the result is printed',
-    fields: ['--format', '--raw-strings'],
+    fields: ['--format', '--raw-strings', '--bom'],
     harmless: 'the receipt has the result before it is formatted',
   },
   {
