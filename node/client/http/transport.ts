@@ -240,7 +240,8 @@ function requestInit(shared: Shared, request: Request, signal: AbortSignal): Req
     method,
     signal,
     // A node never redirects, and following a redirect could leak the token.
-    redirect: 'manual',
+    // Only 'manual' reveals the target, but with it, fetch keeps a copy of a streamed body.
+    redirect: body instanceof ReadableStream ? 'error' : 'manual',
     credentials: 'omit',
     cache: 'no-store',
     headers: {
