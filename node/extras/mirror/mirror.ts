@@ -214,6 +214,8 @@ async function store(
   await insert('versions', [
     [version, kind, time, writer, formatCid(next.root as Cid), next.proof],
   ]);
+  if (last < 0 && kind === 'snapshot' && database.dialect === 'sqlite')
+    return storeSorted(database, prefix, next);
   for (const chunk of chunksOf(messageRows(next))) await insert('messages', chunk);
   if (kind === 'delete') {
     await database.query(
@@ -236,6 +238,27 @@ async function store(
     const deleted = values.flatMap(([key, value]) => (value === null ? [[key]] : []));
     await forRows(database, deleted, (keys) => `delete from ${prefix}_rows where key in (${keys})`);
   }
+}
+
+/** The first rows arrive in the order of their hashes, which is very slow once an index outgrows the cache. */
+async function storeSorted(
+  database: MirrorDatabase,
+  prefix: string,
+  { version, changes }: FeedVersion,
+): Promise<void> {
+  await database.query('create temp table unsorted (key text, value text)');
+  for (const chunk of chunksOf(changes)) {
+    const rows = chunk.map(({ key, after }) => [storedText(key), after]);
+    await forRows(database, rows, (tuples) => `insert into temp.unsorted values ${tuples}`);
+  }
+  await database.query(
+    `insert into ${prefix}_rows (key, value, version) select key, value, ? from temp.unsorted order by key`,
+    [version],
+  );
+  await database.query('drop table temp.unsorted');
+  await database.query(
+    `insert into ${prefix}_changes select version, 0, key, value from ${prefix}_rows`,
+  );
 }
 
 function* messageRows({ version, orders }: FeedVersion): Generator<readonly MirrorValue[]> {
