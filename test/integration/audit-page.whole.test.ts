@@ -202,7 +202,9 @@ describe('the page', () => {
     await page.click('#trust-dev');
     await expect
       .poll(() => verdictOf(page), timeLimit)
-      .toMatch(/^VERIFIED\n.*\nRow\nRow key\na\ncents\n50\n.*at most 1e-6/s);
+      .toMatch(
+        /^VERIFIED\n.*\nRow\nRow key\na\ncents\n50\n.*unless \d or more validators colluded/s,
+      );
     expect(await verdictOf(page)).not.toMatch(/\w{40}/);
     await page.click('text=Technical details');
     expect(await verdictOf(page)).toMatch(/\nOwner: \w{64}\nVersion: \d, root \w{59}/);
@@ -280,7 +282,9 @@ describe('the page', () => {
   browse('verifies the answer of a machine, and compares its program', async () => {
     const page = await openPage();
     const shown = await report(page, saved('trust.json'), saved('answer.proof'));
-    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a newer trust file/s);
+    expect(shown).toMatch(
+      /^VERIFIED\n.*\nAnswer\n5\n.*unless \d or more validators colluded.*a newer trust file/s,
+    );
     const other = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
     expect(await report(page, other)).toMatch(
       /^CANNOT TELL\n(?!.*\nAnswer\n).*NOT the same as mean/s,
