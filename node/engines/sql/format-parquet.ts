@@ -20,7 +20,10 @@ export function parquetOf(result: SqlResult, warn: (text: string) => void): Uint
   return new Uint8Array(writer.getBuffer());
 }
 
-export function parquetContent(result: SqlResult, warn: (text: string) => void) {
+type ParquetContent = Omit<ConstructorParameters<typeof ParquetWriter>[0], 'writer'> &
+  Pick<Parameters<ParquetWriter['write']>[0], 'columnData'>;
+
+export function parquetContent(result: SqlResult, warn: (text: string) => void): ParquetContent {
   const columns = distinctNames(result.columns).map((name, at) => ({
     name,
     ...columnOf(result, at, warn),
