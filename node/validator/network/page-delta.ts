@@ -23,8 +23,8 @@ function lineEnd(bytes: Uint8Array, from: number): number {
 /** The number of equal bytes at two offsets, up to `max`. */
 function matchLength(a: DataView, aAt: number, b: DataView, bAt: number, max: number): number {
   let same = 0;
-  while (same + 4 <= max && a.getInt32(aAt + same, true) === b.getInt32(bAt + same, true))
-    same += 4;
+  while (same + 8 <= max && a.getBigInt64(aAt + same, true) === b.getBigInt64(bAt + same, true))
+    same += 8;
   while (same < max && a.getUint8(aAt + same) === b.getUint8(bAt + same)) same++;
   return same;
 }
@@ -71,6 +71,16 @@ export function pageDelta(
 
 /** Returns null if the delta is malformed or the result is too long. The caller must check its hash. */
 export function applyPageDelta(base: Uint8Array, delta: Uint8Array): Uint8Array | null {
+  return rebuilt(base, delta)?.slice() ?? null;
+}
+
+export function isDeltaOf(page: Uint8Array, base: Uint8Array, delta: Uint8Array): boolean {
+  const result = rebuilt(base, delta);
+  return result !== null && Buffer.compare(result, page) === 0;
+}
+
+/** The result is valid only until the next call in this module. */
+function rebuilt(base: Uint8Array, delta: Uint8Array): Uint8Array | null {
   const view = viewOf(delta);
   let length = 0;
   for (let at = 0; at < delta.length; ) {
@@ -90,5 +100,5 @@ export function applyPageDelta(base: Uint8Array, delta: Uint8Array): Uint8Array 
     length += copied;
     while (at < end) scratch[length++] = delta[at++]!;
   }
-  return scratch.slice(0, length);
+  return scratch.subarray(0, length);
 }

@@ -8,7 +8,7 @@ import { hash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { mark } from '../../../protocol/assert.ts';
 import type { Hex } from '../../../protocol/bytes.ts';
-import { applyPageDelta, pageDelta } from '../network/page-delta.ts';
+import { applyPageDelta, isDeltaOf, pageDelta } from '../network/page-delta.ts';
 import type { PageFiles } from './page-files.ts';
 import type { Lease, PageDifference, PageLeases } from './page-leases.ts';
 
@@ -73,8 +73,7 @@ export async function storedForms(
     const base = bases[at] ? found[next++] : null;
     const delta = base && pageDelta(base, bytes, differenceShareMax * bytes.length);
     // A vote rests on this page, so the difference is tried first.
-    const rebuilt = delta && applyPageDelta(base, delta);
-    if (!rebuilt || Buffer.compare(rebuilt, bytes) !== 0) {
+    if (!delta || !isDeltaOf(bytes, base, delta)) {
       if (prefix != null) copies.set(prefix, name);
       return { bytes, difference: null };
     }

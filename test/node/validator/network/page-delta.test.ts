@@ -2,7 +2,11 @@
 // a node accept another page.
 // Method: seeded edits and arbitrary bytes; answers that are changed at every byte; a peer that refuses.
 import { expect, test } from 'vitest';
-import { applyPageDelta, pageDelta } from '../../../../node/validator/network/page-delta.ts';
+import {
+  applyPageDelta,
+  isDeltaOf,
+  pageDelta,
+} from '../../../../node/validator/network/page-delta.ts';
 import { pageFetcher } from '../../../../node/validator/network/page-fetch.ts';
 import {
   answerTableRequest,
@@ -58,6 +62,13 @@ test('unsorted lines and full pages are rebuilt exactly', () => {
   });
   expect(results.length).toBeGreaterThan(50);
   expect(results).not.toContain(false);
+});
+
+test('a delta is accepted only for its own page', () => {
+  const delta = pageDelta(base.bytes, page.bytes)!;
+  expect(isDeltaOf(page.bytes, base.bytes, delta)).toBe(true);
+  expect(isDeltaOf(page.bytes.with(9, 0), base.bytes, delta)).toBe(false);
+  expect(isDeltaOf(page.bytes, base.bytes, delta.subarray(0, -1))).toBe(false);
 });
 
 test('a delta cannot read outside its base or grow beyond a page', () => {
