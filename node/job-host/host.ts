@@ -18,7 +18,7 @@ import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
-import { nativeSha256, nativeSuite } from '../base/crypto.ts';
+import { nativeSha256, nativeSuite, rememberingSuite } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
 import type { TreeBuilder } from '../base/interfaces.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
@@ -27,10 +27,13 @@ import { checkFolder, folderSink } from '../engines/outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
 import type { LawFinder } from '../verifier/request.ts';
 
+/** The receipts of all orders in a group contain the same votes. */
+const cachedSuite = rememberingSuite(nativeSuite);
+
 /** Also makes hashing native. */
 export function fastestSuite(): CryptoSuite {
   installSha256(nativeSha256);
-  return nativeSuite;
+  return cachedSuite;
 }
 
 export function openHost(options: HostOptions): JobHost {
