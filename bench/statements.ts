@@ -43,7 +43,7 @@ async function measure(
     at: undefined,
   }).finally(database.close);
   const rebuildMs = selfCpuMs() - beforeRebuild;
-  const sign = await statementsByPage(session, version);
+  const sign = statementsByPage(session, version);
   const before = childrenCpu(pid).allMs;
   const { value: sizes, ms } = await take(() =>
     mapLimit([...version.pages.keys()], 3, async (index) =>

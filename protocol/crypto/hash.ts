@@ -39,9 +39,11 @@ export type HashPart = Uint8Array | string | number;
 
 /** A reusable buffer for short inputs: allocating a new one costs more than hashing them. */
 const scratch = new Uint8Array(1_024);
+const scratchViews = new Array<Uint8Array | undefined>(scratch.length + 1);
 
 function inputBuffer(length: number): Uint8Array {
-  return length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
+  if (length > scratch.length) return new Uint8Array(length);
+  return (scratchViews[length] ??= scratch.subarray(0, length));
 }
 
 /** {@link sha256} of the parts, joined without separators. */

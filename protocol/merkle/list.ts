@@ -78,18 +78,29 @@ export function listRootOfHashes(leafHashes: readonly Digest[]): Digest {
  * @see RFC 9162, 2.1.3.1
  */
 export function inclusionProof(leaves: readonly Uint8Array[], index: number): Digest[] {
-  assert(
-    Number.isSafeInteger(index) && index >= 0 && index < leaves.length,
-    'a leaf is in its list',
-  );
-  const proof: Digest[] = [];
-  let level: readonly Digest[] = leaves.map(leafHash);
-  for (let at = index; level.length > 1; at = half(at)) {
-    const sibling = level[odd(at) ? at - 1 : at + 1];
-    if (sibling !== undefined) proof.push(sibling);
-    level = parents(level);
-  }
-  return proof;
+  return hashedList(leaves).proof(index);
+}
+
+export type HashedList = { readonly root: Digest; readonly proof: (index: number) => Digest[] };
+
+/** Keeps every node of a list's tree, so that its proofs need no further hashes. */
+export function hashedList(leaves: readonly Uint8Array[]): HashedList {
+  const levels = [leaves.map(leafHash)];
+  while (levels.at(-1)!.length > 1) levels.push(parents(levels.at(-1)!));
+  return {
+    root: levels.at(-1)![0] ?? emptyRoot,
+    proof: (index) => {
+      assert(count(index) && index < leaves.length, 'a leaf is in its list');
+      const proof: Digest[] = [];
+      let at = index;
+      for (const level of levels) {
+        const sibling = level[odd(at) ? at - 1 : at + 1];
+        if (sibling !== undefined) proof.push(sibling);
+        at = half(at);
+      }
+      return proof;
+    },
+  };
 }
 
 /**

@@ -64,7 +64,7 @@ async function writeStatements(
   folder: string,
 ) {
   const { statementsByPage } = await import('../../client/tables/statements.ts');
-  const sign = await statementsByPage(session, version);
+  const sign = statementsByPage(session, version);
   const rows = version.pages.reduce((sum, page) => sum + page.rows, 0);
   const counts = { written: 0, kept: 0 };
   let shownMs = performance.now();

@@ -2,7 +2,7 @@
 
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
-import { inclusionProof, listRoot } from '../../../protocol/merkle/list.ts';
+import { hashedList } from '../../../protocol/merkle/list.ts';
 import type { TreeBuilder } from '../../base/interfaces.ts';
 import { invalidOptions } from '../../program/job-error.ts';
 import type { HostOptions, JobHost, StoredBytes } from './host.ts';
@@ -11,7 +11,7 @@ export const findBrokenLaw = undefined;
 
 /** merkletreejs needs modules of Node. */
 export async function loadTreeBuilder(): Promise<TreeBuilder> {
-  return (leaves) => ({ root: listRoot(leaves), proof: (index) => inclusionProof(leaves, index) });
+  return hashedList;
 }
 
 export function fastestSuite(): CryptoSuite {

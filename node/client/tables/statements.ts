@@ -1,9 +1,10 @@
 /** Has the validators sign rows that the client has verified, and makes one statement for each row. */
-import { loadTreeBuilder } from '#job-host';
+
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { groupBy } from '../../../protocol/group-by.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
+import { hashedList } from '../../../protocol/merkle/list.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { isRowsProof, rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
@@ -71,7 +72,7 @@ function pageSigner(session: TableSession): PageSigner {
     }));
     const { value: derived, code, because } = deriveClaim(version, asked, dated);
     if (derived === null) throw new TableError(code!, because);
-    const tree = (await loadTreeBuilder())(derived.leaves);
+    const tree = hashedList(derived.leaves);
     for (let attempt = 1; ; attempt++) {
       seats ??= await currentSeats(session, table);
       const claim = { ...derived.claim, seatSet: seats.final.seatSetHash, root: tree.root };
@@ -195,12 +196,12 @@ function provedPageOf(proof: Uint8Array): Omit<ProvedPage, 'table' | 'version'> 
 }
 
 /** Returns a function that makes the statements of all rows of a page, with one request. */
-export async function statementsByPage(
+export function statementsByPage(
   session: TableSession,
   { table, version, states, pages }: ProvableVersion,
-): Promise<(index: number, lines: Uint8Array) => Promise<readonly RowStatement[]>> {
+): (index: number, lines: Uint8Array) => Promise<readonly RowStatement[]> {
   const sign = pageSigner(session);
-  const list = (await loadTreeBuilder())(pages.map(pageCodec.encode));
+  const list = hashedList(pages.map(pageCodec.encode));
   return (index, lines) => {
     const page = { page: pages[index]!, index, path: list.proof(index), lines };
     return sign({ table, version, states, pageCount: pages.length, page, key: null });
