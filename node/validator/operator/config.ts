@@ -329,7 +329,9 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
       table[name] = parseVariable(variable, kind);
       origins.set(key, setting.variable);
     } else if (fromFile.has(key)) {
-      table[name] = name === 'token_file' ? beside(file, fromFile.get(key)) : fromFile.get(key);
+      table[name] = name.endsWith('_file')
+        ? locate(name, fromFile.get(key), file)
+        : fromFile.get(key);
       origins.set(key, file);
     } else origins.set(key, 'default');
     const origin = origins.get(key);
@@ -344,10 +346,15 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   return { config, origins, warnings, file, isFileEmpty: Object.keys(tables ?? {}).length === 0 };
 }
 
-/** A relative path is looked up in the current folder, and then next to the settings. */
-function beside(file: string, path: unknown): unknown {
-  if (typeof path !== 'string' || path === '' || existsSync(path)) return path;
-  return resolve(dirname(file), path);
+/**
+ * Finds a relative path next to the settings. A token in the current folder comes first, and a fleet's
+ * file that is missing is looked up later, next to the default settings.
+ */
+function locate(name: string, path: unknown, settingsFile: string): unknown {
+  if (typeof path !== 'string' || path === '') return path;
+  const nearby = resolve(dirname(settingsFile), path);
+  if (name === 'token_file') return existsSync(path) ? path : nearby;
+  return existsSync(nearby) ? nearby : path;
 }
 
 /** Validates the `[[stores]]` tables of a file. @throws OperatorError `CONFIG_VALUE` */

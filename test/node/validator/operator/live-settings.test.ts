@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { operatorPaths } from '../../../../node/base/paths.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { readTokenFile } from '../../../../node/validator/api/token-file.ts';
+import { refusalFinding } from '../../../../node/validator/operator/closed-network.ts';
 import { settings, settleConfig } from '../../../../node/validator/operator/config.ts';
 import { addExpelledKey } from '../../../../node/validator/operator/expelled-keys.ts';
 import { checkPrivate } from '../../../../node/validator/operator/keys.ts';
@@ -111,6 +112,26 @@ test('a relative token file is found next to the settings', async () => {
   writeFileSync(file, 'api.token_file = "my-token"');
   const { config } = await settleConfig({ flags: {}, environment: {}, file, fileGiven: true });
   expect(config.api.token_file).toBe(join(dirname(file), 'my-token'));
+});
+
+test('a fleet’s files are found next to the settings that name them', async () => {
+  const folder = newFolder();
+  const file = join(folder, 'other.toml');
+  writeFileSync(file, 'fleet.credentials_file = "seat.key"\nfleet.ca_file = "elsewhere.pem"');
+  writeFileSync(join(folder, 'seat.key'), first);
+  const { config } = await settleConfig({ flags: {}, environment: {}, file, fileGiven: true });
+  expect(config.fleet).toMatchObject({
+    credentials_file: join(folder, 'seat.key'),
+    ca_file: 'elsewhere.pem',
+  });
+});
+
+test.each([true, false])('the new key of a refused seat is a warning (votes: %s)', (canVote) => {
+  const refused = { key: first, isListed: false, isMember: true, hasSeat: true };
+  expect(refusalFinding(refused, canVote)).toMatchObject({
+    state: 'warning',
+    cause: expect.stringContaining(`new key ${first}`),
+  });
 });
 
 test('a secret may have the mode of a systemd credential only if it is one', async () => {
