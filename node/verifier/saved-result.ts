@@ -36,7 +36,8 @@ export function savedResults(
     saved('TSV', text('tsv')),
     saved('CSV with --raw-strings', text('csv', true)),
     saved('TSV with --raw-strings', text('tsv', true)),
-    saved('CSV from the audit page or with --bom', text('csv', false, '\ufeff')),
+    // --bom writes the same bytes. Scripts can read this label, so it stays as it was released.
+    saved('CSV from the audit page', text('csv', false, '\ufeff')),
     saved('TSV with --bom', text('tsv', false, '\ufeff')),
     saved('CSV with --raw-strings and --bom', text('csv', true, '\ufeff')),
     saved('TSV with --raw-strings and --bom', text('tsv', true, '\ufeff')),
