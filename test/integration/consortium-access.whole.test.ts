@@ -144,6 +144,20 @@ test('an admitted key is refused for good, and is voted on if it joins', async (
   expect((await cli('a', `node expel ${key}`)).out).toMatch(/votes that it needs|no vote on it/);
 });
 
+test('the data directory of another network gets no refusal', async () => {
+  const { key } = await init('f');
+  for (const name of ['a', 'b', 'c']) await cli(name, 'node admit f/validator.json');
+  await advances(...founders);
+  const validators = ['a', 'b', 'c', 'f'].map((name) => `${name}/validator.json`).join(' ');
+  await cli(
+    'f',
+    `genesis new --closed --validator ${validators} --out f/genesis.cbor --trust f/trust.json`,
+  );
+  const line = `node expel ${key} --api ${url()} --token-file a/api-token`;
+  expect((await cli('f', line, 'any')).err).toContain('on the computer of each node');
+  expect(readdirSync(path('f'))).not.toContain('expelled');
+});
+
 test('the documented backup restores the settings, the tokens and the refusals', async () => {
   const named = (await cli('b', 'node token reports --scope read')).out.trim();
   const tokens = [named, tokenOf('b')];

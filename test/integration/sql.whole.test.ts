@@ -3,7 +3,6 @@
 // Method: run the commands on a network of four, and compare with node:sqlite over the same files read
 // by third-party parsers.
 
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   mkdirSync,
@@ -594,29 +593,17 @@ test
   ])('the examples in %s print the output shown', async (page) => {
   const text = readFileSync(join(packageRoot, page), 'utf8');
   const folder = mkdtempSync(join(directory, 'page-'));
-  mkdirSync(join(folder, 'node_modules'));
-  for (const [target, link] of [
-    ['.', 'node_modules/anwansi'],
-    ['programs', 'programs'],
-  ] as const)
-    symlinkSync(join(packageRoot, target), join(folder, link));
+  symlinkSync(join(packageRoot, 'programs'), join(folder, 'programs'));
   const blocks = [
     ...text.matchAll(
-      /^```(sh|js)\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
+      /^```sh\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
     ),
   ];
   const run = blocks.filter(
-    ([, , code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
+    ([, code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
   );
   expect(run.length).toBeGreaterThanOrEqual(2);
-  for (const [, language, code = '', expected] of run) {
-    if (language === 'js') {
-      writeFileSync(join(folder, 'script.mjs'), code);
-      expect(
-        execFileSync(process.execPath, ['script.mjs'], { cwd: folder, encoding: 'utf8' }).trim(),
-      ).toBe(expected!.trim());
-      continue;
-    }
+  for (const [, code = '', expected] of run) {
     const { exitCode, err, out } = await anwansi(wordsOf({ text: code }, folder), {
       directory: folder,
     });

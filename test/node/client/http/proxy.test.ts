@@ -66,6 +66,21 @@ test.each([
   });
 });
 
+test('a streamed upload uses the only redirect mode in which fetch keeps no copy', async () => {
+  const bytes = new Uint8Array(100);
+  const modes: unknown[] = [];
+  const client = createClient({
+    url: server.url,
+    fetch: async (_url, init) => {
+      await new Response(init.body).arrayBuffer();
+      modes.push(init.redirect);
+      return new Response('too large', { status: 413 });
+    },
+  });
+  await expect(client.putBlob(new Blob([bytes]).stream())).rejects.toThrow('too large');
+  expect(modes).toEqual(['error']);
+});
+
 test.each([
   'table list --all --api http://app:secret@127.0.0.1:1',
   'table list --all --api http://app:sec/ret-secret@127.0.0.1:1',
