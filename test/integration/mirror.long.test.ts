@@ -108,7 +108,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
       const results: (readonly object[])[] = [];
       for (const sql of statements)
         results.push(await inDatabase(target, (database) => database.query(sql)));
-      expect(results.map(({ length }) => length)).toEqual([3, 0, 2, 2, 9, 1]);
+      expect(results.map(({ length }) => length)).toEqual([3, 0, 2, 2, 9, 1, 5]);
       expect(results[3]).toMatchObject([
         { value: expect.stringContaining('12000') },
         { value: expect.stringContaining('14500') },

@@ -255,6 +255,20 @@ describe('one history', () => {
     );
   });
 
+  test('an event keeps its messages and changes in JSON', async () => {
+    const events = await all(site.tables.watch('bank', { since: 0, once: true }));
+    const event = events.find(({ kind }) => kind === 'orders')!;
+    const { changes, orders } = JSON.parse(JSON.stringify(event));
+    expect(changes).toEqual([...event.changes]);
+    expect(orders[0].messages).toEqual([...event.orders[0]!.messages]);
+  });
+
+  test('a mirror warns if it begins after the requested version', async () => {
+    const mirror = (since: number) => command(`mirror bank late.db --once --since ${since}`);
+    for (const since of [2, 2]) expect((await mirror(since)).err).not.toContain('begins at');
+    expect((await mirror(1)).err).toContain('begins at version 2');
+  });
+
   test('a gap becomes one snapshot only on request, and no date in it can be proved', async () => {
     copyFileSync(join(directory, 'early.db'), join(directory, 'gap.db'));
     await site.mirror(

@@ -108,6 +108,10 @@ export const tableMirror = defineCommand({
         since,
         once,
         skipGaps,
+        onLaterStart: (first) =>
+          output.warn(
+            `this mirror begins at version ${first}; for the history since version ${since}, use a new database`,
+          ),
         onOutage: ({ message }) => output.warn(`${message}; connecting again`),
         onProgress: (progress) => {
           const { version, timeMs } = progress;

@@ -91,11 +91,14 @@ function keyAndMessage(text: string): { readonly key: string | null; readonly me
 }
 
 function lazily<T, R>(all: () => Iterable<T>, convert: (one: T) => R): Iterable<R> {
-  return {
-    *[Symbol.iterator]() {
+  const items = {
+    *[Symbol.iterator](): Generator<R> {
       for (const one of all()) yield convert(one);
     },
+    // An event that is forwarded as JSON would otherwise lose its items silently.
+    toJSON: (): R[] => [...items],
   };
+  return items;
 }
 
 async function* linesOfRows(rows: Streamed<TableRow>): AsyncGenerator<readonly string[]> {

@@ -48,6 +48,8 @@ export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
   readonly open: () => Promise<MirrorDatabase>;
   /** The first version of a new mirror. Default: the latest. */
   readonly since?: number | undefined;
+  /** Called if an existing mirror begins after `since`. */
+  readonly onLaterStart?: ((first: number) => void) | undefined;
   readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
   /** Called before the database is opened again. */
   readonly onOutage?: ((error: TableError) => void) | undefined;
@@ -109,6 +111,12 @@ async function follow(
     await wait(behindPauseMs, session.signal);
   }
   const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix, source));
+  if (after !== undefined && since !== undefined) {
+    const [first] = await database.query<Pick<MirroredVersion, 'version'>>(
+      `select version from ${prefix}_versions order by version limit 1`,
+    );
+    if (first!.version > since) options.onLaterStart?.(first!.version);
+  }
   let progress: MirrorProgress = {
     prefix,
     version: after?.version ?? -1,
