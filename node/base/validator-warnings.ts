@@ -17,7 +17,7 @@ function warningsAbout(signers: Signers): readonly string[] {
     const cost =
       tokens === 0n
         ? ''
-        : `, and adding that many takes ${tokens} tokens in bonds (validators from the genesis have none)`;
+        : `, and adding that many takes ${tokens} tokens in bonds (validators from the genesis have none), plus their admission if the network requires it`;
     warnings.push(
       `${joined} of the ${seats} validators joined after your trust file was written. ` +
         `Anyone who controls ${counted(needed, 'validator')} can take over the network${cost}.`,

@@ -18,6 +18,6 @@ export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
   if (Reflect.get(error, 'mayBeApplied') === true) return error;
   Reflect.set(error, 'mayBeApplied', mayBeApplied);
   if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code))
-    error.message += '; the write may still have been applied';
+    error.message += '; there is no proof of the outcome, so the write may still have been applied';
   return error;
 }

@@ -40,7 +40,7 @@ import { closedPrefix, strangerMs } from './limits.ts';
 /** Each refusal, as the refusing node and the refused node report it. Their order is the wire format. */
 const refusals = {
   stranger: {
-    ours: 'it is not a member or a guest; if this node is far behind, copy a recent trust.json into its data directory and restart it',
+    ours: 'it is not a member or a guest of this node; if it is a new member and this node is far behind, copy a recent trust.json into its data directory and restart it',
     theirs:
       'it does not know this node as a member or a guest; a guest must be listed in its network.guests, and a new validator must be admitted',
   },
