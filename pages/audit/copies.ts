@@ -8,6 +8,7 @@ import {
 import { readScriptRecipe } from '../../node/engines/python/receipt/receipt.ts';
 import { commandName } from '../../node/engines/python/script-layout.ts';
 import { commandCall, programOrigin } from '../../node/engines/wasi/origin.ts';
+import { peeked, unpacked } from '../../node/program/decompress.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
 import { moduleBytesMax } from '../../node/program/linker/module.ts';
 import { type CopyRole, fileKindOf, fileKinds } from '../../node/verifier/kinds.ts';
@@ -24,6 +25,9 @@ export type ChosenRole = 'input' | 'program' | 'file';
 /** `supplied` is the program itself, for a receipt that only names it. */
 export type PageCopy = { readonly file: File; readonly role: CopyRole | 'supplied' };
 
+/** The length of a file's start that shows its role. */
+const startBytes = 4_096;
+
 const bytesOf = async (file: Blob): Promise<Uint8Array> => new Uint8Array(await file.arrayBuffer());
 
 /**
@@ -38,7 +42,7 @@ export async function roleOf(
   chosen?: ChosenRole,
 ): Promise<PageCopy['role'] | null> {
   if (chosen === 'input' || chosen === 'file') return chosen;
-  const start = await bytesOf(file.slice(0, 4_096));
+  const start = await bytesOf(file.slice(0, startBytes));
   if (sameBytes(start.subarray(0, moduleMagic.length), moduleMagic)) {
     if (file.size > moduleBytesMax) return null;
     const bare = withoutEnvelope(proof);
@@ -51,10 +55,25 @@ export async function roleOf(
   if (chosen === 'program') return null;
   if (isSideFile(start)) return 'table';
   const hasTable = earlier.some(({ role }) => role === 'table');
-  if (hasTable && isExportStart(start)) return 'rows';
+  if (hasTable && (await isExport(file))) return 'rows';
   // The sender chooses the names of linked files, so the reader's only file is always taken as the input.
   if (!earlier.some(({ role }) => role === 'input')) return 'input';
   return (await linkedNames(proof, earlier)).includes(file.name) ? 'file' : 'input';
+}
+
+/** An export may be compressed, and that of an empty table is empty. */
+async function isExport(file: File): Promise<boolean> {
+  const input = memoryFile(file.name, file);
+  const content = unpacked(input.open(), input);
+  try {
+    const [start] = await peeked(content, startBytes);
+    return start.length === 0 || isExportStart(start.subarray(0, startBytes));
+  } catch {
+    // The verifier reports a damaged input.
+    return false;
+  } finally {
+    await content.return();
+  }
 }
 
 /** The names, without folders, of the files that are linked into the command of a receipt. */
@@ -83,6 +102,7 @@ export function isAccepted(proof: Uint8Array, role: PageCopy['role']): boolean {
 }
 
 export async function requestCopies(
+  proof: Uint8Array,
   all: readonly PageCopy[],
 ): Promise<Pick<VerifyRequest, 'copies' | 'supplied'>> {
   const having = (role: PageCopy['role']): readonly File[] =>
@@ -92,7 +112,11 @@ export async function requestCopies(
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((file) => memoryFile(file.name, file));
   const input = filesOf('input');
-  const program = having('program').at(-1);
+  const [program, ...morePrograms] = await Promise.all(
+    having('program')
+      .slice(fileKindOf(proof) === 'table-history' ? 0 : -1)
+      .map(async (file) => moduleSource({ name: file.name, bytes: await bytesOf(file) })),
+  );
   const table = having('table').at(-1);
   return {
     copies: {
@@ -100,7 +124,8 @@ export async function requestCopies(
         input.length === 0
           ? undefined
           : { name: input.map(({ name }) => name).join(', '), files: async () => input },
-      program: program && moduleSource({ name: program.name, bytes: await bytesOf(program) }),
+      program,
+      morePrograms,
       file: filesOf('file'),
       table: table && (await bytesOf(table)),
       rows: filesOf('rows'),

@@ -219,7 +219,7 @@ async function reportOf(
     return await verifyFile(bytes, {
       name,
       trust: trusted,
-      ...(await requestCopies(copies)),
+      ...(await requestCopies(bytes, copies)),
       host,
     });
   } finally {
