@@ -15,7 +15,7 @@ import { type RowFileOptions, tabularRows } from './tabular-file.ts';
 /** What a file starts like. JSON bypasses the reader's rows, which would flatten its nested values. */
 async function startOf(
   file: InputFile,
-  { signal }: RowFileOptions,
+  { signal, delimiter }: RowFileOptions,
 ): Promise<'json' | 'parquet' | 'blank' | 'other'> {
   const bytes = unpacked(file.open(signal), file);
   try {
@@ -31,7 +31,9 @@ async function startOf(
       .map((line) => line.trim());
     const first = lines.findIndex((line) => line !== '');
     const data = lines.filter((line) => !/^(#|\/[/*]|--|```)/.test(line));
-    if (startsLikeJson(utf8(data.join('\n'))))
+    // A header row can begin with #, and a cell with a bracket.
+    const isDelimited = delimiter !== undefined || /\.[ct]sv(\.\w+)?$/i.test(file.path);
+    if (!isDelimited && startsLikeJson(utf8(data.join('\n'))))
       refuse(file, first + 1, 'is a comment, which JSON does not allow: remove it');
     return first >= 0 ? 'other' : 'blank';
   } catch (error) {
@@ -69,13 +71,27 @@ async function* keyedObjects(
     }
 }
 
+async function* reportingNull(
+  rows: AsyncIterable<TableRow>,
+  { note }: RowFileOptions,
+): AsyncGenerator<TableRow> {
+  let isReported = false;
+  for await (const row of rows) {
+    if (row.value === null && !isReported) {
+      isReported = true;
+      note(`line ${row.line} has the value null, so its key gets no row`);
+    }
+    yield row;
+  }
+}
+
 /** Reads a table once to infer its column types, and returns a function that reads its rows. */
 export async function rowsIn(
   file: InputFile,
   options: RowFileOptions,
 ): Promise<() => AsyncIterable<TableRow>> {
   const start = await startOf(file, options);
-  if (start === 'json') return () => jsonEntries(file, 'value', options);
+  if (start === 'json') return () => reportingNull(jsonEntries(file, 'value', options), options);
   return tabularRows(file, options, start === 'parquet');
 }
 

@@ -302,12 +302,13 @@ function reportingChanges(column: SourceColumn, convert: CellConverter): CellCon
   return (cell, line) => {
     const value = convert(cell, line);
     // Among dates, a declared NULL becomes the empty string.
-    const isChanged = value === '' ? column.isDeclared : value !== null && value !== cell;
+    const isChanged =
+      value === '' ? column.isDeclared && cell !== emptyString : value !== null && value !== cell;
     if (!isReported && isChanged) {
       isReported = true;
       warnAbout(
         column,
-        column.example(cell, line),
+        column.example(cell === '' ? 'NULL' : cell, line),
         `which is stored as ${JSON.stringify(value)}${zone}; ${textAdvice(column)}`,
       );
     }

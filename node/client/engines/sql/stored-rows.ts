@@ -1,16 +1,42 @@
 /**
- * Warns where a query changes the type or spelling of the values in a network's table.
+ * Warns where a query changes the names, types or spelling of the values in a network's table.
  *
  * Choosing the types for the user would change the ids that contracts pin, and validators do not attest
  * a query that has reading options.
  */
+import { parseJson } from '../../../../protocol/json.ts';
+import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { shellWord } from '../../../base/text.ts';
 import type { DecidedColumn } from '../../../engines/reader/column-type.ts';
 import type { FileWithWarnings } from '../../../engines/sql/table-reader.ts';
 import { type InputVersion, rowsFile } from '../../../verifier/tables/input.ts';
 
 export function storedRowsFile(version: InputVersion): FileWithWarnings {
-  return { ...rowsFile(version), warningsOf: (column) => retypedWarnings(column, version.name) };
+  const fields = new Set<string>();
+  const seenPages = new Set<number>();
+  let hasPlainValues = false;
+  const page: InputVersion['page'] = async (index) => {
+    const bytes = await version.page(index);
+    if (seenPages.has(index)) return bytes;
+    seenPages.add(index);
+    for (const [, value] of parseJson(`[${linesOfBytes(bytes).join()}]`) as [string, unknown][]) {
+      if (typeof value !== 'object' || Array.isArray(value)) hasPlainValues = true;
+      else for (const field in value) fields.add(field);
+    }
+    return bytes;
+  };
+  const renamedWarnings = ({ name }: DecidedColumn): string[] => {
+    const isWrapped = name === 'value' && hasPlainValues;
+    if (name === 'key' || seenPages.size === 0 || (fields.has(name) && !isWrapped)) return [];
+    const cause = isWrapped ? 'holds rows that are not objects' : 'has another name in the rows';
+    return [
+      `the column ${JSON.stringify(name)} of ${version.name} ${cause}; for rows that you will write back, use table export`,
+    ];
+  };
+  return {
+    ...rowsFile({ ...version, page }),
+    warningsOf: (column) => [...retypedWarnings(column, version.name), ...renamedWarnings(column)],
+  };
 }
 
 function retypedWarnings(

@@ -274,3 +274,26 @@ test.each([
   const { warnings } = await imported(memoryFile('f', utf8(`key,to\n${line}\n`)));
   expect(warnings[0]).toContain(warning);
 });
+
+test.each([
+  [[{ N: 2, n: 3 }], 'another name'],
+  [[{ key: 'z' }], 'another name'],
+  [[{ 'x ': 1 }], 'another name'],
+  [[5, { value: 1 }], 'not objects'],
+])('a query warns that it reshapes %j', async (values, warning) => {
+  const rows = values.map((value, at) => ({ key: `k${at}`, value }));
+  expect((await queried(rows, 'r.jsonl', {})).warnings.join()).toContain(warning);
+});
+
+test('a CSV file that resembles JSON after a comment is read', async () => {
+  const { rows } = await imported(memoryFile('f.csv', utf8('#tags,key\n[],a\n[1],b\n')), 'key');
+  expect(rows).toHaveLength(2);
+});
+
+test('an import reports a null that makes no row, or becomes a string', async () => {
+  const { warnings } = await imported(memoryFile('f', utf8('{"key":"a","value":null}')));
+  expect(warnings).toEqual([expect.stringContaining('gets no row')]);
+  const dates = ['2024-03-01', '', null].map((d, at) => ({ key: `k${at}`, value: { d } }));
+  const back = await imported((await exported(dates, 't.parquet')).file, 'key');
+  expect(back.warnings[0]).toContain('NULL');
+});
