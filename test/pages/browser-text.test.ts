@@ -8,7 +8,10 @@ import { released3 } from '../support/released/stored-files.ts';
 
 test.each([
   ['it is ambiguous: add --decimal point or --decimal comma', 'it is ambiguous'],
-  ['it is text: correct the cell, or add --type a=text', 'it is text: correct the cell'],
+  [
+    'it is text: correct the cell, or add --type a=text if you do not calculate with the column',
+    'it is text: correct the cell',
+  ],
   ['It is open. A proof from `machine ask --proof` has it.', 'It is open.'],
   [`it is odd: add --quote '"' for one cell; "b" is empty`, 'it is odd; "b" is empty'],
 ])('removes the advice from: %s', (message, expected) => {

@@ -146,7 +146,7 @@ function numberType(
     return blocked(
       'open',
       mixedSigns,
-      `whose decimal sign differs from that of the other cells or of --decimal: correct the cell, or add --type ${shellWord(name)}=text`,
+      `whose decimal sign differs from that of the other cells or of --decimal: correct the cell, or add --type ${shellWord(name)}=text if you do not calculate with the column`,
     );
   const sign = decimalSign(examples);
   if (typeof sign !== 'string')
