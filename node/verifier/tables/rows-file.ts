@@ -7,10 +7,30 @@ import { decoded } from '../../engines/reader/decode.ts';
 import { jsonObjects, jsonTestBytes, startsLikeJson } from '../../engines/reader/json.ts';
 import { decodeText } from '../../engines/reader/rows.ts';
 import { peeked, unpacked } from '../../program/decompress.ts';
-import type { InputFile } from '../../program/input.ts';
+import { type InputFile, memoryFile } from '../../program/input.ts';
 import { type TableMessage, type TableRow, tooManyMessages } from './batch.ts';
 import { keyIn, messagesIn, objectsOf, refuse, textOf } from './json-file.ts';
 import { type RowFileOptions, tabularRows } from './tabular-file.ts';
+
+/** Enough for leading comments and the longest row. */
+const commentTestBytes = 256 * 1024;
+
+/**
+ * A header row can begin with #, and a cell can hold JSON. But a row of delimited text also has a key,
+ * which is outside that JSON and in the same line.
+ */
+async function isCommentedJson(lines: readonly string[]): Promise<boolean> {
+  const data = lines.filter((line) => !/^($|#|\/[/*]|--|```)/.test(line));
+  if (!startsLikeJson(utf8(data.join('\n')))) return false;
+  const firstLine = memoryFile('', utf8(data[0]!));
+  // Only the first step runs, because JSON may continue in the next line.
+  return jsonObjects(firstLine.open(), (...why) => refuse(firstLine, ...why))
+    .next()
+    .then(
+      () => true,
+      () => false,
+    );
+}
 
 /** What a file starts like. JSON bypasses the reader's rows, which would flatten its nested values. */
 async function startOf(
@@ -23,17 +43,14 @@ async function startOf(
     if (decodeText(head.subarray(0, 4)) === 'PAR1') return 'parquet';
     const [start] = await peeked(
       decoded(chunks, () => {}),
-      jsonTestBytes,
+      commentTestBytes,
     );
     if (startsLikeJson(start)) return 'json';
-    const lines = decodeText(start.subarray(0, jsonTestBytes))
+    const lines = decodeText(start.subarray(0, commentTestBytes))
       .split('\n')
       .map((line) => line.trim());
     const first = lines.findIndex((line) => line !== '');
-    const data = lines.filter((line) => !/^(#|\/[/*]|--|```)/.test(line));
-    // A header row can begin with #, and a cell with a bracket.
-    const isDelimited = delimiter !== undefined || /\.[ct]sv(\.\w+)?$/i.test(file.path);
-    if (!isDelimited && startsLikeJson(utf8(data.join('\n'))))
+    if (delimiter === undefined && (await isCommentedJson(lines)))
       refuse(file, first + 1, 'is a comment, which JSON does not allow: remove it');
     return first >= 0 ? 'other' : 'blank';
   } catch (error) {
