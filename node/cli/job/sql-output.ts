@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { nameKey } from '../../engines/reader/column-names.ts';
 import { type FormatOptions, formatResult, type ResultFormat } from '../../engines/sql/format.ts';
 import { readSqlResult, type SqlResult } from '../../engines/sql/result.ts';
 import type { Context } from '../frame/command.ts';
@@ -82,9 +83,12 @@ export async function presenter(values: OutputValues, context: OutputContext): P
     format === 'parquet'
       ? (await import('../../engines/sql/format-parquet.ts')).parquetOf
       : textEncoder(format, values, mark);
+  const readsNetworkTable = values.table?.some((one) => !one.includes('='));
   return async (bytes) => {
     const result = readSqlResult(bytes);
     const encoded = encode(result, output.warn);
+    const warning = readsNetworkTable ? writeBackWarning(result, format) : undefined;
+    if (warning !== undefined) output.warn(warning);
     const rows = output.json ? documentRows(result) : [];
     return {
       shown: compress?.(encoded) ?? encoded,
@@ -149,18 +153,26 @@ export function formulaGuard(
 }
 
 function textEncoder(format: ResultFormat, values: OutputValues, mark: string) {
-  const readsNetworkTable = values.table?.some((one) => !one.includes('='));
   return (result: SqlResult, warn: (text: string) => void): Uint8Array => {
     const guard = formulaGuard(values, warn);
     const text = formatResult(result, format, guard.options);
     guard.report();
-    const untyped = readsNetworkTable && isDelimited(format) ? untypedColumns(result) : [];
-    if (untyped.length > 0)
-      warn(
-        `${format.toUpperCase()} does not keep the types or NULLs in ${untyped.map((name) => JSON.stringify(name)).join(', ')}; to write these rows to a table, save them as .jsonl`,
-      );
     return utf8(mark + text);
   };
+}
+
+/** Says how the saved result of a query over a network's table can differ from the table's rows. */
+function writeBackWarning(result: SqlResult, format: OutputFormat): string | undefined {
+  const { columns, rows } = result;
+  const listed = (names: readonly string[]): string =>
+    names.map((name) => JSON.stringify(name)).join(', ');
+  const untyped = isDelimited(format) ? untypedColumns(result) : [];
+  if (untyped.length > 0)
+    return `${format.toUpperCase()} does not keep the types or NULLs in ${listed(untyped)}; to write these rows to a table, save them as .jsonl`;
+  if (format === 'table' || !columns.map(nameKey).includes('key')) return undefined;
+  const nullable = columns.filter((_, at) => rows.some((row) => row[at] === null));
+  if (nullable.length === 0) return undefined;
+  return `a NULL in ${listed(nullable)} can stand for a missing field, which would be written back as null; to keep rows exactly, use table export`;
 }
 
 /** The columns that would return from CSV to a table with other values. Keys always stay strings. */

@@ -6,6 +6,7 @@ import { distinctNames, formatResult } from '../../engines/sql/format.ts';
 import type { SqlResult, SqlValue } from '../../engines/sql/result.ts';
 import type { ResultTypeName } from '../../engines/sql/result-types.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
+import { nameBesideKey } from '../../verifier/tables/input.ts';
 import { usageError } from '../frame/error.ts';
 import { byteOrderMark, type DelimitedValues, formulaGuard } from '../job/sql-output.ts';
 
@@ -113,10 +114,7 @@ async function* partsOf(
 ): AsyncGenerator<SqlResult> {
   const names = [...fields.keys()].sort();
   const indexes = new Map(names.map((name, at) => [name, at + 1]));
-  const columns = distinctNames([
-    'key',
-    ...names.map((name) => name.replace(/^key$/i, 'value_$&')),
-  ]);
+  const columns = distinctNames(['key', ...names.map(nameBesideKey)]);
   const types = [{ name: 'text' as const }, ...names.map((name) => ({ name: fields.get(name)! }))];
   const part: SqlValue[][] = [];
   let bytes = 0;

@@ -74,15 +74,28 @@ export function pageFiles({ name, pages, page }: InputVersion): readonly InputFi
 /**
  * The input of a query: one object per row, with `key` and the row's fields. A row that is not an object
  * goes into the field `value`. An empty table is a header row with the column `key`.
+ * @param onPage - Receives the stored lines of each page, in order.
  */
-export function rowsFile(version: InputVersion): InputFile {
+export function rowsFile(
+  version: InputVersion,
+  onPage?: (lines: readonly string[]) => void,
+): InputFile {
   const { name, pages } = version;
   if (hasNoRows(version)) return memoryFile(name, bytesOfLines(['key']));
   async function* open(): AsyncGenerator<Uint8Array> {
-    for await (const page of pagesOf(version))
-      if (page.length > 0) yield bytesOfLines(linesOfBytes(page).map(rowObject));
+    for await (const page of pagesOf(version)) {
+      if (page.length === 0) continue;
+      const lines = linesOfBytes(page);
+      onPage?.(lines);
+      yield bytesOfLines(lines.map(rowObject));
+    }
   }
   return { path: name, name, bytes: pages.reduce((sum, { bytes }) => sum + bytes, 0), open };
+}
+
+/** Renames a field that would shadow the key. SQL names are case-insensitive. */
+export function nameBesideKey(field: string): string {
+  return /^key$/i.test(field) ? `value_${field}` : field;
 }
 
 function rowObject(line: string): string {
@@ -92,10 +105,8 @@ function rowObject(line: string): string {
   if (value[0] !== '{') return `${front},"value":${value}}`;
   if (value === '{}') return `${front}}`;
   if (!/"key":/i.test(value)) return `${front},${value.slice(1)}`;
-  // Rename fields that would shadow the key. SQL names are case-insensitive.
   const fields = Object.entries(parseJsonText(value) as object).map(
-    ([field, part]) =>
-      `${JSON.stringify(/^key$/i.test(field) ? `value_${field}` : field)}:${valueText(part)}`,
+    ([field, part]) => `${JSON.stringify(nameBesideKey(field))}:${valueText(part)}`,
   );
   return `${front},${fields.join()}}`;
 }

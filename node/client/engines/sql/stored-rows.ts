@@ -5,38 +5,56 @@
  * a query that has reading options.
  */
 import { parseJson } from '../../../../protocol/json.ts';
-import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { shellWord } from '../../../base/text.ts';
+import { ColumnNames } from '../../../engines/reader/column-names.ts';
 import type { DecidedColumn } from '../../../engines/reader/column-type.ts';
 import type { FileWithWarnings } from '../../../engines/sql/table-reader.ts';
-import { type InputVersion, rowsFile } from '../../../verifier/tables/input.ts';
+import { type InputVersion, nameBesideKey, rowsFile } from '../../../verifier/tables/input.ts';
 
 export function storedRowsFile(version: InputVersion): FileWithWarnings {
-  const fields = new Set<string>();
-  const seenPages = new Set<number>();
-  let hasPlainValues = false;
-  const page: InputVersion['page'] = async (index) => {
-    const bytes = await version.page(index);
-    if (seenPages.has(index)) return bytes;
-    seenPages.add(index);
-    for (const [, value] of parseJson(`[${linesOfBytes(bytes).join()}]`) as [string, unknown][]) {
-      if (typeof value !== 'object' || Array.isArray(value)) hasPlainValues = true;
-      else for (const field in value) fields.add(field);
-    }
-    return bytes;
-  };
-  const renamedWarnings = ({ name }: DecidedColumn): string[] => {
-    const isWrapped = name === 'value' && hasPlainValues;
-    if (name === 'key' || seenPages.size === 0 || (fields.has(name) && !isWrapped)) return [];
-    const cause = isWrapped ? 'holds rows that are not objects' : 'has another name in the rows';
-    return [
-      `the column ${JSON.stringify(name)} of ${version.name} ${cause}; for rows that you will write back, use table export`,
-    ];
+  // Given the same rows in the same order, this assigns the same columns as the reader's instance.
+  const columns = new ColumnNames();
+  /** For each column that has something other than the field of its name, an example of that. */
+  const renamed = new Map<string, string>();
+  let lastShape = '';
+  const addRow = (value: unknown): void => {
+    const fields =
+      typeof value === 'object' && !Array.isArray(value) ? Object.keys(value ?? {}) : null;
+    const shape = JSON.stringify(fields);
+    if (shape === lastShape) return;
+    lastShape = shape;
+    for (const [field, column] of assignColumns(columns, fields ?? ['value']))
+      if (fields === null) renamed.set(column, 'rows that are not objects');
+      else if (column !== field)
+        renamed.set(column, `the field ${JSON.stringify(field.slice(0, 80))} under another name`);
   };
   return {
-    ...rowsFile({ ...version, page }),
-    warningsOf: (column) => [...retypedWarnings(column, version.name), ...renamedWarnings(column)],
+    ...rowsFile(version, (lines) => {
+      for (const [, value] of parseJson(`[${lines.join()}]`) as [string, unknown][]) addRow(value);
+    }),
+    warningsOf: (column) => {
+      const warnings = retypedWarnings(column, version.name);
+      if (renamed.has(column.name))
+        warnings.push(
+          `the column ${JSON.stringify(column.name)} of ${version.name} holds ${renamed.get(column.name)}; for rows that you will write back, use table export`,
+        );
+      return warnings;
+    },
   };
+}
+
+function assignColumns(
+  columns: ColumnNames,
+  fields: readonly string[],
+): (readonly [field: string, column: string])[] {
+  // Like the reader, an object drops repeated names and puts integers first.
+  const names = Object.keys(
+    Object.fromEntries(['key', ...fields.map(nameBesideKey)].map((name) => [name, null])),
+  );
+  const byName = new Map(
+    columns.indexesOf(names).map((index, at) => [names[at], columns.all[index]]),
+  );
+  return fields.map((field) => [field, byName.get(nameBesideKey(field))!]);
 }
 
 function retypedWarnings(

@@ -23,6 +23,7 @@ import { rowsFile, versionOfRows } from '../../../../node/verifier/tables/input.
 import { exportedRows } from '../../../../node/verifier/tables/json-file.ts';
 import { batchIn, rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
+import { valueText } from '../../../../protocol/table/row.ts';
 import { rounds } from '../../../support/effort.ts';
 import { all } from '../../../support/nodes/client-answers.ts';
 import { runItems } from '../../engines/sql/run-query.ts';
@@ -41,6 +42,27 @@ const strings = [
   ['42', '007', '1.50', '1e3', '-0', '+5'],
   ['yes', 'false', 'Y', 'N'],
   ['NULL', '\\N', 'NA', 'bob ', '=1+1', '#a', '[1]'],
+  [
+    'a\0b',
+    'a\rb',
+    'a\r\nb',
+    '\ufeffa',
+    'e\u0301',
+    '\u00a0a',
+    'a\\tb',
+    '😀',
+    '\u001b[0m',
+    'a\u001a',
+  ],
+  ['1,5', '1,000', '$5', '5%', '(5)', '9007199254740993', '0x10', 'NaN', '1 000', '5-'],
+  ['01/02/2024', '13.02.2024', '20240301', '2024-03', '0000-00-00', '1 Mar 2024', '24:00:00'],
+  [
+    '2024-03-01 09:00:00.123456789',
+    '2024-03-01 09:00:00.120',
+    '2024-03-01T09:00:00Z',
+    '2024-03-01 09:00',
+  ],
+  ['key', 'v', 'Total', '---', '(2 rows)', '"', "'a'", 'true', 'TRUE', '\\.', 'sep=;'],
 ];
 const others = [
   [''],
@@ -49,9 +71,21 @@ const others = [
   [0.1, 5, 1e-30],
   [true, false],
   [[], [1, 'a'], { a: {} }],
+  [0.1 + 0.2, 5e-324, 1e-7, -1.005, 123456789012345.6, 20240301],
+  [
+    ['2024-03-01T09:00:00Z'],
+    ['1010.10.01'],
+    ['yes'],
+    ['007'],
+    [''],
+    [null],
+    [true],
+    [0.1, 2 ** 53 - 1],
+  ],
+  [{ n: 1, N: 2 }, { n: null }, { n: '1010.10.01' }, {}, [{ n: 1 }], [[1], []]],
 ];
 /** Types are inferred for whole columns, so each column draws from few kinds of values. */
-const tables = fc
+const typedTables = fc
   .tuple(
     fc.oneof(fc.constant(words), fc.constantFrom(...strings)),
     fc.subarray<unknown[]>([...strings, ...others], { minLength: 1, maxLength: 2 }),
@@ -66,8 +100,27 @@ const tables = fc
     ),
   );
 
+const fieldNames = [
+  ['n', 'N', 'n ', 'n_3', 'n_4', '7'],
+  ['key', 'KEY', ' key', 'value_key', 'key_2', '\u212aey'],
+  ['', ' ', 'column2', 'column3', '0'],
+  ['é', 'e\u0301', 'É'],
+  ['value', 'Value', '__proto__', 'filename', 'rowid', 'a.b', 'a"b', 'a\nb', 'a;b', '#a'],
+];
+/** Rows with different fields. Each cell is a number that identifies its field. */
+const shapedTables = fc
+  .constantFrom(...fieldNames)
+  .chain((names) => {
+    const object = fc
+      .subarray(names, { maxLength: 3 })
+      .map((some) => Object.fromEntries(some.map((name) => [name, names.indexOf(name)])));
+    return fc.array(fc.oneof({ arbitrary: object, weight: 9 }, fc.constant(99)), { maxLength: 4 });
+  })
+  .map((values) => values.map((value, at) => ({ key: `k${at}`, value })));
+const tables = fc.oneof(typedTables, shapedTables);
+
 const byKey = (rows: readonly TableRow[]) =>
-  rows.map(({ key, value }) => JSON.stringify([key, value])).sort();
+  rows.map(({ key, value }) => valueText([key, value])).sort();
 
 async function exported(rows: readonly TableRow[], name: string, bom = false) {
   const warnings: string[] = [];
@@ -92,7 +145,7 @@ async function imported(file: InputFile, key?: string) {
 
 async function queried(
   rows: readonly TableRow[],
-  out: string,
+  out: string | undefined,
   options: QueryReading,
   fileOf = storedRowsFile,
 ) {
@@ -106,17 +159,17 @@ async function queried(
   );
   const warnings = [...notes];
   const shown = await presented(runItems(engine, parameters, items).rendered, { out }, warnings);
-  return { file: memoryFile(out, shown), warnings, job: [parameters, items] };
+  return { file: memoryFile(out ?? '', shown), warnings, job: [parameters, items] };
 }
 
 async function presented(
   result: Uint8Array,
-  values: { out: string; bom?: boolean; rawStrings?: boolean },
+  values: { out: string | undefined; bom?: boolean; rawStrings?: boolean },
   warnings: string[] = [],
 ) {
   const present = await presenter(
     { query: '', format: undefined, rawStrings: false, table: ['t'], ...values },
-    { isTerminal: false, output: { json: false, warn: (text) => void warnings.push(text) } },
+    { isTerminal: true, output: { json: false, warn: (text) => void warnings.push(text) } },
   );
   return (await present(result, null)).shown;
 }
@@ -207,14 +260,14 @@ test.each(['r.jsonl', 'r.csv', 'r.parquet'])(
         const { file, warnings } = await queried(rows, out, options);
         if (warnings.length > 0) return;
         const back = await imported(file, 'key').catch(
-          (error) => void expect(error.code).toBe('TABLE_FILE'),
+          (error) => void expect(error.code).toMatch(/^(TABLE_FILE|INPUT_NOT_TEXT)$/),
         );
         if (rows.length > 0 && back?.warnings.length !== 0) return;
         silentCount += rows.length;
         expect(back!.rows).toEqual(byKey(rows));
       },
     );
-    await fc.assert(law, { numRuns: rounds(3_000, 80), examples: [[[], {}]] });
+    await fc.assert(law, { numRuns: rounds(6_000, 120), examples: [[[], {}]] });
     expect(silentCount).toBeGreaterThan(0);
   },
 );
@@ -231,11 +284,13 @@ test.each([
   'a query over %j has %i warnings, which change no job and name a remedy',
   async (cells, count) => {
     const rows = cells.map((v, at) => ({ key: `k${at}`, value: { v } }));
-    const { warnings, job } = await queried(rows, 'r.jsonl', {});
+    // An aligned table is not written back, so its NULLs cause no warning.
+    const { warnings, job } = await queried(rows, undefined, {});
     expect(warnings).toEqual(Array(count).fill(expect.stringContaining('--type v=text')));
-    expect(await queried(rows, 'r.jsonl', {}, rowsFile)).toMatchObject({ warnings: [], job });
+    expect(await queried(rows, undefined, {}, rowsFile)).toMatchObject({ warnings: [], job });
     const kept = await queried(rows, 'r.jsonl', { types: { v: 'text' } });
-    expect([kept.warnings, (await imported(kept.file, 'key')).rows]).toEqual([[], byKey(rows)]);
+    expect(kept.warnings).toHaveLength(cells.includes(null) ? 1 : 0);
+    expect((await imported(kept.file, 'key')).rows).toEqual(byKey(rows));
   },
 );
 
@@ -243,6 +298,9 @@ test('a verifier recognizes results with a byte order mark', async () => {
   const result = utf8('{"columns":["a","b"],"rows":[\n["@ada",1]\n]}\n');
   const saved = savedResults('r', result, readSqlResult(result), {} as VerifyHost);
   const known = await Promise.all(saved.map(({ bytes }) => bytes()));
+  expect(saved[known.findIndex((bytes) => bytes[0] === 0xef)]!.label).toBe(
+    'r (CSV from the audit page)',
+  );
   for (const out of ['r.csv', 'r.tsv'])
     for (const rawStrings of [false, true]) {
       const shown = await presented(result, { out, rawStrings, bom: true });
@@ -262,10 +320,17 @@ test.each([
   await expect(versionOfRows(exportedRows(file, signal))).rejects.toThrow(reason);
 });
 
-test.each(['# May', '// May', '```json'])('JSON after %s is not read as CSV', async (comment) => {
-  const file = memoryFile('f', utf8(`\n${comment}\n{"key":"a","value":1}\n`));
-  await expect(imported(file)).rejects.toThrow('line 2 of f is a comment');
-});
+test.each(['# May', '// May', '```json', '#value,key', '# May\n'.repeat(999)])(
+  'JSON after comment %# is not read as CSV, under any name',
+  async (comment) => {
+    const row = { key: 'a', value: 'x'.repeat(5_000) };
+    for (const name of ['f', 'f.csv', 'f.csv.jsonl'])
+      for (const json of [JSON.stringify(row), JSON.stringify([row], null, 2), '[]']) {
+        const file = memoryFile(name, utf8(`\n${comment}\n${json}\n`));
+        await expect(imported(file)).rejects.toThrow(`line 2 of ${name} is a comment`);
+      }
+  },
+);
 
 test.each([
   ['ann ,bob', 'spaces are removed'],
@@ -279,16 +344,46 @@ test.each([
   [[{ N: 2, n: 3 }], 'another name'],
   [[{ key: 'z' }], 'another name'],
   [[{ 'x ': 1 }], 'another name'],
+  [[{ n: 1 }, { N: 2 }], '"N" under another name'],
+  [[{ x: 1 }, { 'x ': 2 }], '"x " under another name'],
+  [[{ key: 1 }, { value_key: 2 }], '"key" under another name'],
+  [[{ a: 1 }, {}], '"a" can stand for a missing field'],
   [[5, { value: 1 }], 'not objects'],
 ])('a query warns that it reshapes %j', async (values, warning) => {
   const rows = values.map((value, at) => ({ key: `k${at}`, value }));
   expect((await queried(rows, 'r.jsonl', {})).warnings.join()).toContain(warning);
 });
 
-test('a CSV file that resembles JSON after a comment is read', async () => {
-  const { rows } = await imported(memoryFile('f.csv', utf8('#tags,key\n[],a\n[1],b\n')), 'key');
-  expect(rows).toHaveLength(2);
+test('a query warns about exactly the columns that hold another field', async () => {
+  const law = fc.asyncProperty(shapedTables, async (rows) => {
+    const { file, warnings } = await queried(rows, 'r.jsonl', {});
+    // The reader has its own warning for a field that overwrites another.
+    fc.pre(!warnings.join().includes('repeats the key'));
+    const changed = new Set<string>();
+    for (const { key, value } of await all((await rowsIn(file, { key: 'key', note() {} }))()))
+      for (const [name, cell] of Object.entries(value as object))
+        if (cell !== null && Object(rows.find((row) => row.key === key)!.value)[name] !== cell)
+          changed.add(JSON.stringify(name));
+    const named = warnings.flatMap((text) => /the column (".*") of t holds/.exec(text)?.[1] ?? []);
+    expect(new Set(named)).toEqual(changed);
+  });
+  await fc.assert(law, { numRuns: rounds(3_000, 60) });
 });
+
+test.each(['[]', '{}', '[[1]]', '{"a":1}', `{"a":"${'x'.repeat(5_000)}"}`])(
+  'delimited text that resembles JSON after a comment is read (%#)',
+  async (cell) => {
+    for (const delimiter of ',;\t|') {
+      const text = `#tags,key\n${cell},a\n[1],b\n`.replaceAll(',', delimiter);
+      expect((await imported(memoryFile('f', utf8(text)), 'key')).rows).toEqual(
+        byKey([
+          { key: 'a', value: { '#tags': cell } },
+          { key: 'b', value: { '#tags': '[1]' } },
+        ]),
+      );
+    }
+  },
+);
 
 test('an import reports a null that makes no row, or becomes a string', async () => {
   const { warnings } = await imported(memoryFile('f', utf8('{"key":"a","value":null}')));
