@@ -15,6 +15,7 @@ class TemporaryError extends ProtocolError<{ readonly code: 'TEMPORARY_FOLDER' }
 }
 
 const folders = new Set<string>();
+const removals = new Set<Promise<void>>();
 let isWatched = false;
 
 /**
@@ -36,8 +37,15 @@ export function temporaryFolder(name: string): string {
 
 /** Removes a folder that is not needed any more. */
 export async function removeTemporaryFolder(folder: string): Promise<void> {
-  await rm(folder, { recursive: true, force: true, maxRetries: 3 });
+  const removal = rm(folder, { recursive: true, force: true, maxRetries: 3 });
+  removals.add(removal);
+  await removal.finally(() => removals.delete(removal));
   folders.delete(folder);
+}
+
+/** Waits for the removals that are running. Deleting gigabytes can exceed a caller's timeout. */
+export async function finishRemovals(): Promise<void> {
+  await Promise.allSettled(removals);
 }
 
 /** Removes all remaining folders; called last. */

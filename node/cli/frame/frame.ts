@@ -25,7 +25,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { poll, withTimeout } from '../../base/async.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { systemReason } from '../../base/system-error.ts';
-import { removeTemporaryFolders } from '../../base/temporary.ts';
+import { finishRemovals, removeTemporaryFolders } from '../../base/temporary.ts';
 import { nearestWord } from '../../base/text.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import type { Command, Context, FoundCommand } from './command.ts';
@@ -450,6 +450,7 @@ const lastReadsMs = 1_000;
 async function endProcess(exitCode: number): Promise<never> {
   // Remove these first. Otherwise a slow removal would look like a blocked read, and a successful
   // command would be killed by a signal.
+  await finishRemovals();
   removeTemporaryFolders();
   await poll(() => !isReading() || undefined, { intervalMs: 20, timeoutMs: lastReadsMs });
   return endNow(exitCode);
