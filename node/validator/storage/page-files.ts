@@ -17,7 +17,7 @@ const gapBytesMax = 4 * 1024;
  * The newest files are almost always in the system's cache, where a blocking read costs far less than
  * the thread pool. In case they are not, one call starts blocking reads only for this long.
  */
-const blocking = { fileCount: 4, ms: 8 };
+const blocking = { fileCount: 4, ms: 2 };
 
 export type PageExtent = { readonly file: number; readonly offset: number; readonly bytes: number };
 
