@@ -150,7 +150,9 @@ function findingLine({ check, lane = null, status, code, because }: ReportFindin
   return `${marks[status]}  ${name}: ${withoutVerdict(oneLine(because))}${code === null ? '' : ` (${code})`}`;
 }
 
-/** Hints for the cases in which adding an option lets the verifier reach a verdict. */
+const upgrade = 'Upgrade Anwansi, and verify the file again.';
+
+/** Hints for the findings that the reader can act on. `anwansi-verify` has no catalog of codes. */
 const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'To verify it, add --trust FILE, or --trust dev for a development network.',
   AUDIT_PROGRAM_NEEDED:
@@ -159,6 +161,14 @@ const remedies: Readonly<Record<string, string>> = {
     'If you agreed to the change, run `table audit` with --program for each allowed program.',
   AUDIT_INPUT_NEEDED: 'Give a file for every table of the query with --input.',
   AUDIT_OTHER_FILE: 'If the command was meant to have that file, give your copy of it with --file.',
+  ATTEST_VERSION: upgrade,
+  ATTEST_WRONG: 'Do not rely on this file. Attest the receipt again.',
+  RECEIPT_VERSION: upgrade,
+  STATEMENT_VERSION: upgrade,
+  TABLE_NOT_RUN:
+    'Give --api with a node that still has this version, and your copies with --input and --program.',
+  TABLE_PROOF_MALFORMED: 'Do not rely on this file. Ask for a new copy.',
+  TABLE_PROOF_VERSION: upgrade,
 };
 
 function remedyLines({ code }: VerifyReport): readonly string[] {
