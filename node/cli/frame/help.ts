@@ -14,11 +14,11 @@ const everydayCommands: Readonly<Record<string, readonly string[]>> = {
 /** With the five options that all commands share, the short help has at most 20. */
 const ownOptionCountMax = 15;
 const sharedOptions = ['json', 'quiet', 'verbose'];
-/** Left out of the short help of a command that has too many options. */
+/** Left out of the short help of a command that has too many options. A prefix names one command. */
 const advancedOptions = new Set(
   `abi adversary bom budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
-  fault faulty fee-max fuel fuel-combine fuel-fold fuel-render head header-line key key-file memory name nodes null ok-status quote
-  next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time token-file unchecked upload`.split(
+  fault faulty fee-max first-sent fuel fuel-combine fuel-fold fuel-render head header-line key-file memory name nodes null ok-status quote
+  next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time token-file unchecked upload verify:key`.split(
     /\s+/,
   ),
 );
@@ -41,7 +41,11 @@ export function configureHelp(program: CommanderCommand, showsAll: boolean): voi
       const own = command.options.filter(({ hidden }) => !hidden);
       return own.length <= ownOptionCountMax
         ? own
-        : own.filter((option) => !advancedOptions.has(option.name()));
+        : own.filter(
+            (option) =>
+              !advancedOptions.has(option.name()) &&
+              !advancedOptions.has(`${command.name()}:${option.name()}`),
+          );
     },
     visibleGlobalOptions: () => [
       ...program.options.filter((option) => sharedOptions.includes(option.name())),

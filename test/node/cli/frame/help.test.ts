@@ -19,6 +19,7 @@ test('--help lists at most 20 options, and --help-all lists every option', async
     const short = await flags('--help');
     expect(short.length, command.name).toBeLessThanOrEqual(20);
     expect(short).toContain('--help-all');
+    if (command.name === 'table create') expect(short).toContain('--key');
     for (const flag of await flags('--help-all'))
       listed.add(`flag anwansi ${command.name} ${flag}`);
   }
