@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
@@ -39,8 +40,23 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
   onTestFinished(() => void server.kill('SIGKILL'));
   const ended = once(server, 'exit');
   await Promise.race([once(server.stdout, 'data'), ended]);
-  expect(uses).toHaveLength(4);
+  expect(uses).toHaveLength(5);
   for (const block of uses) await paste(block, options);
+  const mirror = new DatabaseSync(path('ledger.db'));
+  const keysOf = (sql: string) =>
+    mirror
+      .prepare(sql)
+      .all()
+      .map(({ key }) => key);
+  const history = blocks('sql')[0]!;
+  expect(keysOf(history)).toEqual(['transfer/invoice-1', 'transfer/invoice-2']);
+  expect(keysOf(history.replace("'ama'", "'bob'"))).toEqual([]);
+  mirror.close();
+  for (const [name, status] of [
+    ['%61ma', 200],
+    ['%', 400],
+  ])
+    expect((await fetch(`http://127.0.0.1:${env.PORT}/account/${name}`)).status).toBe(status);
   server.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);
 });
