@@ -18,7 +18,7 @@ import {
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
 import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
-import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { InvalidRow, linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';
@@ -171,10 +171,26 @@ export async function openVersion(
   const page = async (index: number): Promise<Uint8Array> => {
     const { cid, rows } = pages[index]!;
     const bytes = rows === 0 ? new Uint8Array(0) : await ask.page(table, version, index);
-    if (sameBytes(blobCid(bytes), cid)) return bytes;
-    throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
+    if (!sameBytes(blobCid(bytes), cid))
+      throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
+    if (!hasLines(bytes, rows))
+      throw new TableError(
+        'TABLE_DAMAGED',
+        `page ${index} of version ${version} matches the table's root, but cannot be read`,
+      );
+    return bytes;
   };
   return { version, root: cidView(root), pages, find: pageFinder(pages), page };
+}
+
+/** False only for a page that colluding validators wrote. */
+function hasLines(page: Uint8Array, count: number): boolean {
+  try {
+    return linesOfBytes(page).length === count;
+  } catch (error) {
+    if (error instanceof InvalidRow) return false;
+    throw error;
+  }
 }
 
 /** Opens the latest version or an earlier one. An earlier root is proved by a transition from it. */
