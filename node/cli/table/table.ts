@@ -141,7 +141,7 @@ const create = defineCommand({
         }),
       };
       const rows = source && (await rowsIn(source.file, source.options));
-      const again = `anwansi table delete ${shellWord(name)}, and create it again`;
+      const again = `run \`anwansi table delete ${shellWord(name)}\`, and create it again`;
       let isLoading = false;
       context.onExit(() => {
         if (isLoading && context.signal.aborted) output.warn(`the table may lack rows: ${again}`);

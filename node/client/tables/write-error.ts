@@ -1,5 +1,6 @@
 /** Makes every error of a write say whether the write can still have been applied. */
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { TableError } from '../../verifier/tables/error.ts';
 
 /** What a write to a table rejects with. The reason of an abort lacks the field if it is not an object. */
 export type WriteError = Error & {
@@ -17,7 +18,12 @@ export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
   // The reason of an abort is shared by all the calls that it ends.
   if (Reflect.get(error, 'mayBeApplied') === true) return error;
   Reflect.set(error, 'mayBeApplied', mayBeApplied);
-  if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code))
-    error.message += '; there is no proof of the outcome, so the write may still have been applied';
+  if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code)) {
+    const doubt =
+      error instanceof TableError && error.detail.receipt
+        ? 'that is proved only for this attempt'
+        : 'there is no proof of the outcome';
+    error.message = `${error.message.replace(/\.$/, '')}; ${doubt}, so the write may still have been applied`;
+  }
   return error;
 }
