@@ -62,16 +62,20 @@ export function keyIn(file: InputFile, object: Fields, field: string, line: numb
   return refuse(file, line, 'has a key that is neither a string nor a whole number below 2^53');
 }
 
-/** Reads objects that have a `key` and either a `message` or, as in an export, a `value`. */
+/**
+ * Reads objects that have a `key` and either a `message` or, as in an export, a `value`.
+ * @param advice - Follows the error for an object of another form.
+ */
 export async function* messagesIn(
   file: InputFile,
   field: 'message' | 'value',
   options: ReadingOptions,
+  advice = '',
 ): AsyncGenerator<TableMessage & TableRow> {
   for await (const some of objectsOf(file, options))
     for (const [object, line] of some) {
       if (Object.keys(object).length !== 2 || !('key' in object && field in object))
-        refuse(file, line, `is not of the form {"key":…,"${field}":…}`);
+        refuse(file, line, `is not of the form {"key":…,"${field}":…}${advice}`);
       const value = object[field];
       yield { key: keyIn(file, object, 'key', line), message: value, value, line };
     }

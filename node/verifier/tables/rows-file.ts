@@ -73,7 +73,13 @@ function jsonEntries(
       null,
       'is JSON, whose values are stored as they are: remove --type, --date-format, --decimal and --null, or convert the file to CSV',
     );
-  return key === undefined ? messagesIn(file, field, options) : keyedObjects(file, key, options);
+  if (key !== undefined) return keyedObjects(file, key, options);
+  return messagesIn(
+    file,
+    field,
+    options,
+    `; if all fields except the key form the ${field}, add --key with the key's field`,
+  );
 }
 
 async function* keyedObjects(

@@ -105,10 +105,15 @@ function checkStrings(column: SourceColumn): void {
   const { obstacle, evidence } = column;
   const { text, number, fraction, formatted, booleanWord, localDate } = evidence.examples;
   if (obstacle) {
-    const { spelledText, declaredPoint } = evidence.examples;
+    const { spelledText, declaredPoint, huge } = evidence.examples;
     const isCode =
       obstacle.kind === 'code' && !(spelledText ? declaredPoint : fraction) && !formatted;
-    (isCode ? warnAbout : refuseAny)(column, obstacle.cell, obstacle.reason);
+    // The reader's advice for codes is about queries.
+    const reason =
+      obstacle.kind === 'code'
+        ? `which may be a code, so the column is text: for numbers, add ${typeOption(column, fraction || huge ? 'decimal' : 'integer')}; ${textAdvice(column)}`
+        : obstacle.reason;
+    (isCode ? warnAbout : refuseAny)(column, obstacle.cell, reason);
   } else if (text && resemblesDate(text.text))
     refuseAny(
       column,
