@@ -2,12 +2,12 @@
 import { basename } from 'node:path';
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { nameKey } from '../../engines/reader/column-names.ts';
 import { type FormatOptions, formatResult, type ResultFormat } from '../../engines/sql/format.ts';
 import { readSqlResult, type SqlResult } from '../../engines/sql/result.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import type { Present } from './print-run.ts';
+import { writeBackWarnings } from './write-back.ts';
 
 export const outputOptions = {
   format: {
@@ -87,8 +87,8 @@ export async function presenter(values: OutputValues, context: OutputContext): P
   return async (bytes) => {
     const result = readSqlResult(bytes);
     const encoded = encode(result, output.warn);
-    const warning = readsNetworkTable ? writeBackWarning(result, format) : undefined;
-    if (warning !== undefined) output.warn(warning);
+    if (readsNetworkTable)
+      for (const warning of writeBackWarnings(result, format, output.json)) output.warn(warning);
     const rows = output.json ? documentRows(result) : [];
     return {
       shown: compress?.(encoded) ?? encoded,
@@ -159,31 +159,6 @@ function textEncoder(format: ResultFormat, values: OutputValues, mark: string) {
     guard.report();
     return utf8(mark + text);
   };
-}
-
-/** Says how the saved result of a query over a network's table can differ from the table's rows. */
-function writeBackWarning(result: SqlResult, format: OutputFormat): string | undefined {
-  const { columns, rows } = result;
-  const listed = (names: readonly string[]): string =>
-    names.map((name) => JSON.stringify(name)).join(', ');
-  const untyped = isDelimited(format) ? untypedColumns(result) : [];
-  if (untyped.length > 0)
-    return `${format.toUpperCase()} does not keep the types or NULLs in ${listed(untyped)}; to write these rows to a table, save them as .jsonl`;
-  if (format === 'table' || !columns.map(nameKey).includes('key')) return undefined;
-  const nullable = columns.filter((_, at) => rows.some((row) => row[at] === null));
-  if (nullable.length === 0) return undefined;
-  return `a NULL in ${listed(nullable)} can stand for a missing field, which would be written back as null; to keep rows exactly, use table export`;
-}
-
-/** The columns that would return from CSV to a table with other values. Keys always stay strings. */
-function untypedColumns({ columns, types, rows }: SqlResult): readonly string[] {
-  return columns.filter((name, at) => {
-    if (name === 'key' || rows.length === 0) return false;
-    if (/boolean|json|nested|list/.test(types?.[at]?.name ?? '')) return true;
-    const cells = rows.map((row) => row[at]);
-    if (cells.some((cell) => typeof cell === 'bigint' || typeof cell === 'number')) return false;
-    return cells.some((cell) => cell === null || /^-?\d+(\.0)?$/.test(`${cell}`.trim()));
-  });
 }
 
 /** The rows for `--json`, where a number that a double cannot hold becomes a string. */

@@ -18,6 +18,7 @@ import { plannerFeatures, readerFeatures, type SqlVersions } from './features.ts
 import { fileName, joinBits, joinType, type SqlColumnUse } from './planner/names.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { findNode } from './planner/syntax.ts';
+import type { ResultTypeName } from './result-types.ts';
 import type { QuerySettings } from './settings.ts';
 import { type SqlTable, tableSheet } from './table.ts';
 
@@ -39,10 +40,14 @@ export type UsedColumn = {
   readonly use: SqlColumnUse;
   readonly demands: readonly ColumnDemand[];
   readonly literals: readonly string[];
+  /** The type of the result's column of the same name, if there is one. */
+  readonly outputType?: ResultTypeName | undefined;
 };
 
 /** A file whose source adds its own warnings about the columns that a query uses. */
-export type FileWithWarnings = InputFile & { warningsOf?(column: DecidedColumn): string[] };
+export type FileWithWarnings = InputFile & {
+  warningsOf?(column: DecidedColumn, outputType?: ResultTypeName): string[];
+};
 
 /** Receives an item, the names of the columns so far, and whether the file may still add to them. */
 export type KeepRows = (
@@ -150,10 +155,10 @@ export function tableReader(
     valueCount: (index) => (options.nulls ? undefined : valueCount(decided()[index]!)),
     check: (uses, rowCount) => {
       const columns = new Map(decided().map((column) => [column.name, column]));
-      return uses.flatMap(({ column, demands, literals }) => [
+      return uses.flatMap(({ column, demands, literals, outputType }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
         ...(changedValues && dialect !== 'sqlite' ? changedTypeWarnings(columns.get(column)!) : []),
-        ...(lastFile?.warningsOf?.(columns.get(column)!) ?? []),
+        ...(lastFile?.warningsOf?.(columns.get(column)!, outputType) ?? []),
         ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),
       ]);
     },

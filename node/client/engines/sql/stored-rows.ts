@@ -8,6 +8,8 @@ import { parseJson } from '../../../../protocol/json.ts';
 import { shellWord } from '../../../base/text.ts';
 import { ColumnNames } from '../../../engines/reader/column-names.ts';
 import type { DecidedColumn } from '../../../engines/reader/column-type.ts';
+import type { ExampleCell } from '../../../engines/reader/tally.ts';
+import type { ResultTypeName } from '../../../engines/sql/result-types.ts';
 import type { FileWithWarnings } from '../../../engines/sql/table-reader.ts';
 import { type InputVersion, nameBesideKey, rowsFile } from '../../../verifier/tables/input.ts';
 
@@ -32,8 +34,12 @@ export function storedRowsFile(version: InputVersion): FileWithWarnings {
     ...rowsFile(version, (lines) => {
       for (const [, value] of parseJson(`[${lines.join()}]`) as [string, unknown][]) addRow(value);
     }),
-    warningsOf: (column) => {
+    warningsOf: (column, outputType) => {
       const warnings = retypedWarnings(column, version.name);
+      if (warnings.length === 0 && outputType !== undefined && !keepsType(column, outputType))
+        warnings.push(
+          `the column ${JSON.stringify(column.name)} does not keep the type that it has in ${version.name}; check the result before you write it back`,
+        );
       if (renamed.has(column.name))
         warnings.push(
           `the column ${JSON.stringify(column.name)} of ${version.name} holds ${renamed.get(column.name)}; for rows that you will write back, use table export`,
@@ -57,6 +63,22 @@ function assignColumns(
   return fields.map((field) => [field, byName.get(nameBesideKey(field))!]);
 }
 
+/** SQLite has booleans as numbers, and lists as strings. Only the result's type restores them in JSON. */
+function keepsType(
+  { given, evidence: { examples } }: DecidedColumn,
+  outputType: ResultTypeName,
+): boolean {
+  const isOneOf = (...types: ResultTypeName[]): boolean => types.includes(outputType);
+  if (given.type !== undefined) return true;
+  if (examples.declaredBoolean) return isOneOf('boolean');
+  if (nestedExample(examples)) return isOneOf('json', 'nested', 'list');
+  if (examples.declaredString) return isOneOf('text', 'date', 'time', 'timestamp', 'unknown');
+  return !examples.number || isOneOf('integer', 'decimal', 'real', 'number', 'unknown');
+}
+
+const nestedExample = (examples: DecidedColumn['evidence']['examples']): ExampleCell | undefined =>
+  examples.nested ?? examples['nested[]'] ?? examples['null[]'];
+
 function retypedWarnings(
   { name, type, notation, given, evidence: { examples } }: DecidedColumn,
   table: string,
@@ -65,7 +87,7 @@ function retypedWarnings(
   const { declaredString, number, declaredBoolean, respelled, marker, infinite } = examples;
   const column = `the column ${JSON.stringify(name)} of ${table}`;
   const option = `--type ${shellWord(name)}`;
-  const nested = examples.nested ?? examples['nested[]'] ?? examples['null[]'];
+  const nested = nestedExample(examples);
   if ([declaredString, number, declaredBoolean, nested].filter(Boolean).length > 1)
     return [
       `${column} has values of several types, which are all read as ${type}; to accept that, add ${option}=${type}`,

@@ -74,6 +74,12 @@ export function lowerQuery(
   const select = text === statement.text ? statement.select : parseSelect(text);
   const names = text === statement.text ? written : resolveNames(text, select, tables);
   const read = tables.map(() => new Map<number, readonly string[]>());
+  const resultTypes = features.resultTypes
+    ? typed!.types.map((type) => resultType(type, rules.isStrict))
+    : undefined;
+  const outputTypes = new Map(
+    written.outputs.all.map(({ name }, at) => [nameKey(name), resultTypes?.[at]?.name]),
+  );
   const uses = [...written.uses]
     .sort(([a], [b]) => a.table - b.table || a.index - b.index)
     .map(([origin, use]): UsedColumn => {
@@ -85,6 +91,7 @@ export function lowerQuery(
         use,
         demands: [...demands],
         literals: [...literals],
+        outputType: outputTypes.get(nameKey(origin.name)),
       };
     });
   return {
@@ -99,9 +106,7 @@ export function lowerQuery(
     warnings: typed?.warnings ?? [],
     differences: typed?.differences ?? [],
     types: typed?.types ?? [],
-    resultTypes: features.resultTypes
-      ? typed!.types.map((type) => typeCode(resultType(type, rules.isStrict))).join('')
-      : undefined,
+    resultTypes: resultTypes?.map(typeCode).join(''),
     showsIso: dialect === 'duckdb' && !asWritten,
     versions,
   };

@@ -147,10 +147,10 @@ async function queried(
   rows: readonly TableRow[],
   out: string | undefined,
   options: QueryReading,
-  fileOf = storedRowsFile,
+  { fileOf = storedRowsFile, sql = 'select * from t', json = false } = {},
 ) {
   const file = fileOf({ name: 't', ...(await versionOfRows(rows)) });
-  const query = parseQuery('select * from t', { ...currentVersions, options });
+  const query = parseQuery(sql, { ...currentVersions, options });
   const { input } = await sqlJob(program, query, [{ name: 't', files: [file] }], options);
   const items: Uint8Array[] = [];
   const { parameters, notes } = await input.read(
@@ -158,7 +158,12 @@ async function queried(
     async ({ bytes }) => items.push(bytes),
   );
   const warnings = [...notes];
-  const shown = await presented(runItems(engine, parameters, items).rendered, { out }, warnings);
+  const shown = await presented(
+    runItems(engine, parameters, items).rendered,
+    { out },
+    warnings,
+    json,
+  );
   return { file: memoryFile(out ?? '', shown), warnings, job: [parameters, items] };
 }
 
@@ -166,10 +171,11 @@ async function presented(
   result: Uint8Array,
   values: { out: string | undefined; bom?: boolean; rawStrings?: boolean },
   warnings: string[] = [],
+  json = false,
 ) {
   const present = await presenter(
     { query: '', format: undefined, rawStrings: false, table: ['t'], ...values },
-    { isTerminal: true, output: { json: false, warn: (text) => void warnings.push(text) } },
+    { isTerminal: true, output: { json, warn: (text) => void warnings.push(text) } },
   );
   return (await present(result, null)).shown;
 }
@@ -256,10 +262,11 @@ test.each(['r.jsonl', 'r.csv', 'r.parquet'])(
     const law = fc.asyncProperty(
       tables,
       fc.constantFrom<QueryReading>({}, { dialect: 'duckdb' }, { dialect: 'sqlite' }),
-      async (rows, options) => {
+      fc.constantFrom('key', undefined),
+      async (rows, options, key) => {
         const { file, warnings } = await queried(rows, out, options);
         if (warnings.length > 0) return;
-        const back = await imported(file, 'key').catch(
+        const back = await imported(file, key).catch(
           (error) => void expect(error.code).toMatch(/^(TABLE_FILE|INPUT_NOT_TEXT)$/),
         );
         if (rows.length > 0 && back?.warnings.length !== 0) return;
@@ -267,7 +274,7 @@ test.each(['r.jsonl', 'r.csv', 'r.parquet'])(
         expect(back!.rows).toEqual(byKey(rows));
       },
     );
-    await fc.assert(law, { numRuns: rounds(6_000, 120), examples: [[[], {}]] });
+    await fc.assert(law, { numRuns: rounds(6_000, 120), examples: [[[], {}, 'key']] });
     expect(silentCount).toBeGreaterThan(0);
   },
 );
@@ -287,7 +294,10 @@ test.each([
     // An aligned table is not written back, so its NULLs cause no warning.
     const { warnings, job } = await queried(rows, undefined, {});
     expect(warnings).toEqual(Array(count).fill(expect.stringContaining('--type v=text')));
-    expect(await queried(rows, undefined, {}, rowsFile)).toMatchObject({ warnings: [], job });
+    expect(await queried(rows, undefined, {}, { fileOf: rowsFile })).toMatchObject({
+      warnings: [],
+      job,
+    });
     const kept = await queried(rows, 'r.jsonl', { types: { v: 'text' } });
     expect(kept.warnings).toHaveLength(cells.includes(null) ? 1 : 0);
     expect((await imported(kept.file, 'key')).rows).toEqual(byKey(rows));
@@ -348,10 +358,58 @@ test.each([
   [[{ x: 1 }, { 'x ': 2 }], '"x " under another name'],
   [[{ key: 1 }, { value_key: 2 }], '"key" under another name'],
   [[{ a: 1 }, {}], '"a" can stand for a missing field'],
+  [[{ value: 5 }], '--key key'],
   [[5, { value: 1 }], 'not objects'],
 ])('a query warns that it reshapes %j', async (values, warning) => {
   const rows = values.map((value, at) => ({ key: `k${at}`, value }));
   expect((await queried(rows, 'r.jsonl', {})).warnings.join()).toContain(warning);
+});
+
+test.each([
+  'select key, coalesce(v, null) as v from t',
+  "select key, coalesce(v, 'none') as v from t where v is not null",
+  "select key, case when key = '' then 7 else v end as v from t",
+  "select key, v from t union all select '', 7 where false",
+  "select key, v from t union all select '', true where false",
+  "select key, v from t union all select '', json_array() where false",
+  'select key, max(v) as v from t group by key',
+  'with recursive c as (select key, v from t union select key, v from c) select * from c',
+])('%s keeps the type of v, or warns', async (sql) => {
+  let resultCount = 0;
+  for (const v of [true, 1, 0.5, 'ann', '[1]', '1', 'Y', [], ['x'], [1], { a: 1 }])
+    for (const options of [{}, { dialect: 'sqlite' }, { dialect: 'duckdb' }] as const) {
+      const rows = ['ann', 'bob'].map((key) => ({ key, value: { v } }));
+      const result = await queried(rows, 'r.jsonl', options, { sql }).catch(
+        (error) => void expect(error.code).toMatch(/^SQL_/),
+      );
+      if (result === undefined || result.warnings.join().includes('not keep the type')) continue;
+      resultCount++;
+      expect
+        .soft((await imported(result.file, 'key')).rows, JSON.stringify(options))
+        .toEqual(byKey(rows));
+    }
+  expect(resultCount).toBeGreaterThan(0);
+});
+
+test('a plain query keeps all types without a warning, except in the rows of --json', async () => {
+  const rows = [
+    {
+      key: 'a',
+      value: { b: true, d: '2024-03-01', e: [], l: [1], n: 0.5, o: { a: 1 }, s: '1', y: 'Y' },
+    },
+  ];
+  const both = [...rows, { ...rows[0]!, key: 'b' }];
+  expect((await queried(both, 'r.jsonl', {})).warnings).toEqual([]);
+  expect((await queried(both, 'r.jsonl', {}, { json: true })).warnings).toEqual([
+    expect.stringContaining('"b", "e", "l", "o"'),
+  ]);
+});
+
+test('the advice of an import names options that it has', async () => {
+  await expect(imported(memoryFile('f', utf8('{"key":"a","n":1}')))).rejects.toThrow('add --key');
+  expect((await imported(memoryFile('f', utf8('key,n\na,007\n')))).warnings[0]).toContain(
+    '--text n',
+  );
 });
 
 test('a query warns about exactly the columns that hold another field', async () => {
