@@ -23,7 +23,7 @@ export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
       error instanceof TableError && error.detail.receipt
         ? 'that is proved only for this attempt'
         : 'there is no proof of the outcome';
-    error.message = `${error.message.replace(/\.$/, '')}; ${doubt}, so the write may still have been applied`;
+    error.message += `; ${doubt}, so the write may still have been applied`;
   }
   return error;
 }

@@ -8,6 +8,6 @@ test.each([
   [{}, 'failed; there is no proof'],
   [{ receipt: new Uint8Array(1) }, 'failed; that is proved only for this attempt'],
 ])('a failure with %j says: %s', (detail, text) => {
-  const error = asWriteError(new TableError('TABLE_JOB_FAILED', 'failed.', detail), true);
+  const error = asWriteError(new TableError('TABLE_JOB_FAILED', 'failed', detail), true);
   expect(error).toMatchObject({ mayBeApplied: true, message: expect.stringContaining(text) });
 });
