@@ -23,7 +23,7 @@ import { loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { messagesIn } from '../../verifier/tables/json-file.ts';
-import { batchIn, rowsIn } from '../../verifier/tables/rows-file.ts';
+import { batchIn } from '../../verifier/tables/rows-file.ts';
 import { accountKey, keyForms, parseTokens, priceLimit } from '../account/keys.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -32,6 +32,7 @@ import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { tableMirror, tableWatch } from './follow.ts';
+import { rowsIn } from './initial-rows.ts';
 import { inputFileOptions, openInputFile, openRowsFile, reportingRepeats } from './input-file.ts';
 import {
   changedRowLines,

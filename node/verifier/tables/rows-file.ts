@@ -1,4 +1,4 @@
-/** Reads the rows of a new table, or the messages of a batch, from a file in any table format. */
+/** Detects the format of a file, and reads the messages of a batch from it. */
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
@@ -33,7 +33,7 @@ async function isCommentedJson(lines: readonly string[]): Promise<boolean> {
 }
 
 /** What a file starts like. JSON bypasses the reader's rows, which would flatten its nested values. */
-async function startOf(
+export async function startOf(
   file: InputFile,
   { signal, delimiter }: RowFileOptions,
 ): Promise<'json' | 'parquet' | 'blank' | 'other'> {
@@ -61,7 +61,7 @@ async function startOf(
   }
 }
 
-function jsonEntries(
+export function jsonEntries(
   file: InputFile,
   field: 'message' | 'value',
   options: RowFileOptions,
@@ -92,30 +92,6 @@ async function* keyedObjects(
       const { [key]: _, ...value } = object;
       yield { key: keyIn(file, object, key, line), message: value, value, line };
     }
-}
-
-async function* reportingNull(
-  rows: AsyncIterable<TableRow>,
-  { note }: RowFileOptions,
-): AsyncGenerator<TableRow> {
-  let isReported = false;
-  for await (const row of rows) {
-    if (row.value === null && !isReported) {
-      isReported = true;
-      note(`line ${row.line} has the value null, so its key gets no row`);
-    }
-    yield row;
-  }
-}
-
-/** Reads a table once to infer its column types, and returns a function that reads its rows. */
-export async function rowsIn(
-  file: InputFile,
-  options: RowFileOptions,
-): Promise<() => AsyncIterable<TableRow>> {
-  const start = await startOf(file, options);
-  if (start === 'json') return () => reportingNull(jsonEntries(file, 'value', options), options);
-  return tabularRows(file, options, start === 'parquet');
 }
 
 /**

@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { presenter } from '../../../../node/cli/job/sql-output.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
+import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { storedRowsFile } from '../../../../node/client/engines/sql/stored-rows.ts';
 import { checkRows } from '../../../../node/client/tables/check-rows.ts';
 import { sqlEngine } from '../../../../node/engines/sql/engine.ts';
@@ -21,7 +22,7 @@ import { savedResults } from '../../../../node/verifier/saved-result.ts';
 import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
 import { rowsFile, versionOfRows } from '../../../../node/verifier/tables/input.ts';
 import { exportedRows } from '../../../../node/verifier/tables/json-file.ts';
-import { batchIn, rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
+import { batchIn } from '../../../../node/verifier/tables/rows-file.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { valueText } from '../../../../protocol/table/row.ts';
 import { rounds } from '../../../support/effort.ts';
@@ -303,6 +304,16 @@ test.each([
     expect((await imported(kept.file, 'key')).rows).toEqual(byKey(rows));
   },
 );
+
+test('a result of an SQL version without types has a warning', async () => {
+  const warnings: string[] = [];
+  await presented(
+    utf8('{"columns":["key","ok"],"rows":[\n["a",1]\n]}\n'),
+    { out: 'r.jsonl' },
+    warnings,
+  );
+  expect(warnings).toEqual([expect.stringContaining('--sql-version')]);
+});
 
 test('a verifier recognizes results with a byte order mark', async () => {
   const result = utf8('{"columns":["a","b"],"rows":[\n["@ada",1]\n]}\n');
