@@ -64,7 +64,7 @@ export function keyIn(file: InputFile, object: Fields, field: string, line: numb
 
 /**
  * Reads objects that have a `key` and either a `message` or, as in an export, a `value`.
- * @param advice - Follows the error for an object of another form.
+ * @param advice - Follows the error for an object of neither form.
  */
 export async function* messagesIn(
   file: InputFile,
@@ -74,8 +74,11 @@ export async function* messagesIn(
 ): AsyncGenerator<TableMessage & TableRow> {
   for await (const some of objectsOf(file, options))
     for (const [object, line] of some) {
-      if (Object.keys(object).length !== 2 || !('key' in object && field in object))
-        refuse(file, line, `is not of the form {"key":…,"${field}":…}${advice}`);
+      const isPair = Object.keys(object).length === 2 && 'key' in object;
+      if (!(isPair && field in object)) {
+        const isOtherForm = isPair && ('message' in object || 'value' in object);
+        refuse(file, line, `is not of the form {"key":…,"${field}":…}${isOtherForm ? '' : advice}`);
+      }
       const value = object[field];
       yield { key: keyIn(file, object, 'key', line), message: value, value, line };
     }

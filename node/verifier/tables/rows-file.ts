@@ -74,12 +74,8 @@ export function jsonEntries(
       'is JSON, whose values are stored as they are: remove --type, --date-format, --decimal and --null, or convert the file to CSV',
     );
   if (key !== undefined) return keyedObjects(file, key, options);
-  return messagesIn(
-    file,
-    field,
-    options,
-    `; if all fields except the key form the ${field}, add --key with the key's field`,
-  );
+  const advice = `; if all fields except the key form the ${field}, add --key with the key's field`;
+  return messagesIn(file, field, options, advice);
 }
 
 async function* keyedObjects(

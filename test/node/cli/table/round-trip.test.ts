@@ -418,6 +418,8 @@ test('a plain query keeps all types without a warning, except in the rows of --j
 
 test('the advice of an import names options that it has', async () => {
   await expect(imported(memoryFile('f', utf8('{"key":"a","n":1}')))).rejects.toThrow('add --key');
+  // With --key, an edit would replace rows with these messages.
+  await expect(imported(memoryFile('f', utf8('{"key":"a","message":1}')))).rejects.toThrow(/…\}$/);
   expect((await imported(memoryFile('f', utf8('key,n\na,007\n')))).warnings[0]).toContain(
     '--text n',
   );
