@@ -45,10 +45,9 @@ export async function startOf(
       decoded(chunks, () => {}),
       commentTestBytes,
     );
-    if (startsLikeJson(start)) return 'json';
-    const lines = decodeText(start.subarray(0, commentTestBytes))
-      .split('\n')
-      .map((line) => line.trim());
+    const text = decodeText(start.subarray(0, commentTestBytes));
+    if (startsLikeJson(utf8(text.trimStart()))) return 'json';
+    const lines = text.split('\n').map((line) => line.trim());
     const first = lines.findIndex((line) => line !== '');
     if (delimiter === undefined && (await isCommentedJson(lines)))
       refuse(file, first + 1, 'is a comment, which JSON does not allow: remove it');

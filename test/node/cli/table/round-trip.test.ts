@@ -425,6 +425,11 @@ test('the advice of an import names options that it has', async () => {
   );
 });
 
+test('JSON is recognized after many blank lines', async () => {
+  const file = memoryFile('f', utf8(`${'\n'.repeat(5_000)}{"key":"a","value":1}\n`));
+  expect((await imported(file)).rows).toEqual(['["a",1]']);
+});
+
 test('a query warns about exactly the columns that hold another field', async () => {
   const law = fc.asyncProperty(shapedTables, async (rows) => {
     const { file, warnings } = await queried(rows, 'r.jsonl', {});
