@@ -267,8 +267,10 @@ test.each(['r.jsonl', 'r.csv', 'r.parquet'])(
       async (rows, options, key) => {
         const { file, warnings } = await queried(rows, out, options);
         if (warnings.length > 0) return;
+        const mayLookBinary = out === 'r.csv' && /\\u00[01]/.test(JSON.stringify(rows));
+        const codes = mayLookBinary ? ['TABLE_FILE', 'INPUT_NOT_TEXT'] : ['TABLE_FILE'];
         const back = await imported(file, key).catch(
-          (error) => void expect(error.code).toMatch(/^(TABLE_FILE|INPUT_NOT_TEXT)$/),
+          (error) => void expect(codes).toContain(error.code),
         );
         if (rows.length > 0 && back?.warnings.length !== 0) return;
         silentCount += rows.length;
@@ -423,6 +425,15 @@ test('the advice of an import names options that it has', async () => {
   expect((await imported(memoryFile('f', utf8('key,n\na,007\n')))).warnings[0]).toContain(
     '--text n',
   );
+});
+
+test.each([
+  ['7', 'integer'],
+  [7, 'text'],
+])('a query warns when it casts %j to %s', async (v, type) => {
+  const sql = `select key, cast(v as ${type}) as v from t`;
+  const { warnings } = await queried([{ key: 'a', value: { v } }], 'r.jsonl', {}, { sql });
+  expect(warnings.join()).toContain('not keep the type');
 });
 
 test('JSON is recognized after many blank lines', async () => {
