@@ -38,7 +38,7 @@ export function storedRowsFile(version: InputVersion): FileWithWarnings {
       const warnings = retypedWarnings(column, version.name);
       if (warnings.length === 0 && outputType !== undefined && !keepsType(column, outputType))
         warnings.push(
-          `the column ${JSON.stringify(column.name)} does not keep the type that it has in ${version.name}; check the result before you write it back`,
+          `the column ${JSON.stringify(column.name)} may not keep the type that it has in ${version.name}; check the result before you write it back`,
         );
       if (renamed.has(column.name))
         warnings.push(
@@ -72,8 +72,8 @@ function keepsType(
   if (given.type !== undefined) return true;
   if (examples.declaredBoolean) return isOneOf('boolean');
   if (nestedExample(examples)) return isOneOf('json', 'nested', 'list');
-  if (examples.declaredString) return isOneOf('text', 'date', 'time', 'timestamp', 'unknown');
-  return !examples.number || isOneOf('integer', 'decimal', 'real', 'number', 'unknown');
+  if (examples.declaredString) return isOneOf('text', 'date', 'time', 'timestamp');
+  return !examples.number || isOneOf('integer', 'decimal', 'real', 'number');
 }
 
 const nestedExample = (examples: DecidedColumn['evidence']['examples']): ExampleCell | undefined =>

@@ -384,7 +384,6 @@ test.each([
   "select key, case when key = '' then 7 else v end as v from t",
   "select key, v from t union all select '', 7 where false",
   "select key, v from t union all select '', true where false",
-  "select key, v from t union all select '', json_array() where false",
   'select key, max(v) as v from t group by key',
   'with recursive c as (select key, v from t union select key, v from c) select * from c',
 ])('%s keeps the type of v, or warns', async (sql) => {
@@ -428,12 +427,27 @@ test('the advice of an import names options that it has', async () => {
 });
 
 test.each([
-  ['7', 'integer'],
-  [7, 'text'],
-])('a query warns when it casts %j to %s', async (v, type) => {
-  const sql = `select key, cast(v as ${type}) as v from t`;
+  ['7', 'select key, cast(v as integer) as v from t'],
+  [7, 'select key, cast(v as text) as v from t'],
+  ...[true, 1, '[1]', ['x'], { a: 1 }].map((v): [unknown, string] => [
+    v,
+    "select key, v from t union all select '', json_array() where false",
+  ]),
+])('the type of %j causes a warning in %s', async (v, sql) => {
   const { warnings } = await queried([{ key: 'a', value: { v } }], 'r.jsonl', {}, { sql });
   expect(warnings.join()).toContain('not keep the type');
+});
+
+test.each([
+  [7, 'v + 1'],
+  [7, 'sum(v)'],
+  [0.5, 'round(v * 2, 1)'],
+  ['ann', 'upper(v)'],
+  ['ann', "v || '!'"],
+])('a query over %j does not warn about the type of %s', async (v, expression) => {
+  const sql = `select ${expression} as v from t`;
+  const { warnings } = await queried([{ key: 'a', value: { v } }], 'r.jsonl', {}, { sql });
+  expect(warnings).toEqual([]);
 });
 
 test('JSON is recognized after many blank lines', async () => {
