@@ -9,6 +9,7 @@ import { commandsFor } from '../node/cli/commands.ts';
 import { childFolders } from '../node/sandbox/executor/sandbox.ts';
 import { type Boundary, boundaries, contentsOf, violations } from './support/boundaries.ts';
 import { packageRoot } from './support/cli/anwansi-process.ts';
+import { codeLineCount } from './support/code-lines.ts';
 
 test.each(Object.entries<Boundary>(boundaries))(
   'the boundary of the %s holds',
@@ -29,6 +30,17 @@ test.each(Object.entries<Boundary>(boundaries))(
     ]);
   },
 );
+
+test.each([
+  ['comments and blank lines', '/**\n * One.\n */\n\n// Two.\ntype A = 1; // Three.\n', 1],
+  ['code around a comment', 'const a = /* One.\n Two.\n */ 1;', 2],
+  ['a comment mark in a string', "const a = '→→→→→→→→/*';\nconst b = 1;\nconst c = '*/';", 3],
+  ['a comment mark in a template', 'const a = `\n// One.\n/* Two. */\n`;', 4],
+  ['a comment mark in a pattern', 'const a = /[/*]/;\nconst b = 1;\n/* One. */', 2],
+  ['a quote in a pattern', "const a = /'/;\n// It's one.", 1],
+])('the size counts only lines with code: %s', (_, source, count) => {
+  expect(codeLineCount(source)).toBe(count);
+});
 
 test('an indirect import is found, even if it is dynamic or unused', async () => {
   const planted = "import '../../client/base64.ts';\nexport const later = () => import('fzstd');\n";

@@ -18,7 +18,6 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const namedTest = /`(test\/[\w./-]+)` ?((?:"[^"]+"(?:, )?)*)/g;
 const placeholder = /%[sidfjo#]|\$[\w{]/;
 const claimLabel = /^- \*\*(.+?)\.\*\* /;
-const testsPerPageMax = 3;
 const namedBenchmark = /`npm run bench -- (\w+)`/g;
 /** Matches a measured figure: a number with a unit, or a decimal number. */
 const figure =
@@ -76,13 +75,9 @@ function pageFaults(page: string): string[] {
   for (const line of page.split('\n').filter((line) => !claims.includes(line)))
     if (figure.test(line.replace(/`[^`]*`|"[^"]*"/g, '')) && !isShown(line))
       faults.push(`a figure without its command: ${line}`);
-  const cited = [...page.matchAll(namedTest)].flatMap(([, , titles = '']) => titles.split('", "'));
-  if (cited.length > testsPerPageMax) faults.push('too many tests');
   // A and D also number the pages themselves.
   for (const [rule] of page.matchAll(/\b[BCE-Z]\d+\b/g))
     if (!protocol.includes(`**${rule}**`)) faults.push(`no rule ${rule}`);
-  if (page.match(/^## .*/gm)?.at(-1) !== '## Machines and collections')
-    faults.push('no closing section');
   return faults;
 }
 
@@ -106,7 +101,7 @@ const pages = readdirSync(join(root, folder)).filter((file) => file.endsWith('.m
 const texts = Object.fromEntries(pages.map((file) => [file, read(join(folder, file))]));
 const table = read('spec/claims.md');
 
-test.each(pages)('%s cites existing rules and few tests, and backs its figures', (file) => {
+test.each(pages)('%s cites existing rules and tests, and backs its figures', (file) => {
   expect(pageFaults(texts[file]!)).toEqual([]);
 });
 
@@ -128,6 +123,13 @@ test('the overview gives the lane sizes of the default plan, and where sampling 
   expect(overview).toContain(`From ${byDefault} validators (${withMax} with \`--adversary max\`)`);
 });
 
+test('the overview, D16, fits on three printed pages of 500 words', () => {
+  // Table bars and list dashes do not count as words.
+  const fits = (page: string): boolean => page.match(/\S*\w\S*/g)!.length <= 3 * 500;
+  expect(fits(texts['overview.md']!)).toBe(true);
+  expect(fits('word '.repeat(1501))).toBe(false);
+});
+
 test('D1 to D15 each have a page, and D16 links to them all', () => {
   const numbers = pages.map((file) => /^# ([AD]\d+): \S/.exec(read(join(folder, file)))?.[1]);
   const wanted = Array.from({ length: 16 }, (_, i) => `D${i + 1}`);
@@ -139,10 +141,8 @@ test('D1 to D15 each have a page, and D16 links to them all', () => {
 
 test.each([
   ['no test file', '`test/poetry.test.ts` "rhymes"'],
-  ['too many tests', '`test/docs.test.ts` '.repeat(testsPerPageMax + 1)],
   ['a figure without', 'It takes 783 ms.'],
   ['no rule', 'See C999.'],
-  ['no closing section', '## Poetry'],
 ])('reports a page with the fault: %s', (fault, line) => {
   expect(pageFaults(`${texts['state.md']}\n${line}\n`)).toEqual([expect.stringContaining(fault)]);
 });

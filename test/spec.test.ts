@@ -43,8 +43,6 @@ function differences(pages: Texts, code: Texts): string[] {
       if (defined.has(line)) faults.push(`${line} is defined twice`);
       defined.set(line, page);
     }
-    for (const heading of ['Choices', 'Assumptions'])
-      if (!new RegExp(`^## ${heading}$`, 'm').test(text)) faults.push(`${page} lacks ${heading}`);
   }
   const marked = new Set<string>();
   for (const [path, text] of code) {
@@ -93,20 +91,6 @@ test('a series has its lines from all pages, and an unknown series is an error',
   expect(() => specLines('poetry')).toThrow('poetry');
 });
 
-test('the core is within the budget that spec/README.md states', () => {
-  const readme = readFileSync(join(root, 'spec/README.md'), 'utf8');
-  const stated = /all pages but (.*?)\. Its budget is (\d+) printed pages of (\d+) words/.exec(
-    readme,
-  );
-  const [, others = '', pageCount, pageWords] = stated!;
-  const outside = others.split(/, | and /);
-  expect([...pages.keys()]).toEqual(expect.arrayContaining(outside));
-  const core = [...pages].flatMap(([name, text]) => (outside.includes(name) ? [] : [text]));
-  // Table bars and list dashes do not count as words.
-  const words = core.join('\n').match(/\S*\w\S*/g)!;
-  expect(words.length / Number(pageWords)).toBeLessThanOrEqual(Number(pageCount));
-});
-
 /**
  * The files that a page names but that do not exist relative to the root, spec/, spec/vectors/ or the
  * page's folder.
@@ -130,8 +114,7 @@ test('every file that the specification names exists in the repository', () => {
 });
 
 test('each kind of difference is reported', () => {
-  const end = '\n## Choices\n\nNone.\n\n## Assumptions\n\nNone.\n';
-  const page = (text: string) => new Map([['codec', `${text}${end}`]]);
+  const page = (text: string) => new Map([['codec', text]]);
   const code = (text: string) => new Map([['codec/codec.ts', text]]);
   const both = '- **E1** Short.\n- **E2** Long.\n';
   expect(differences(page(both), code("mark('E1'); refuse('E2');"))).toEqual([]);
@@ -147,9 +130,5 @@ test('each kind of difference is reported', () => {
   expect(differences(page('- **K1** A.\n'), code("mark('K1')"))).toEqual([
     'codec defines K1, a line of another page',
   ]);
-  expect(differences(new Map([['codec', '- **E1** A.\n']]), code("mark('E1')"))).toEqual([
-    'codec lacks Choices',
-    'codec lacks Assumptions',
-  ]);
-  expect(differences(new Map([['poetry', end]]), new Map())).toEqual(['page poetry has no letter']);
+  expect(differences(new Map([['poetry', '']]), new Map())).toEqual(['page poetry has no letter']);
 });

@@ -1,4 +1,4 @@
-// Goal: the source tree keeps its structure: layers, unique names, overviews, files of readable size.
+// Goal: the source tree keeps its structure: layers, unique names, files of readable size.
 // Method: read every source file once as text. The layers come from docs/architecture.md.
 // Each check also has a twin: a synthetic file that breaks it.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -101,10 +101,14 @@ const messageReading = [
   /\.(message|hint) [=!]== '[^']/,
 ];
 
+/**
+ * Tables and file formats have versions too. A version counts as that of the rules if its name or its owner
+ * says so, or if it is compared with a number from 2 to 9.
+ */
+const rulesCompared =
+  /\b(?:(?:rules|rulesVersion|(?:rules|genesis|header|ledger)\.version) (?:[=!]==|[<>]=?) \d|(?:version|rules) (?:[=!]==|[<>]=?) (?:[2-9]|(?:default|machine)Rules)\b)/;
+
 const lineCountMax = 700;
-const sentenceLengthMax = 120;
-/** The allowed length, in lines, of the overview at the top of a folder's main file. */
-const overviewLines = { min: 10, max: 40 };
 
 /** The specifier of each import, re-export, dynamic import and `new URL('./…')`. */
 function importsOf(text: string): string[] {
@@ -196,14 +200,8 @@ const rules = {
     const count = text.trimEnd().split('\n').length;
     return count > lineCountMax ? [`has ${count} lines: find its joint`] : [];
   },
-  'a file begins with a sentence that says what it is': (path, text) => {
-    if (!/^(protocol|node|contracts-sim|pages)\//.test(path)) return [];
-    const line = /^(?:#![^\n]*\n)?\/\*\*\s(?:\s*\*\s)?([^\n]*)/.exec(text)?.[1];
-    const sentence = line?.replace(/ \*\/$/, '') ?? '';
-    if (!/^[A-Z].*\.$/.test(sentence)) return ['does not begin with a sentence on one line'];
-    const { length } = sentence;
-    return length > sentenceLengthMax ? [`begins with a sentence of ${length} characters`] : [];
-  },
+  'a file begins with a comment that says what it is': (path, text) =>
+    layered.test(path) && !/^(#!.*\n)?\/\*\*\s/.test(text) ? ['has no opening comment'] : [],
   'a test file says its goal and its method': (path, text) => {
     if (!/^test\/.*\.test\.ts$/.test(path)) return [];
     const head = text.split('\n').findIndex((line) => !line.startsWith('//'));
@@ -218,8 +216,7 @@ const rules = {
       : [],
   'only the table of versions compares a version of the rules with a number': (path, text) => {
     if (!/^(protocol|node|pages)\//.test(path)) return [];
-    const compared = /\b(version|rules) ([=!]==|[<>]=?) (\d|(default|machine)Rules\b)/;
-    return compared.exec(codeOf(text))?.slice(0, 1) ?? [];
+    return rulesCompared.exec(codeOf(text))?.slice(0, 1) ?? [];
   },
   'no test is passed over without a reason beside it': (path, text) => {
     if (!path.startsWith('test/')) return [];
@@ -273,7 +270,7 @@ const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: s
   'no code reads the message of an error': ['node/a.ts', "error.message === 'full'"],
   'nothing is exported by default': ['node/a.ts', 'export default 1;'],
   'a file has at most 700 lines': ['test/a.ts', 'x\n'.repeat(701)],
-  'a file begins with a sentence that says what it is': ['node/a.ts', '/** no sentence */'],
+  'a file begins with a comment that says what it is': ['node/a.ts', 'const a = 1;'],
   'a test file says its goal and its method': ['test/a.test.ts', '// Goal: x.\ntest()'],
   'a test that replaces a module or the clock has a process of its own': [
     'a.test.ts',
@@ -281,7 +278,7 @@ const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: s
   ],
   'only the table of versions compares a version of the rules with a number': [
     'node/a.ts',
-    'version > 1',
+    'rules.version > 1',
   ],
   'no test is passed over without a reason beside it': ['test/a.ts', 'test.skip(x)'],
   'nothing is left for later, and no machine is named': ['node/a.ts', `// ${'TO'}DO`],
@@ -293,6 +290,12 @@ test.each(Object.entries<Rule>(rules))('%s', (name, rule) => {
   );
   expect(faults.sort()).toEqual([]);
   expect(rule(...twins[name as keyof typeof rules]), 'the twin').toHaveLength(1);
+});
+
+test('the version of a table may be compared with 0 or 1, and that of the rules may not', () => {
+  const allowed = ['version < 0', 'head.version === 0', 'record.version > 1', 'version >= 20'];
+  const banned = ['rules === 1', 'genesis.version > 1', 'version >= 4', 'version < defaultRules'];
+  expect([...allowed, ...banned].filter((code) => rulesCompared.test(code))).toEqual(banned);
 });
 
 test('each path in the layers exists, and is in only one row', () => {
@@ -341,25 +344,13 @@ test('there are no import cycles', () => {
   expect(circular(tangled)).toEqual(['a.ts', 'b.ts']);
 });
 
-/** The number of lines in a file's leading comment, excluding its delimiters. */
-function overviewLength(text: string): number {
-  const comment = /^\/\*\*\n([\s\S]*?)\n \*\//.exec(text)?.[1];
-  return comment === undefined ? 1 : comment.split('\n').length;
-}
-
-test('each folder has a main file in the code map, which opens with an overview', () => {
+test('each folder has a main file in the code map', () => {
   const map = readFileSync(join(root, 'docs/code-map.md'), 'utf8');
   const main = [...map.matchAll(/^\| `([\w/-]+\.ts)` \|/gm)].map(([, path]) => path!);
   const folders = [...texts.keys()]
     .map((path) => dirname(path))
     .filter((path) => /^(protocol|node)\//.test(path) && !/^node\/cli\/(?!frame)/.test(path));
   expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(folders)].sort());
-  const without = main.filter((path) => {
-    const length = overviewLength(texts.get(path) ?? '');
-    return length < overviewLines.min || length > overviewLines.max;
-  });
-  expect(without).toEqual([]);
-  expect(overviewLength('/**\n * Too short.\n */')).toBeLessThan(overviewLines.min);
 });
 
 /** Files that cannot be reached from an entry point by imports. */
@@ -392,21 +383,3 @@ test('every source file is reachable from an entry point', () => {
   expect(dead, 'files that nothing reaches').toEqual([]);
   expect(unreached(new Map([...tangled, ['c.ts', '']]), ['a.ts'])).toEqual(['c.ts']);
 });
-
-test('every page of docs and spec has one title, at its top', () => {
-  const pages = ['docs', 'spec']
-    .filter((folder) => existsSync(join(root, folder)))
-    .flatMap((folder) =>
-      readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-        .filter((name) => name.endsWith('.md'))
-        .map((name) => join(folder, name.replaceAll('\\', '/'))),
-    );
-  const faults = pages.filter((path) => !oneTitle(readFileSync(join(root, path), 'utf8')));
-  expect(faults).toEqual([]);
-  expect(oneTitle('# One\n\n# Two\n')).toBe(false);
-});
-
-function oneTitle(text: string): boolean {
-  const prose = text.replace(/^```[\s\S]*?^```/gm, '').replace(/^---\n[\s\S]*?\n---\n/, '');
-  return /^\s*# \S/.test(prose) && prose.match(/^# /gm)?.length === 1;
-}

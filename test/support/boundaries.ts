@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { bundleOptions } from '../../packaging/bundle-options.ts';
+import { codeLineCount } from './code-lines.ts';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -14,7 +15,7 @@ export type Boundary = {
   readonly except: readonly string[];
   /** Every package in a bundle. For a process that is not bundled, those that it imports itself. */
   readonly packages: readonly string[];
-  /** The lines of this project's files, with comments and blank lines. */
+  /** The lines of this project's files, without comments and blank lines. Set it 5% above the count. */
   readonly linesMax: number;
 };
 
@@ -61,7 +62,7 @@ export const boundaries = {
     allowed: protocol,
     except: [...notForVerifying, 'protocol/attest/'],
     packages: protocolPackages,
-    linesMax: 20_000,
+    linesMax: 15_500,
   },
   verifier: {
     builds: [bundleOptions.verifier, bundleOptions.worker],
@@ -77,7 +78,7 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 70_000,
+    linesMax: 58_500,
   },
   'audit page': {
     builds: [bundleOptions.page('audit'), bundleOptions.worker],
@@ -89,14 +90,14 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 68_000,
+    linesMax: 57_600,
   },
   sandbox: {
     builds: [nodeProcess('node/sandbox/executor/child.ts')],
     allowed: [...protocol, 'node/sandbox/executor/', 'node/base/cache/'],
     except: [...notForVerifying, ...within('protocol/', 'attest consensus ledger receipt')],
     packages: ['@noble/hashes', 'cborg'],
-    linesMax: 8_500,
+    linesMax: 6_800,
   },
   validator: {
     builds: [
@@ -137,7 +138,7 @@ export const boundaries = {
       // Bundles the sandbox, in a clone.
       'esbuild',
     ],
-    linesMax: 84_000,
+    linesMax: 69_900,
   },
   'attestation process': {
     builds: [nodeProcess('node/validator/attest/check-child.ts')],
@@ -148,7 +149,7 @@ export const boundaries = {
       ...readerPackages,
       ...['merkletreejs', 'buffer-reverse', 'crypto-js', 'treeify'],
     ],
-    linesMax: 68_000,
+    linesMax: 57_300,
   },
 } satisfies Record<string, Boundary>;
 
@@ -160,6 +161,9 @@ export type Contents = {
 };
 
 const packageOf = (specifier: string): string => /^(@[^/]+\/)?[^/]+/.exec(specifier)![0];
+
+/** A cache, because the boundaries share most of their files. */
+const lineCounts = new Map<string, number>();
 
 /** Everything that the bundler reaches, including dynamic imports and code that it would drop. */
 export async function contentsOf(builds: readonly BuildOptions[]): Promise<Contents> {
@@ -190,7 +194,8 @@ export async function contentsOf(builds: readonly BuildOptions[]): Promise<Conte
   let lines = 0;
   for (const path of [...files.keys()].filter((name) => name.endsWith('.ts'))) {
     const text = readFileSync(join(root, path), 'utf8');
-    lines += text.split('\n').length - 1;
+    if (!lineCounts.has(path)) lineCounts.set(path, codeLineCount(text));
+    lines += lineCounts.get(path)!;
     // The bundler does not follow these.
     for (const [, name] of text.matchAll(/createRequire\([^)]*\)\('([^']+)'\)/g))
       packages.add(packageOf(name!));

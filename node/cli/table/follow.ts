@@ -69,7 +69,7 @@ export const tableWatch = defineCommand({
 });
 
 function progressText({ version, latest, timeMs }: MirrorProgress): string {
-  if (Math.sign(version) === -1) return 'copying the rows';
+  if (version < 0) return 'copying the rows';
   const lag =
     timeMs === null ? '' : `, complete up to ${spanText(Math.max(0, Date.now() - timeMs))} ago`;
   return `version ${version} of ${latest}${lag}`;

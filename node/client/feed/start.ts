@@ -22,7 +22,7 @@ const versionAfter = ({ version, outcome }: TransitionRecord): number =>
 
 /** Searches the receipts, because a node's journal goes further back than its list of transitions. */
 export async function positionAt(source: FeedSource, version: number): Promise<ProvedPosition> {
-  if (!Number.isSafeInteger(version) || Math.sign(version) === -1)
+  if (!Number.isSafeInteger(version) || version < 0)
     throw new TableError('TABLE_MALFORMED', 'the version must be a whole number');
   const latest = await source.head();
   const { head } = latest;
