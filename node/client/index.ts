@@ -9,7 +9,7 @@
  * - `feed/` follows a table, and verifies each version by running it again.
  * - `machines/` creates machines and sends them messages.
  * - `accounts/` signs and follows transactions.
- * - `verify/` verifies any receipt or proof, without a network.
+ * - `verify.ts` verifies any receipt or proof, without a network.
  *
  * The command line and the web pages use the same code, and only add their input and output.
  */
