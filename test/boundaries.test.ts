@@ -10,10 +10,12 @@ import { childFolders } from '../node/sandbox/executor/sandbox.ts';
 import { type Boundary, boundaries, contentsOf, violations } from './support/boundaries.ts';
 import { packageRoot } from './support/cli/anwansi-process.ts';
 import { codeLineCount } from './support/code-lines.ts';
+import { requirePaths } from './support/project-files.ts';
 
 test.each(Object.entries<Boundary>(boundaries))(
   'the boundary of the %s holds',
   async (_, boundary) => {
+    requirePaths([...boundary.allowed, ...boundary.except]);
     const contents = await contentsOf(boundary.builds);
     expect(violations(boundary, contents)).toEqual([]);
 

@@ -2,14 +2,15 @@
 // is backed by something that can be run.
 // Method: match the claims of spec/desiderata/ with the rows of spec/claims.md, and look up each test,
 // benchmark and rule that they name. A page or table with one planted fault must be reported.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { defaultLossExponent } from '../node/base/defaults.ts';
 import { spec } from '../node/cli/help/spec.ts';
 import { defaultAdversary, drawPlan } from '../protocol/sampling/plan.ts';
 import { runWords } from './support/cli/command-line.ts';
+import { projectFiles } from './support/project-files.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = 'spec/desiderata';
@@ -26,9 +27,7 @@ const benchmarks = [...read('bench/main.ts').matchAll(/^ {2}(\w+): async \(\) =>
   ([, name]) => name!,
 );
 
-const protocol = readdirSync(join(root, 'spec/protocol'))
-  .map((file) => read(`spec/protocol/${file}`))
-  .join('\n');
+const protocol = projectFiles('spec/protocol/*.md').map(read).join('\n');
 
 /** Whether `cited` is a title or a case's `name` in `source`, or part of a parameterized title. */
 function hasTitle(source: string, cited: string): boolean {
@@ -97,7 +96,7 @@ function tableFaults(table: string, texts: Readonly<Record<string, string>>): st
   return [...faults, ...unmatched.map((claim) => `a claim without a row: ${claim}`)];
 }
 
-const pages = readdirSync(join(root, folder)).filter((file) => file.endsWith('.md'));
+const pages = projectFiles(`${folder}/*.md`).map((path) => basename(path));
 const texts = Object.fromEntries(pages.map((file) => [file, read(join(folder, file))]));
 const table = read('spec/claims.md');
 

@@ -1,15 +1,16 @@
 // Goal: the scheduled workflow runs every long test.
 // Method: compare the parts in the configuration with the files on disk and with the workflow's list.
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { longParts } from '../vitest.long.config.ts';
 import { packageRoot } from './support/cli/anwansi-process.ts';
+import { projectFiles } from './support/project-files.ts';
 import { ownShare } from './support/share.ts';
 
 test('every long file is in a part, and no part is empty', () => {
   const included = longParts.flatMap(({ include }) => include);
-  const files = globSync('test/**/*.long.test.ts', { cwd: packageRoot });
+  const files = projectFiles('test/**/*.long.test.ts');
   expect(files.filter((path) => !included.includes(path))).toEqual([]);
   expect(longParts.filter(({ include }) => include.length === 0)).toEqual([]);
 });

@@ -2,7 +2,7 @@
 // named by version number.
 // Method: compare each flag on every page with the registered commands, and search the help sources for
 // hard-coded defaults.
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { exec } from '../node/cli/job/exec.ts';
@@ -13,13 +13,16 @@ import { dev } from '../node/cli/network/dev.ts';
 import { genesisNew } from '../node/cli/network/genesis.ts';
 import { defaultRules } from '../protocol/versions.ts';
 import { runWords } from './support/cli/command-line.ts';
+import { projectFiles } from './support/project-files.ts';
 import { commandsOf } from './support/released/surface.ts';
 
 const root = new URL('..', import.meta.url).pathname;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const pages = globSync(
-  ['README.md', 'programs/README.md', 'packaging/*/README.md', 'docs/**/*.md'],
-  { cwd: root },
+const pages = projectFiles(
+  'README.md',
+  'programs/README.md',
+  'packaging/*/README.md',
+  'docs/**/*.md',
 );
 
 /** The problems found in the given files, each prefixed with the file's path. */
@@ -94,16 +97,20 @@ describe('vitest commands in the manual', () => {
   function skippedFiles(page: string): string[] {
     return (page.match(/vitest run --project[^`\n]*/g) ?? []).flatMap((line) =>
       [...line.matchAll(/\S+?(?:\.(whole|apart|long))?\.test\.ts/g)]
-        .filter(([, suite = 'quick']) => !line.includes(`--project ${suite} `))
+        // Long tests have their own configuration, which `npm run test:long` selects.
+        .filter(([, suite = 'quick']) => suite === 'long' || !line.includes(`--project ${suite} `))
         .map(([file]) => file),
     );
   }
 
   test('run every file that they name', () => {
-    expect(faultsIn([...pages, 'bench/README.md', 'spec/README.md'], skippedFiles)).toEqual([]);
+    expect(
+      faultsIn([...pages, 'bench/README.md', ...projectFiles('spec/**/*.md')], skippedFiles),
+    ).toEqual([]);
     expect(skippedFiles('vitest run --project quick a.whole.test.ts b.test.ts')).toEqual([
       'a.whole.test.ts',
     ]);
+    expect(skippedFiles('vitest run --project long a.long.test.ts')).toEqual(['a.long.test.ts']);
   });
 });
 
@@ -119,7 +126,7 @@ describe('defaults in the help', () => {
   }
 
   test('come from constants', () => {
-    const sources = globSync('node/cli/{commands,shared,frame}/*.ts', { cwd: root });
+    const sources = projectFiles('node/cli/**/*.ts');
     expect(faultsIn(sources, spelledDefaults)).toEqual([]);
     expect(spelledDefaults("'Rules. Default: 2.', 'File (default: a.json).'")).toHaveLength(2);
     expect(spelledDefaults(`\`Rules 1 to 4. Default: $\{defaultRules}.\``)).toEqual([]);

@@ -1,11 +1,12 @@
 // Goal: no regular expression takes quadratic or exponential time on a long run of one character.
 // Method: parse the sources, and analyze each pattern with scslre. It can miss inputs that repeat a longer
 // string, and the inserted parts of a template count as one letter.
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { analyse } from 'scslre';
 import { expect, test } from 'vitest';
 import { parseAst } from 'vitest/node';
+import { projectFiles } from './support/project-files.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -54,15 +55,10 @@ function slowPatterns(code: string, lang: 'ts' | 'tsx' = 'ts'): string[] {
 }
 
 test('only patterns for short text are slow', () => {
-  const found = globSync('{protocol,node,pages}/**/*.{ts,tsx,mjs}', { cwd: root })
-    .sort()
-    .flatMap((path) => {
-      const code = readFileSync(join(root, path), 'utf8');
-      return slowPatterns(code, path.endsWith('.tsx') ? 'tsx' : 'ts').map((source) => [
-        path,
-        source,
-      ]);
-    });
+  const found = projectFiles('{protocol,node,pages}/**/*.{ts,tsx,mjs}').flatMap((path) => {
+    const code = readFileSync(join(root, path), 'utf8');
+    return slowPatterns(code, path.endsWith('.tsx') ? 'tsx' : 'ts').map((source) => [path, source]);
+  });
   expect(found).toEqual(bounded.map(([path, part]) => [path, expect.stringContaining(part)]));
 });
 

@@ -3,9 +3,9 @@
 // Method: provoke each failure and compare its `detail` with a literal. Limits that take too long to
 // reach are compared with the source instead. Sources and a JavaScript build are compared by hash.
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { buildProgram } from '../node/extras/authoring/build.ts';
 import { itemFailureClasses } from '../protocol/algebra/result.ts';
@@ -21,6 +21,7 @@ import { emptyTableList } from '../protocol/table/page.ts';
 import { pageCountMax, roundBytesMax, tableBytesMax } from '../protocol/table/round-formats.ts';
 import { runTransition } from '../protocol/table/table.ts';
 import { builtIn, idle, logging, MachineWorld } from './support/machines/world.ts';
+import { projectFiles } from './support/project-files.ts';
 import { TableHost } from './support/tables/model.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -255,13 +256,9 @@ describe('released programs', () => {
 
   /** A hash over the names and contents of a folder's files. */
   function hashOfFolder(folder: string): string {
-    const path = join(root, 'programs', folder);
-    const names = readdirSync(path).filter((name) => /\.(c|h|js|ts)$/.test(name));
+    const paths = projectFiles(`programs/${folder}/*.{c,h,js,ts}`);
     return sha256(
-      names
-        .sort()
-        .map((name) => `${name} ${sha256(readFileSync(join(path, name)))}`)
-        .join(),
+      paths.map((path) => `${basename(path)} ${sha256(readFileSync(join(root, path)))}`).join(),
     );
   }
 

@@ -2,8 +2,7 @@
 // Method: compare each table with a value of its type, field by field. Try its limits in the codec, at
 // both ends and one step beyond.
 
-import { readdirSync, readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { readFileSync } from 'node:fs';
 import * as dagCbor from '@ipld/dag-cbor';
 import { expect, test } from 'vitest';
 import { concatBytes, utf8 } from '../protocol/bytes.ts';
@@ -12,6 +11,7 @@ import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, uint64 } from '../protocol/crypto/hash.ts';
 import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
+import { projectFiles } from './support/project-files.ts';
 import { machineTypes } from './support/spec/machine-cases.ts';
 import { tableTypes } from './support/spec/table-cases.ts';
 import { fourTypes, wireTypes } from './support/spec/wire-cases.ts';
@@ -176,8 +176,9 @@ function differences({ type, rows }: Table): readonly string[] {
   });
 }
 
-const folder = fileURLToPath(new URL('../spec/protocol/', import.meta.url));
-const tables = readdirSync(folder).flatMap((page) => tablesOf(readFileSync(folder + page, 'utf8')));
+const tables = projectFiles('spec/protocol/*.md').flatMap((path) =>
+  tablesOf(readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')),
+);
 
 test('every struct that another implementation must read has a table', () => {
   const types = [
@@ -209,7 +210,7 @@ test.each(tables)('$type', (table) => {
   expect(differences(table)).toEqual([]);
 });
 
-const machinePage = readFileSync(`${folder}machine.md`, 'utf8');
+const machinePage = readFileSync(new URL('../spec/protocol/machine.md', import.meta.url), 'utf8');
 
 test('the state keys of machines and their value size limits match the spec', () => {
   // A stub in place of the state records the key and size limit of each store location.

@@ -1,10 +1,11 @@
 // Goal: the specification and the code name the same rules. Each numbered line in spec/protocol/ is
 // marked somewhere in protocol/ or node/, and each mark refers to an existing line.
 // Method: compare the two sets. Synthetic pages and sources show that each difference is reported.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { projectFiles } from './support/project-files.ts';
 import { seriesLetters, specLines } from './support/spec/lines.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -23,6 +24,7 @@ const letters: Readonly<Record<string, string>> = {
   machine: 'UF',
   orders: 'Z',
   statements: 'Z',
+  'peer-limits': '',
   receipt: 'VF',
   sampling: 'SF',
   upgrades: 'F',
@@ -62,27 +64,15 @@ function marksIn(text: string): string[] {
   return [...code.matchAll(/'([A-Z]\d+)'/g)].map(([, line]) => line!);
 }
 
-function read(directory: string, name: RegExp): Map<string, string> {
-  const found = new Map<string, string>();
-  if (!existsSync(join(root, directory))) return found;
-  for (const path of readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' }))
-    if (name.test(path)) found.set(path, readFileSync(join(root, directory, path), 'utf8'));
-  return found;
-}
+const read = (pattern: string): Texts =>
+  new Map(projectFiles(pattern).map((path) => [path, readFileSync(join(root, path), 'utf8')]));
 
 const pages = new Map(
-  [...read('spec/protocol', /^[a-z]+\.md$/)].map(([path, text]) => [path.slice(0, -3), text]),
+  [...read('spec/protocol/*.md')].map(([path, text]) => [basename(path, '.md'), text]),
 );
 
 test('every spec line is marked in the code, and every mark refers to a spec line', () => {
-  expect(pages.size).toBeGreaterThan(0);
-  // Both folders have a collections/collection.ts, so the keys need the folder's name.
-  const code = new Map(
-    ['protocol', 'node'].flatMap((folder) =>
-      [...read(folder, /\.ts$/)].map(([path, text]) => [`${folder}/${path}`, text] as const),
-    ),
-  );
-  expect(differences(pages, code)).toEqual([]);
+  expect(differences(pages, read('{protocol,node}/**/*.ts'))).toEqual([]);
 });
 
 test('a series has its lines from all pages, and an unknown series is an error', () => {
@@ -106,8 +96,8 @@ function strangers(folder: string, text: string): string[] {
 }
 
 test('every file that the specification names exists in the repository', () => {
-  for (const [path, text] of read('spec', /\.md$/))
-    expect(strangers(join('spec', dirname(path)), text), path).toEqual([]);
+  for (const [path, text] of read('spec/**/*.md'))
+    expect(strangers(dirname(path), text), path).toEqual([]);
   expect(strangers('spec/protocol', 'See codec.md, `test/spec.test.ts`, poetry.md.')).toEqual([
     'poetry.md',
   ]);

@@ -1,10 +1,11 @@
 // Goal: the source tree keeps its structure: layers, unique names, files of readable size.
 // Method: read every source file once as text. The layers come from docs/architecture.md.
 // Each check also has a twin: a synthetic file that breaks it.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { projectFiles, requirePaths } from './support/project-files.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -231,6 +232,10 @@ const rules = {
       return found[1] === 'only' || !reason ? [`line ${index + 1}: ${found[0]}`] : [];
     });
   },
+  'a check of the project lists its files with projectFiles': (path, text) =>
+    /^test\/(?!released)[\w-]+\.test\.ts$/.test(path)
+      ? (/\b(globSync|readdirSync)\(/.exec(codeOf(text))?.slice(0, 1) ?? [])
+      : [],
   'nothing is left for later, and no machine is named': (_path, text) => {
     const found = /\b(TO[D]O|FIX[M]E|X[X]X|HA[C]K)\b|(?<![\w.])\/work\/\w|\/tmp\/bri[e]f/.exec(
       text,
@@ -239,22 +244,11 @@ const rules = {
   },
 } satisfies Record<string, Rule>;
 
-/** The paths of all source files, relative to the root and with forward slashes. */
-function sources(): string[] {
-  return ['protocol', 'node', 'contracts-sim', 'pages', 'test', 'bench', 'programs']
-    .filter((folder) => existsSync(join(root, folder)))
-    .flatMap((folder) =>
-      readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((name) =>
-        join(folder, name.replaceAll('\\', '/')),
-      ),
-    )
-    .filter(
-      (path) =>
-        /\.(m?[tj]s|tsx)$/.test(path) && !/^programs\/[^/]+\/source\/|\/node_modules\//.test(path),
-    );
-}
+const sources = projectFiles(
+  '{protocol,node,contracts-sim,pages,test,bench,programs}/**/*.{ts,mts,js,mjs,tsx}',
+).filter((path) => !/^programs\/[^/]+\/source\//.test(path));
 
-const texts = new Map(sources().map((path) => [path, readFileSync(join(root, path), 'utf8')]));
+const texts = new Map(sources.map((path) => [path, readFileSync(join(root, path), 'utf8')]));
 
 /** For each rule, a file that breaks it. */
 const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: string]>> = {
@@ -281,6 +275,7 @@ const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: s
     'rules.version > 1',
   ],
   'no test is passed over without a reason beside it': ['test/a.ts', 'test.skip(x)'],
+  'a check of the project lists its files with projectFiles': ['test/a.test.ts', 'globSync(a)'],
   'nothing is left for later, and no machine is named': ['node/a.ts', `// ${'TO'}DO`],
 };
 
@@ -300,9 +295,17 @@ test('the version of a table may be compared with 0 or 1, and that of the rules 
 
 test('each path in the layers exists, and is in only one row', () => {
   const patterns = rows.flat();
-  const isMissing = (path: string): boolean => !existsSync(join(root, path));
-  expect(patterns.filter(isMissing)).toEqual([]);
+  expect(patterns).toContain('node/validator/');
+  requirePaths(patterns);
   expect(patterns.filter((path, at) => patterns.indexOf(path) !== at)).toEqual([]);
+});
+
+test('each exception to a rule names a file or folder that exists', () => {
+  requirePaths(Object.keys(messageReaders));
+  requirePaths(Object.keys(protocolPackages).map((folder) => `protocol/${folder}/`));
+  // A place lists its alternatives as `(a|b)`.
+  for (const [, place] of packagePlaces)
+    requirePaths(quotedPaths(`\`${place.replace(/\((.*)\)/, '{$1}').replaceAll('|', ',')}\``));
 });
 
 /** Twins for the checks below. The two files import each other, and declare the same type. */

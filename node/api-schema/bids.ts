@@ -20,6 +20,7 @@ import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { replacementPrice, spentBy } from '../../protocol/replica/bids.ts';
 import { featuresOf } from '../../protocol/versions.ts';
+import { defaultPriceLimitFactor } from '../base/defaults.ts';
 import { ClientError } from '../program/error.ts';
 import { freshNonce } from './nonce.ts';
 import type { AccountView, Status } from './schemas.ts';
@@ -28,11 +29,6 @@ import type { AccountView, Status } from './schemas.ts';
 export const lifeMs = 30_000;
 /** How far the minimum price may rise while a bid waits. */
 const priceFactor = 8n;
-/**
- * The default price limit, as a multiple of the base price. It equals what a first bid allows when the
- * minimum price is at its highest.
- */
-const limitFactor = 128n * priceFactor;
 
 export type BidTerms = {
   /** What the transaction does: 1 to 16 actions, applied atomically. */
@@ -69,7 +65,7 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: PriceSta
   const parts = isWeighed ? priceCount({ actions }) : 1n;
   const unit = machinePrice({ genesis });
   const limited = (price: bigint): bigint =>
-    minBigInt(price, priceLimit ?? limitFactor * parts * unit);
+    minBigInt(price, priceLimit ?? defaultPriceLimitFactor * parts * unit);
   const minimum = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
   const firstPrice = limited(parts * minimum);
   const firstMax = limited(priceFactor * firstPrice);

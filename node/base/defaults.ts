@@ -16,6 +16,12 @@ export const defaultSubtaskCount = 256;
  */
 export const defaultFeeFactor = 8n;
 
+/**
+ * The highest fee that a transaction offers, as a multiple of the fee on a quiet network. A first bid
+ * allows 8 times the minimum price, and a busy network raises that minimum up to 128 times.
+ */
+export const defaultPriceLimitFactor = 1_024n;
+
 /** The budget of a message, and the tokens of a new machine, as a multiple of the minimum fee. */
 export const defaultBudgetFactor = 10_000n;
 

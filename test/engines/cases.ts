@@ -1,10 +1,11 @@
 /** The cases that every engine runs: the example programs, the hostile programs and our own kernels. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { callFuel } from '../../protocol/execution/fuel.ts';
 import { running } from '../fixtures/hostile/running.ts';
 import { harmlessProgram, programs } from '../fixtures/programs/hostile.ts';
 import { moduleOf } from '../support/execution/modules.ts';
 import { bodyOf, localCount, makeUp } from '../support/execution/random-functions.ts';
+import { projectFiles } from '../support/project-files.ts';
 import { type EngineCase, kernels } from './kernels.ts';
 
 const root = new URL('../../programs/', import.meta.url);
@@ -31,7 +32,10 @@ const samples: Readonly<Record<string, readonly [parameters: string, item: strin
 
 /** The programs in `programs/`. Each of them must have an entry in `samples`. */
 export function exampleNames(): readonly string[] {
-  return readdirSync(root).filter((name) => existsSync(new URL(`${name}/${name}.wasm`, root)));
+  return projectFiles('programs/*/*.wasm').flatMap((path) => {
+    const [, name, file] = path.split('/');
+    return file === `${name}.wasm` ? [name!] : [];
+  });
 }
 
 /** The bytes of the example programs. */

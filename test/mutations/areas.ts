@@ -1,6 +1,7 @@
 /** The code that decides safety, and the tests that belong to a source file. */
 import { globSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { projectFiles } from '../support/project-files.ts';
 
 /** Each area gets the same share of the sample. */
 export const areas: Readonly<Record<string, readonly string[]>> = {
@@ -11,13 +12,13 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   receipts: ['protocol/receipt'],
   snapshots: ['protocol/snapshot'],
   stages: ['node/engines/sql/stages/check.ts', 'node/engines/sql/stages/exchange.ts'],
-  verifier: globSync('node/verifier/*.ts').sort(),
+  verifier: projectFiles('node/verifier/*.ts'),
   queries: ['node/verifier/sql'],
   scripts: ['node/verifier/python'],
 };
 
 export function sourceFiles(path: string): readonly string[] {
-  return statSync(path).isDirectory() ? globSync(join(path, '**/*.ts')).sort() : [join(path)];
+  return statSync(path).isDirectory() ? projectFiles(join(path, '**/*.ts')) : [join(path)];
 }
 
 /** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */

@@ -7,6 +7,7 @@ import { publicKeyBytes } from '../../../protocol/params.ts';
 import { devAccount, devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
+import { defaultPriceLimitFactor } from '../../base/defaults.ts';
 import { savedBytes } from '../../base/saved-text.ts';
 import { readAccountKey } from '../../validator/operator/keys.ts';
 import type { accountOptions } from '../connection/account-options.ts';
@@ -18,8 +19,7 @@ import { CliError, exitCodes, usageError } from '../frame/error.ts';
 export const priceLimit = {
   kind: 'integer',
   placeholder: 'N',
-  describe:
-    'Maximum fee per transaction, in tokens. Default: 1,024 times the fee on a quiet network.',
+  describe: `Maximum fee per transaction, in tokens. Default: ${defaultPriceLimitFactor} times the fee on a quiet network.`,
   min: 1,
   max: 2 ** 48,
 } as const;

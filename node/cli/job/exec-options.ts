@@ -50,7 +50,8 @@ export const execOptions = {
   time: {
     kind: 'text',
     placeholder: 'TIME',
-    describe: 'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: 1970.',
+    describe:
+      'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: the Unix epoch.',
   },
   memory: {
     kind: 'text',

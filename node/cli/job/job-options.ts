@@ -54,7 +54,7 @@ export const jobOptions = {
     kind: 'integer',
     placeholder: 'N',
     describe:
-      'Extra paid validators per part, in case some do not respond. Default: 0 (up to 1 in protocol versions 2 and 3).',
+      'Extra paid validators per part, in case some do not respond. Default: none, or at most one under rules 2 and 3.',
     min: 0,
     max: spareCountMax,
   },

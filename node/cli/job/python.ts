@@ -47,7 +47,7 @@ export function pythonOn(networks: JobNetworks): Command {
       time: {
         ...otherOptions.time,
         describe:
-          'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: 00:00 UTC today.',
+          'Start the clock at this date or time, such as 2024-03-15T09:30Z. Default: the start of today in UTC.',
       },
       memory: { ...otherOptions.memory, describe: 'Memory limit of the script, including Python.' },
     },

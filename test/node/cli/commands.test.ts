@@ -3,7 +3,7 @@
 // Method: the table specified by S6 to S11, a search through the sources, and child processes.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,6 +15,7 @@ import { quote } from '../../../node/cli/job/quote.ts';
 import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { hiddenWorld } from '../../support/ledger/world.ts';
+import { projectFiles } from '../../support/project-files.ts';
 import { scene } from '../../support/receipt/scene.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -104,9 +105,8 @@ describe('explain', () => {
 
   test('knows every code that appears in the sources', () => {
     const known = new Set(codeCatalogue.map(({ code }) => code));
-    const missing = ['protocol', 'node', 'contracts-sim']
-      .flatMap((folder) => sources(join(root, folder)))
-      .flatMap((path) => codesIn(readFileSync(path, 'utf8')))
+    const missing = projectFiles('{protocol,node,contracts-sim}/**/*.{ts,mts,js,mjs}')
+      .flatMap((path) => codesIn(readFileSync(join(root, path), 'utf8')))
       .filter((code) => !known.has(code));
     expect([...new Set(missing)].sort(), 'codes without an entry in code-table.ts').toEqual([]);
   });
@@ -121,13 +121,6 @@ describe('explain', () => {
     expect(codesIn("case 'LEVEL_LOCKED': 'ERR_MODULE_NOT_FOUND'")).toEqual([]);
   });
 });
-
-/** TypeScript and JavaScript files under a directory. */
-function sources(directory: string): string[] {
-  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.m?[tj]s$/.test(name))
-    .map((name) => join(directory, name));
-}
 
 /** Third-party codes and names of environment variables. */
 const foreign =

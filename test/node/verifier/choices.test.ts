@@ -1,18 +1,21 @@
 // Goal: no choice of a submitter changes a result without the report saying so, for any engine.
 // Method: each engine lists its choices in test/support/choices/. Verify a receipt with each choice and
 // one without it, and compare the lists with the flags of the engines' commands.
-import { readdirSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../../node/cli/commands.ts';
 import type { CommonReport } from '../../../node/verifier/report.ts';
 import { type Choice, commonChoices } from '../../support/choices/choice.ts';
+import { projectFiles } from '../../support/project-files.ts';
 
-const namesIn = (path: string): string[] => readdirSync(new URL(path, import.meta.url));
-const engines = namesIn('../../../node/client/engines').filter((name) => !name.includes('.'));
+const engines = [
+  ...new Set(projectFiles('node/client/engines/*/*.ts').map((path) => basename(dirname(path)))),
+];
+const listFiles = projectFiles('test/support/choices/*.ts');
 const lists = new Map<string, readonly Choice[]>();
 for (const engine of engines)
-  if (namesIn('../../support/choices').includes(`${engine}.ts`))
+  if (listFiles.includes(`test/support/choices/${engine}.ts`))
     lists.set(engine, (await import(`../../support/choices/${engine}.ts`)).choices);
 const commands = await allCommands();
 

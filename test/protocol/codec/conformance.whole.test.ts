@@ -2,7 +2,7 @@
 // Method: generate 1,024 seeded values of each wire type and pin their encodings with one hash per type
 // in spec/vectors/conformance.json (UPDATE_VECTORS=1 rewrites it). Check the same law for all types.
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
@@ -15,6 +15,7 @@ import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import { expiryProofCodec } from '../../../protocol/receipt/state/expiry-proof.ts';
 import { presenceCodec } from '../../../protocol/replica/presence.ts';
 import { directCodec } from '../../../protocol/replica/routes.ts';
+import { projectFiles } from '../../support/project-files.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
 import { attestTypes } from '../../support/spec/attest-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
@@ -122,10 +123,9 @@ test('there are vectors for every wire type and for nothing else', () => {
 });
 
 test('every codec that the core exports is listed as a wire type', async () => {
-  const names = readdirSync(join(root, 'protocol'), { recursive: true, encoding: 'utf8' });
   const found: string[] = [];
-  for (const name of names.filter((one) => one.endsWith('.ts'))) {
-    const module = await import(pathToFileURL(join(root, 'protocol', name)).href);
+  for (const path of projectFiles('protocol/**/*.ts')) {
+    const module = await import(pathToFileURL(join(root, path)).href);
     for (const value of Object.values<{ decode?: unknown; bytesMax?: number; name?: string }>(
       module,
     ))

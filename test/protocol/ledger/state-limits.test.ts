@@ -2,7 +2,7 @@
 // Method: for each kind of key, write the largest value through the ledger's accessors and read it from
 // a copy of its bytes. The test fails if a kind has no such value, or if a key has no kind.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { CodecError } from '../../../protocol/codec/error.ts';
@@ -67,6 +67,7 @@ import {
   tableBytesMax,
 } from '../../../protocol/table/round-formats.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
+import { projectFiles } from '../../support/project-files.ts';
 
 const {
   heightMax: height,
@@ -594,11 +595,10 @@ test('a record with one lane for each possible seat does not fit with maximal nu
 });
 
 test('every key that the ledger uses has a known kind', () => {
-  const folder = new URL('../../../protocol/ledger/', import.meta.url);
-  const named = readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
-    .flatMap((name) => [
-      ...readFileSync(new URL(name, folder), 'utf8').matchAll(/utf8\(['`]([a-z][\w-]*)/g),
+  const root = new URL('../../../', import.meta.url);
+  const named = projectFiles('protocol/ledger/**/*.ts')
+    .flatMap((path) => [
+      ...readFileSync(new URL(path, root), 'utf8').matchAll(/utf8\(['`]([a-z][\w-]*)/g),
     ])
     .map(([, kind]) => kind);
   expect(new Set(named)).toEqual(new Set(stateKeyKinds));

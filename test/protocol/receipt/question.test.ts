@@ -2,7 +2,7 @@
 // reader's copies.
 // Method: audit receipts of made-up modules, including one that uses the name of an example.
 
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
@@ -14,6 +14,7 @@ import { packProgram, programManifest } from '../../../protocol/wasm/manifest.ts
 import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { packSource, programSource } from '../../../protocol/wasm/source.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
+import { projectFiles } from '../../support/project-files.ts';
 import { listInput, rendered, scene } from '../../support/receipt/scene.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
@@ -32,12 +33,12 @@ const codeWith = (copies: AuditOptions) => concludeAudit(audit(undefined, copies
 
 test('every example program is recognized by its content, with its own name and version', () => {
   // A module whose name differs from its folder is a part for linking, not a program.
-  const files = globSync(join(packageRoot, 'programs', '*', '*.wasm')).filter(
+  const files = projectFiles('programs/*/*.wasm').filter(
     (file) => basename(file, '.wasm') === basename(dirname(file)),
   );
   expect(files.length).toBeGreaterThan(6);
   for (const file of files) {
-    const bytes = readFileSync(file);
+    const bytes = readFileSync(join(packageRoot, file));
     const { name, version } = programManifest(bytes);
     const { id, bundled } = identify(bytes);
     expect(bundled, `protocol/receipt/job/question.ts needs ${id}`).toBe(`${name} ${version}`);

@@ -1,7 +1,8 @@
 /** Requires a test file to reach every numbered line of the specification pages that it covers. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { observeMarks } from '../../../protocol/assert.ts';
+import { projectFiles } from '../project-files.ts';
 
 /** The letter of each series of lines. Most series are named after the page that has most of them. */
 export const seriesLetters: Readonly<Record<string, string>> = {
@@ -33,15 +34,15 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   replication: 'P',
 };
 
-const folder = new URL('../../../spec/protocol/', import.meta.url);
+const root = new URL('../../../', import.meta.url);
 
 /** The line names of a series (`A3`, `A4`, …), from all pages of `spec/protocol/`. */
 export function specLines(series: string): string[] {
   const letter = seriesLetters[series];
   if (letter === undefined) throw new Error(`The specification has no series named ${series}`);
-  return readdirSync(folder)
+  return projectFiles('spec/protocol/*.md')
     .flatMap((page) => [
-      ...readFileSync(new URL(page, folder), 'utf8').matchAll(/^- \*\*([A-Z]\d+)\*\*/gm),
+      ...readFileSync(new URL(page, root), 'utf8').matchAll(/^- \*\*([A-Z]\d+)\*\*/gm),
     ])
     .map(([, line]) => line!)
     .filter((line) => line.startsWith(letter));

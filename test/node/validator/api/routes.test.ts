@@ -1,7 +1,7 @@
 // Goal: the server serves exactly the declared routes, and clients build their URLs from the declarations.
 // Method: compare the routes of a real node's applications with the declarations, and search the source
 // for paths.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type RouteDeclaration, urlOf } from '../../../../node/api-schema/routes/declaration.ts';
 import { routes } from '../../../../node/api-schema/routes/routes.ts';
@@ -9,6 +9,7 @@ import type { App } from '../../../../node/validator/api/app.ts';
 import { createMetricsApp } from '../../../../node/validator/api/metrics.ts';
 import { testApi } from '../../../support/nodes/api.ts';
 import { createMachines, type Machines } from '../../../support/nodes/in-process.ts';
+import { projectFiles } from '../../../support/project-files.ts';
 
 const declarations: readonly RouteDeclaration[] = Object.values(routes);
 
@@ -64,14 +65,9 @@ test('a URL has its parameters encoded, and leaves out those that are undefined'
 
 test('only the declarations spell out the path of a route', () => {
   const root = new URL('../../../../', import.meta.url);
-  const withPaths = ['node', 'pages']
-    .flatMap((folder) =>
-      readdirSync(new URL(folder, root), { recursive: true, encoding: 'utf8' }).map(
-        (name) => `${folder}/${name.replaceAll('\\', '/')}`,
-      ),
-    )
-    .filter((path) => path.endsWith('.ts'))
-    .filter((path) => /^[^*\n]*['`]\/?v1\//m.test(readFileSync(new URL(path, root), 'utf8')));
+  const withPaths = projectFiles('{node,pages}/**/*.{ts,tsx}').filter((path) =>
+    /^[^*\n]*['`]\/?v1\//m.test(readFileSync(new URL(path, root), 'utf8')),
+  );
   expect(withPaths).toContain('node/api-schema/routes/jobs.ts');
   expect(withPaths.filter((path) => !path.startsWith('node/api-schema/routes/'))).toEqual([]);
 });
