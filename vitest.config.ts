@@ -1,5 +1,6 @@
 /** The suites that `.ci/run` runs. A test file's name says which suite it is in. */
 import { globSync, readFileSync } from 'node:fs';
+import { availableParallelism, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -30,13 +31,28 @@ const heapFlags = [
     : []),
 ];
 
+/** The memory that we allow for a worker and the processes that its tests start. */
+const workerBytes = 3 * 2 ** 30;
+/** Each worker loads and optimizes the same code again, and the longest file bounds a run anyway. */
+const workerCountMax = 16;
+
+/** One worker for each core, as far as the memory allows, and at least two. */
+export function workerCount(cores: number, memoryBytes: number): number {
+  return Math.max(2, Math.min(cores, Math.floor(memoryBytes / workerBytes), workerCountMax));
+}
+
+// A container may have less memory than its host. Without a limit, `constrainedMemory` is 0 or huge.
+const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+const workers = workerCount(availableParallelism(), memoryBytes);
+/** Networks wait for their blocks, which leaves room for another worker. */
+export const networkWorkers = workers + 1;
+
 // The timeouts only detect hangs, so they allow for a slow and busy computer.
 const common = {
   setupFiles: 'test/support/setup.ts',
   testTimeout: 300_000,
   hookTimeout: 300_000,
-  // Each worker loads and optimizes the same code again, so there is one for each core that we count on.
-  maxWorkers: 2,
+  maxWorkers: workers,
   execArgv: heapFlags,
 };
 
@@ -51,9 +67,26 @@ export const shared = {
 /** Short files that take long. Vitest starts the largest files first, so these would end the run alone. */
 const slow = /\/(released|sealed|attest|deletion|havoc|verify-question|query-chain|choices)[^/]*$/;
 
+const rank = ({ moduleId }: Pick<TestSpecification, 'moduleId'>): number =>
+  slow.test(moduleId) ? 0 : 1;
+
+/** The files of one shard, whose `index` starts at 1. The slow files are dealt out evenly. */
+export function shardOf<File extends Pick<TestSpecification, 'moduleId'>>(
+  files: readonly File[],
+  { index, count }: { readonly index: number; readonly count: number },
+): File[] {
+  // Every shard runs on another computer, and all must agree on the order.
+  return files
+    .toSorted((a, b) => rank(a) - rank(b) || (a.moduleId < b.moduleId ? -1 : 1))
+    .filter((_, at) => at % count === index - 1);
+}
+
 class SlowFilesFirst extends BaseSequencer {
+  override async shard(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return shardOf(files, this.ctx.config.shard!);
+  }
+
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (slow.test(moduleId) ? 0 : 1);
     // A worker is reused only while the next file is of the same project.
     const projects = Map.groupBy(await super.sort(files), ({ project }) => project);
     return [...projects.values()].flatMap((group) => group.sort((a, b) => rank(a) - rank(b)));
@@ -85,8 +118,7 @@ export default defineConfig({
           name: 'whole',
           include: [whole],
           ...shared,
-          // Networks wait for their blocks, which leaves room for a third worker.
-          maxWorkers: 3,
+          maxWorkers: networkWorkers,
           testTimeout: 900_000,
           hookTimeout: 900_000,
           sequence: { groupOrder: 1 },

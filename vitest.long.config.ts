@@ -1,7 +1,7 @@
 /** The parts of `npm run test:long`. Select one with `--project NAME`. */
 import { globSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
-import { shared } from './vitest.config.ts';
+import { networkWorkers, shared } from './vitest.config.ts';
 
 const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
 const campaigns = inRoot('test/simulation/{campaign,mixed,peers}.long.test.ts');
@@ -81,7 +81,7 @@ export default defineConfig({
         env: { ...env, ANWANSI_LONG: '1' },
         testTimeout: 3_600_000,
         hookTimeout: 900_000,
-        maxWorkers: exclusive.includes(name) ? 1 : 3,
+        maxWorkers: exclusive.includes(name) ? 1 : networkWorkers,
         sequence: { groupOrder: exclusive.indexOf(name) + 1 },
       },
     })),

@@ -14,6 +14,11 @@ concurrency:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The arguments of .ci/run. Together they do what it does without arguments.
+        part: [quick, whole 1/3, whole 2/3, whole 3/3, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
@@ -34,12 +39,13 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: timings
+          name: timings-${{ strategy.job-index }}
           path: reports/
+          if-no-files-found: ignore
 
   package:
     runs-on: ubuntu-24.04
