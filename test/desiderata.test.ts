@@ -74,9 +74,10 @@ function pageFaults(page: string): string[] {
   for (const line of page.split('\n').filter((line) => !claims.includes(line)))
     if (figure.test(line.replace(/`[^`]*`|"[^"]*"/g, '')) && !isShown(line))
       faults.push(`a figure without its command: ${line}`);
-  // A and D also number the pages themselves.
-  for (const [rule] of page.matchAll(/\b[BCE-Z]\d+\b/g))
-    if (!protocol.includes(`**${rule}**`)) faults.push(`no rule ${rule}`);
+  // D numbers the pages themselves.
+  for (const [rule] of page.matchAll(/\b(?!D\d)[A-Z]{1,2}\d+\b/g))
+    if (!protocol.includes(`**${rule}**`) && !protocol.includes(`* ${rule}:`))
+      faults.push(`no rule ${rule}`);
   return faults;
 }
 
@@ -130,9 +131,9 @@ test('the overview, D16, fits on three printed pages of 500 words', () => {
 });
 
 test('D1 to D15 each have a page, and D16 links to them all', () => {
-  const numbers = pages.map((file) => /^# ([AD]\d+): \S/.exec(read(join(folder, file)))?.[1]);
+  const numbers = pages.map((file) => /^# (D\d+): \S/.exec(read(join(folder, file)))?.[1]);
   const wanted = Array.from({ length: 16 }, (_, i) => `D${i + 1}`);
-  expect(numbers.toSorted()).toEqual(['A1', ...wanted].toSorted());
+  expect(numbers.toSorted()).toEqual(['D0', ...wanted].toSorted());
   const overview = read(join(folder, pages[numbers.indexOf('D16')]!));
   for (const file of pages.filter((_, at) => numbers[at] !== 'D16'))
     expect(overview, file).toContain(`](${file})`);

@@ -1,32 +1,32 @@
 // Goal: the specification and the code name the same rules. Each numbered line in spec/protocol/ is
-// marked somewhere in protocol/ or node/, and each mark refers to an existing line.
+// marked somewhere in protocol/ or node/, and each mark refers to an existing line. Labels are unique.
 // Method: compare the two sets. Synthetic pages and sources show that each difference is reported.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { projectFiles } from './support/project-files.ts';
-import { seriesLetters, specLines } from './support/spec/lines.ts';
+import { seriesLetters, seriesOf, specLines } from './support/spec/lines.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** The letters of the lines that each page may define. */
+/** The series of the lines that each page may define, separated by spaces. */
 const letters: Readonly<Record<string, string>> = {
   ...seriesLetters,
-  account: 'QFU',
+  account: 'Q F U',
   attestations: 'O',
-  epochs: 'GF',
-  execution: 'XF',
-  job: 'JF',
-  lanes: 'HAF',
-  ledger: 'LF',
-  legacy: 'AFJLNQRSUV',
-  machine: 'UF',
+  epochs: 'G F',
+  execution: 'X F',
+  job: 'J F',
+  lanes: 'H A F',
+  ledger: 'L F',
+  legacy: 'A F J L N Q R S U V',
+  machine: 'U F',
   orders: 'Z',
   statements: 'Z',
   'peer-limits': '',
-  receipt: 'VF',
-  sampling: 'SF',
+  receipt: 'V F',
+  sampling: 'S F',
   upgrades: 'F',
   weights: 'F',
 };
@@ -39,8 +39,8 @@ function differences(pages: Texts, code: Texts): string[] {
   const defined = new Map<string, string>();
   for (const [page, text] of pages) {
     if (!(page in letters)) faults.push(`page ${page} has no letter`);
-    for (const [, line = ''] of text.matchAll(/^- \*\*([A-Z]\d+)\*\*/gm)) {
-      if (!letters[page]?.includes(line[0]!))
+    for (const [, line = ''] of text.matchAll(/^- \*\*([A-Z]+\d+)\*\*/gm)) {
+      if (!letters[page]?.split(' ').includes(seriesOf(line)))
         faults.push(`${page} defines ${line}, a line of another page`);
       if (defined.has(line)) faults.push(`${line} is defined twice`);
       defined.set(line, page);
@@ -61,7 +61,7 @@ function differences(pages: Texts, code: Texts): string[] {
 /** The line names in a source file, whether in `mark('X1')` or passed to a function that marks them. */
 function marksIn(text: string): string[] {
   const code = text.replace(/\/\*[\s\S]*?\*\/|(?<=^|\s)\/\/.*/g, '');
-  return [...code.matchAll(/'([A-Z]\d+)'/g)].map(([, line]) => line!);
+  return [...code.matchAll(/'([A-Z]{1,2}\d+)'/g)].map(([, line]) => line!);
 }
 
 const read = (pattern: string): Texts =>
@@ -79,6 +79,39 @@ test('a series has its lines from all pages, and an unknown series is an error',
   expect(specLines('four')).toEqual(expect.arrayContaining(['F1', 'F6', 'F24']));
   expect(specLines('ledger')).not.toContain('F24');
   expect(() => specLines('poetry')).toThrow('poetry');
+});
+
+/** The ways to introduce a label: a page's title, a rule, a voting rule, a table's row and a theorem. */
+const definitions = [
+  /^#+ ([A-Z]+\d+)[:.]/gm,
+  /^ *[-*] \*\*([A-Z]+\d+)\b/gm,
+  /^ *[-*] ([A-Z]+\d+):/gm,
+  /^\| \**([A-Z]+\d+)\** \|/gm,
+  /^\*\*((?:Theorem|Lemma) \d+)/gm,
+];
+
+/** The labels that pages define, or that name an invariant of the simulator, more than once. */
+function sharedLabels(texts: Iterable<string>, simulator: Iterable<string>): string[] {
+  const defined = [...texts].flatMap((text) =>
+    definitions.flatMap((pattern) => [...text.matchAll(pattern)].map(([, label]) => label!)),
+  );
+  // Several checks may report the same invariant.
+  const invariants = new Set([...simulator].join('\n').match(/(?<=['`])[A-Z]+\d+ [a-z]+/g));
+  const labels = [...defined, ...[...invariants].map((name) => name.split(' ')[0]!)];
+  return labels.filter((label, at) => labels.indexOf(label) !== at);
+}
+
+test('no two things share a label', () => {
+  const texts = [...read('{spec,docs}/**/*.md').values()];
+  const simulator = [...read('test/simulation/*.ts').values()];
+  expect(sharedLabels(texts, simulator)).toEqual([]);
+
+  const planted = ['- **D1** A.', '# A1: B', '* I1: C.', '| VR2 | D |', '**Theorem 5.** E.'];
+  const plantedChecks = ["violate('I2 validity')", "violate('SIM1 poetry')"];
+  expect(sharedLabels([...texts, ...planted], [...simulator, ...plantedChecks])).toEqual([
+    ...['D1', 'A1', 'I1', 'VR2', 'Theorem 5'],
+    ...['I2', 'SIM1'],
+  ]);
 });
 
 /**

@@ -20,7 +20,7 @@ function gapSkipped(state: EngineState, parentView: number, view: number): boole
   return true;
 }
 
-/** Rule I3 without the body: the parent is notarized or final, and every view between skipped. */
+/** Rule VR3 without the body: the parent is notarized or final, and every view between skipped. */
 export function follows(state: EngineState, { parent, parentView, view }: BlockRef): boolean {
   if (parentView < state.root.view || parentView >= view) return false;
   return supported(state, parent, parentView) && gapSkipped(state, parentView, view);

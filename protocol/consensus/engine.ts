@@ -282,9 +282,9 @@ function recall(draft: EngineDraft, vote: Vote): void {
     `a vote of view ${view} belongs to another seat`,
   );
   const own = ownVotes(draft.state, view);
-  checkLog(own[kind] === null, `the votes of view ${view} break I1`);
-  checkLog(kind !== 'final' || own.skip === null, `the votes of view ${view} break I2`);
-  checkLog(kind !== 'skip' || own.final === null, `the votes of view ${view} break I2`);
+  checkLog(own[kind] === null, `the votes of view ${view} break VR1`);
+  checkLog(kind !== 'final' || own.skip === null, `the votes of view ${view} break VR2`);
+  checkLog(kind !== 'skip' || own.final === null, `the votes of view ${view} break VR2`);
   const message = voteMessage(rules.network, vote, seat);
   const isOurs = rules.verify(seat, message, vote.signature);
   checkLog(isOurs, `a vote of view ${view} is not signed with our key`);

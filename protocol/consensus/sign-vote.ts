@@ -1,4 +1,4 @@
-/** The only place that signs votes; it asserts the safety rules I1 to I4. */
+/** The only place that signs votes; it asserts the safety rules VR1 to VR4. */
 import { assert } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { follows } from './chain.ts';
@@ -6,7 +6,7 @@ import { type Subject, type Vote, voteMessage } from './message.ts';
 import { certificateOf, type EngineRules, type EngineState, ownVotes } from './state.ts';
 
 /**
- * Our seat's signed vote. Throws if a rule forbids the vote, which is a bug. Rule I5 is up to the
+ * Our seat's signed vote. Throws if a rule forbids the vote, which is a bug. Rule VR5 is up to the
  * host: it makes the vote durable before anything that depends on it is sent.
  * @see spec/protocol/consensus.md
  */
@@ -16,14 +16,14 @@ export function signVote(state: EngineState, subject: Subject, rules: EngineRule
   assert(self !== null, 'an observer never votes');
   assert(subject.epoch === rules.epoch && view > state.root.view, 'a vote is about what is open');
   const own = ownVotes(state, view);
-  assert(own[kind] === null, 'I1: one vote of a kind in a view');
-  assert(kind !== 'final' || own.skip === null, 'I2: never Final after Skip');
-  assert(kind !== 'skip' || own.final === null, 'I2: never Skip after Final');
+  assert(own[kind] === null, 'VR1: one vote of a kind in a view');
+  assert(kind !== 'final' || own.skip === null, 'VR2: never Final after Skip');
+  assert(kind !== 'skip' || own.final === null, 'VR2: never Skip after Final');
   assert(
     kind !== 'notar' || mayNotarize(state, view, hex(subject.block), rules),
-    'I3: Notar only for what follows',
+    'VR3: Notar only for what follows',
   );
-  assert(kind !== 'final' || notarized(state, subject), 'I4: Final only for what is notarized');
+  assert(kind !== 'final' || notarized(state, subject), 'VR4: Final only for what is notarized');
   return {
     ...subject,
     seat: self,
@@ -32,7 +32,7 @@ export function signVote(state: EngineState, subject: Subject, rules: EngineRule
 }
 
 /**
- * Rule I3: the block is the leader's, is validated, and has a notarized or final parent with only
+ * Rule VR3: the block is the leader's, is validated, and has a notarized or final parent with only
  * skipped views in between.
  */
 export function mayNotarize(
@@ -47,7 +47,7 @@ export function mayNotarize(
   return ref.view === view && ref.proposer === leaderOf(view) && follows(state, ref);
 }
 
-/** Rule I4: there is a Notar certificate for exactly this block. */
+/** Rule VR4: there is a Notar certificate for exactly this block. */
 function notarized(state: EngineState, { view, block }: Subject): boolean {
   const notar = certificateOf(state, 'notar', view);
   return notar !== null && sameBytes(notar.block, block);

@@ -46,7 +46,7 @@ export type EngineInput = { readonly now: number } & (
   | { readonly kind: 'tick' }
 );
 
-/** Performed in order: nothing is sent before the votes ahead of it are durable (rule I5). */
+/** Performed in order: nothing is sent before the votes ahead of it are durable (rule VR5). */
 export type EngineEffect =
   | { readonly kind: 'vote'; readonly vote: Vote }
   | { readonly kind: 'relay'; readonly certificate: Certificate }

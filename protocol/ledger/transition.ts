@@ -1,5 +1,5 @@
 /**
- * The state transition: applies a block to the state atomically.
+ * Applies a block to the state atomically.
  *
  * - The *state* is a map whose root is recorded in the block's header. `state.ts` reads and changes
  *   it.

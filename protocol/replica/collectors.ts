@@ -24,7 +24,7 @@ export function otherThanSelf({ rules }: ReplicaState, seats: readonly number[])
 
 /**
  * Sends a new vote of ours to its collectors. Returns false if it has to be gossiped instead.
- * @see spec/protocol/collectors.md D6, D7
+ * @see spec/protocol/collectors.md CL6, CL7
  */
 export function sendVote(state: ReplicaState, vote: Vote): boolean {
   if (!usesCollectors(state)) return false;
@@ -33,10 +33,10 @@ export function sendVote(state: ReplicaState, vote: Vote): boolean {
   const isFirst = kind === 'notar' || ownVotes(state.engine, view).notar === null;
   const leadsSoon = leadDistances.some((distance) => leaderOf(view + distance) === seat);
   if (kind === 'skip' || (isFirst && leadsSoon)) {
-    mark('D7');
+    mark('CL7');
     return false;
   }
-  mark('D6');
+  mark('CL6');
   const to = otherThanSelf(state, [leaderOf(view), leaderOf(view + 1)]);
   const bytes = ballotCodec.encode({ kind: 'vote', vote });
   if (to.length > 0) state.effects.push({ kind: 'send', topic: 'votes', to, bytes });
@@ -46,7 +46,7 @@ export function sendVote(state: ReplicaState, vote: Vote): boolean {
 
 /**
  * Gossips the votes whose certificate is overdue. Returns when the next certificate is due, if any.
- * @see spec/protocol/collectors.md D8
+ * @see spec/protocol/collectors.md CL8
  */
 export function gossipOverdueVotes(state: ReplicaState): number | null {
   const { engine, now, sentVotes } = state;
@@ -57,7 +57,7 @@ export function gossipOverdueVotes(state: ReplicaState): number | null {
     if (!isOpen || certificateOf(engine, vote.kind, vote.view) !== null) sentVotes.delete(vote);
     else if (sentMs <= now && now < dueAt) nextAt ??= dueAt;
     else {
-      mark('D8');
+      mark('CL8');
       sentVotes.delete(vote);
       const bytes = ballotCodec.encode({ kind: 'vote', vote });
       state.effects.push({ kind: 'publish', topic: 'votes', bytes });

@@ -17,7 +17,7 @@ import { type Ballot, ballotCodec, certificateBytes } from './wire.ts';
 /**
  * Performs one effect of the engine.
  * @param gossiped - The certificate that caused the effect, if gossip has already relayed it.
- * @see spec/protocol/replica.md R21, R60 to R62; collectors.md D9, D10
+ * @see spec/protocol/replica.md R21, R60 to R62; collectors.md CL9, CL10
  */
 export function follow(
   state: ReplicaState,
@@ -34,7 +34,7 @@ export function follow(
     case 'relay':
       keepCertificate(state, effect.certificate);
       state.effects.push({ kind: 'log-certificate', certificate: effect.certificate });
-      if (effect.certificate === gossiped && usesCollectors(state)) mark('D9');
+      if (effect.certificate === gossiped && usesCollectors(state)) mark('CL9');
       else publishBallot(state, { kind: 'certificate', certificate: effect.certificate });
       return;
     case 'repeat':
@@ -63,7 +63,7 @@ export function follow(
       accuseVoter(state, effect.first, effect.second);
       if (!isCollectorSize(state.rules.engine.seats)) return;
       // We may be the only node with both votes, and a node without keys cannot accuse.
-      mark('D10');
+      mark('CL10');
       for (const vote of [effect.first, effect.second])
         publishBallot(state, { kind: 'vote', vote });
       return;

@@ -42,7 +42,7 @@ export type Duty = {
 /**
  * An action that a replica asks its host to perform.
  * Effects are performed in order. The data of a `log-…` or `store-…` effect is durable before any later
- * effect is performed, so that a vote is on disk before it is on the wire (I5). A host may persist all
+ * effect is performed, so that a vote is on disk before it is on the wire (VR5). A host may persist all
  * the data of a step in one atomic batch and then perform the remaining effects.
  */
 export type Effect =

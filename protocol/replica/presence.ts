@@ -59,7 +59,7 @@ export function presenceLifeMs({ rules: { engine } }: ReplicaState): number {
   return 3 * Math.max(presenceMs(engine.seats), engine.heartbeatMs + engine.viewTimeoutMs);
 }
 
-/** @see spec/protocol/collectors.md D3 */
+/** @see spec/protocol/collectors.md CL3 */
 export function usesCollectors({ presence, rules: { engine } }: ReplicaState): boolean {
   return presence.seats.size === engine.seats;
 }
@@ -75,11 +75,11 @@ export function isNewPresence(state: ReplicaState, { epoch, seat, view }: Presen
 /** Records an announcement whose signature has been verified. */
 export function receivePresence(state: ReplicaState, presence: Presence): void {
   if (!isNewPresence(state, presence)) return;
-  mark('D3');
+  mark('CL3');
   state.presence.seats.set(presence.seat, { view: presence.view, ms: state.now });
 }
 
-/** @see spec/protocol/collectors.md D1 */
+/** @see spec/protocol/collectors.md CL1 */
 export function announcePresence(state: ReplicaState): void {
   const { presence: own, now, rules } = state;
   const { epoch, seats, self: seat, network, sign } = rules.engine;
@@ -87,7 +87,7 @@ export function announcePresence(state: ReplicaState): void {
   if (seat === null || !isCollectorSize(seats)) return;
   // A new view shows that we have peers. The absolute value allows for a clock that was set back.
   if (view <= own.sent.view || Math.abs(now - own.sent.ms) < own.pauseMs) return;
-  mark('D1');
+  mark('CL1');
   own.sent = { view, ms: now };
   own.pauseMs = Math.min(Math.max(2 * own.pauseMs, rules.repeatMs), presenceMs(seats));
   const fields = { epoch, seat, view, startedMs: own.startedMs, timeMs: now };
@@ -105,7 +105,7 @@ export function checkSupport(state: ReplicaState, { epoch, seat, view }: Vote): 
   if (last === undefined || state.now - last.ms <= presenceLifeMs(state)) return;
   if (epoch !== state.rules.engine.epoch || view <= Math.max(last.view, state.engine.root.view))
     return;
-  mark('D4');
+  mark('CL4');
   state.presence.seats.delete(seat);
 }
 
@@ -115,7 +115,7 @@ export function renumberPresence({ presence, rules }: ReplicaState, before: read
   const known = [...presence.seats];
   presence.seats.clear();
   if (!isCollectorSize(seats.length)) return;
-  mark('D5');
+  mark('CL5');
   const byKey = new Map(known.map(([seat, last]) => [hex(before[seat]!.publicKey), last]));
   for (const [seat, { publicKey }] of seats.entries()) {
     const last = byKey.get(hex(publicKey));

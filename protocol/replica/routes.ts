@@ -65,13 +65,13 @@ export type RouteTable = {
   readonly next: readonly (string | null)[];
 };
 
-/** @see spec/protocol/collectors.md D14 */
+/** @see spec/protocol/collectors.md CL14 */
 export function routeTable(
   seats: number,
   self: number | null,
   peers: readonly PeerRoutes[],
 ): RouteTable {
-  mark('D14');
+  mark('CL14');
   const distances = new Uint8Array(seats).fill(noRoute);
   const next = new Array<string | null>(seats).fill(null);
   if (self !== null) distances[self] = 0;
@@ -92,14 +92,14 @@ export function routeTable(
  * Passes a message on, with one copy for each peer that leads to some of its recipients. Returns whether
  * enough copies left: one collector is enough for a vote, but every recipient needs a statement.
  * @param send - Sends one copy, and returns whether the peer is connected.
- * @see spec/protocol/collectors.md D15
+ * @see spec/protocol/collectors.md CL15
  */
 export function forward(
   { next }: RouteTable,
   { topic, to }: { readonly topic: 'votes' | 'statements'; readonly to: readonly number[] },
   send: (peer: string, to: readonly number[]) => boolean,
 ): boolean {
-  mark('D15');
+  mark('CL15');
   const byPeer = new Map<string, number[]>();
   for (const seat of to) {
     const peer = next[seat] ?? null;

@@ -22,7 +22,7 @@ const fullBlockItemCount = 128;
 
 /**
  * Sends a new statement of ours to the seats that need it. Returns false if it has to be gossiped instead.
- * @see spec/protocol/collectors.md D11
+ * @see spec/protocol/collectors.md CL11
  */
 export function sendStatement(state: ReplicaState, signed: SignedStatement): boolean {
   const lane = usesCollectors(state) ? laneSeats(state, signed.statement) : null;
@@ -32,7 +32,7 @@ export function sendStatement(state: ReplicaState, signed: SignedStatement): boo
   const leaders = Array.from({ length: waitViews + 1 }, (_, ahead) => leaderOf(view + ahead));
   const to = otherThanSelf(state, [...leaders, ...lane]);
   if (to.length > recipientCountMax) return false;
-  mark('D11');
+  mark('CL11');
   const bytes = signedStatementCodec.encode(signed);
   state.effects.push({ kind: 'send', topic: 'statements', to, bytes });
   state.sentStatements.set(signed, { epoch, view, ms: state.now, tip: null, deadlineAt: null });
@@ -51,7 +51,7 @@ function laneSeats({ final, rules }: ReplicaState, statement: Statement): readon
 
 /**
  * Passes each sent statement that is overdue to `gossip`. Returns when the next one is due, if any.
- * @see spec/protocol/collectors.md D12
+ * @see spec/protocol/collectors.md CL12
  */
 export function gossipOverdueStatements(
   state: ReplicaState,
@@ -78,7 +78,7 @@ export function gossipOverdueStatements(
     const at = gossipAt(state, sent, tip !== null);
     if (at > now) nextAt = Math.min(nextAt ?? at, at);
     else {
-      mark('D12');
+      mark('CL12');
       sentStatements.delete(signed);
       gossip(signed);
     }
@@ -86,7 +86,7 @@ export function gossipOverdueStatements(
   return nextAt;
 }
 
-/** Keeps a statement with the next leaders while blocks are full. @see spec/protocol/collectors.md D19 */
+/** Keeps a statement with the next leaders while blocks are full. @see spec/protocol/collectors.md CL19 */
 function sendToLaterLeaders(
   state: ReplicaState,
   signed: SignedStatement,
@@ -95,7 +95,7 @@ function sendToLaterLeaders(
   const { view } = state.engine;
   const { leaderOf, epoch } = state.rules.engine;
   if (view !== sent.view + waitViews || epoch !== sent.epoch) return;
-  mark('D19');
+  mark('CL19');
   sent.view = view;
   const leaders = Array.from({ length: waitViews }, (_, ahead) => leaderOf(view + 1 + ahead));
   const to = otherThanSelf(state, leaders);
@@ -136,7 +136,7 @@ function gossipAt(state: ReplicaState, sent: SentStatement, hasTip: boolean): nu
  * spare seats would be accepted without that name, so one lost message would cost a seat its payment.
  * @param timeMs - The time of the new block.
  * @param items - The result of `offeredItems`, whose statements are all about drawn, open lanes.
- * @see spec/protocol/collectors.md D18
+ * @see spec/protocol/collectors.md CL18
  */
 export function withoutEarlyClaims(
   state: ReplicaState,
@@ -169,7 +169,7 @@ export function withoutEarlyClaims(
     const key = `${hex(statement.job)}/${statement.lane}`;
     const waits = waiting.get(key) ?? awaitsName(statement);
     waiting.set(key, waits);
-    if (waits) mark('D18');
+    if (waits) mark('CL18');
     return !waits;
   });
 }

@@ -170,12 +170,12 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
   }
 }
 
-/** @see spec/protocol/collectors.md D2 */
+/** @see spec/protocol/collectors.md CL2 */
 function judgePresence(presence: Presence, { epoch, seats, suite, network }: GossipRules): Verdict {
   if (presence.epoch !== epoch) return otherEpoch();
   const key = seats[presence.seat]?.publicKey;
   const isSigned = key && suite.verify(key, presenceMessage(network, presence), presence.signature);
-  mark('D2');
+  mark('CL2');
   return isSigned ? accept : reject('PRESENCE_SIGNATURE');
 }
 

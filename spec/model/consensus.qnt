@@ -11,7 +11,7 @@ module consensus {
     blocks: List[int],           // in the order of their announcement
     valid: Set[int],
     applied: int,                // on disk: the latest root that the host has validated
-    signed: List[Subject],       // on disk (I5), and known to the network: all its votes
+    signed: List[Subject],       // on disk (VR5), and known to the network: all its votes
     relayed: List[Subject],      // the certificates that it relayed
     durable: int,                // how many of those are certainly on disk
   }
@@ -81,20 +81,20 @@ module consensus {
     count({ ...n, log: n.log.union(Set(s)), signed: n.signed.append(s),
       durable: n.relayed.length() }, n.seat, s)
 
-  // I3
+  // VR3
   pure def canExtend(n: Node, parent: int): bool = and {
     parent == n.root or n.certs.contains(notar(parent)),
     viewOf(parent) >= viewOf(n.root) and viewOf(parent) < n.view,
     range(viewOf(parent) + 1, n.view).select(v => not(n.certs.contains(skip(v)))) == [],
   }
 
-  // C22, I2, I4
+  // C22, VR2, VR4
   pure def voteFinal(n: Node): Node =
     n.certs.filter(c => c.kind == "notar" and c.view > viewOf(n.root)
       and not(n.log.has("skip", c.view)) and not(n.log.has("final", c.view))
     ).fold(n, (m, c) => m.sign(final(c.block)))
 
-  // C21, I1
+  // C21, VR1
   def voteNotar(n: Node): Node = {
     val ready = n.blocks.select(b => viewOf(b) == n.view and not(n.log.has("notar", n.view))
       and n.valid.contains(b) and n.canExtend(parentOf(b)))

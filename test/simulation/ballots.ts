@@ -5,7 +5,7 @@ import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { SimulatedNetwork } from './network.ts';
 import type { Violate } from './oaths.ts';
 
-/** I4: a view never has two certificates of one kind, nor both a Final and a Skip certificate. */
+/** SIM4: a view never has two certificates of one kind, nor both a Final and a Skip certificate. */
 export type Ballots = {
   /** Records a message on the wire, from any sender. */
   readonly heard: (topic: string, bytes: Uint8Array) => void;
@@ -28,10 +28,10 @@ export function ballots({ rules, book }: SimulatedNetwork, violate: Violate): Ba
     if (said.size < quorumOf(epoch)) return;
     const before = certified.get(`${kind}/${view}`);
     if (before !== undefined && before !== hex(block))
-      violate('I4 certificates', `two ${kind} certificates in view ${view}`);
+      violate('SIM4 certificates', `two ${kind} certificates in view ${view}`);
     certified.set(`${kind}/${view}`, hex(block));
     if (certified.has(`final/${view}`) && certified.has(`skip/${view}`))
-      violate('I4 certificates', `Final and Skip certified in view ${view}`);
+      violate('SIM4 certificates', `Final and Skip certified in view ${view}`);
   };
   const heard = (topic: string, bytes: Uint8Array): void => {
     const message = topic === 'votes' ? readGossip('votes', bytes) : null;

@@ -110,7 +110,7 @@ export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outco
     () => found.some(({ name }) => until.test(name)) || world.ended(ids),
   );
   const violations = found.map(({ name, detail }) => `${name}: ${detail}`);
-  if (!done) violations.push(`I20 progress: ${stuckAt(world, ids)}`);
+  if (!done) violations.push(`SIM20 progress: ${stuckAt(world, ids)}`);
   const [node] = world.honest();
   const ends = work.map(({ signed, behaviour }, place) => {
     const record = node === undefined ? null : world.jobState(node, ids[place]!);
@@ -121,20 +121,21 @@ export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outco
   return { violations, world, virtualMs: world.now - world.network.startMs, ends };
 }
 
-/** I12: the accepted result matches the model. These worlds never have more liars than a job assumes. */
+/** SIM12: the accepted result matches the model. These worlds never have more liars than a job assumes. */
 function unsound(job: Job, behaviour: Behaviour, record: JobRecord): string[] {
   if (record.state === 'voided' || record.state === 'expired')
     return behaviour.abstain === undefined && record.reason === 'LANE_CONTRADICTION'
-      ? ['I12 soundness: two acceptable claims']
+      ? ['SIM12 soundness: two acceptable claims']
       : [];
-  if (behaviour.abstain !== undefined) return [`I12 soundness: nobody ran it, yet ${record.state}`];
+  if (behaviour.abstain !== undefined)
+    return [`SIM12 soundness: nobody ran it, yet ${record.state}`];
   const wrong = record.lanes.some(
     ({ claim }, lane) =>
       claim === null || !sameClaim(claim, modelClaim(job, behaviour, record.lanes.length, lane)),
   );
   const fails = behaviour.failing !== undefined;
   if (wrong || (record.state === 'failed') !== fails)
-    return [`I12 soundness: ${record.state} with a result that the model does not give`];
+    return [`SIM12 soundness: ${record.state} with a result that the model does not give`];
   return [];
 }
 

@@ -66,7 +66,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     // With epochs, seat numbers change, so epoch-laws.ts checks this by key instead.
     const isFixed = (network.rules.genesis.epochMs ?? 0) === 0;
     if (notice.kind === 'equivocation' && isFixed && !faulty.has(notice.seat))
-      violate('I8 accusation', `seat ${notice.seat} is honest and was accused`);
+      violate('SIM8 accusation', `seat ${notice.seat} is honest and was accused`);
     if (notice.kind === 'block-refused')
       notices.set(notice.code, (notices.get(notice.code) ?? 0) + 1);
   };
@@ -85,10 +85,10 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     durable,
     jumped,
     heard,
-    refused: (seat, code) => violate('I5 judges', `seat ${seat} sent what is refused: ${code}`),
+    refused: (seat, code) => violate('SIM5 judges', `seat ${seat} sent what is refused: ${code}`),
     bounded: (seat, state) => {
       for (const [name, size, limit] of sizes(state, seats))
-        if (size > limit) violate('I19 bounds', `seat ${seat} holds ${size} ${name}`);
+        if (size > limit) violate('SIM19 bounds', `seat ${seat} holds ${size} ${name}`);
     },
     violate,
     finals,
@@ -97,7 +97,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
   };
 }
 
-/** Checks I1 (agreement), I2 (validity), I3 (permanent finality) and I7 (conservation of tokens). */
+/** Checks SIM1 (agreement), SIM2 (validity), SIM3 (permanent finality) and SIM7 (conservation of tokens). */
 function chainWatch(
   { rules, book }: SimulatedNetwork,
   certifies: ReturnType<typeof ballots>['certifies'],
@@ -117,34 +117,34 @@ function chainWatch(
       last = hex(headerHash(header));
       const parent = finals.get(height - 1);
       if (height !== (heights.get(seat) ?? 0) + 1)
-        violate('I3 finality', `seat ${seat} made height ${height} final out of turn`);
+        violate('SIM3 finality', `seat ${seat} made height ${height} final out of turn`);
       if (height > 1 && parent !== undefined && parent !== hex(header.parent))
-        violate('I2 validity', `height ${height} does not extend the final block below it`);
+        violate('SIM2 validity', `height ${height} does not extend the final block below it`);
       const known = finals.get(height);
       if (known === undefined) finals.set(height, last);
-      else if (known !== last) violate('I1 agreement', `two final blocks at height ${height}`);
+      else if (known !== last) violate('SIM1 agreement', `two final blocks at height ${height}`);
       heights.set(seat, height);
     }
     if (last !== hex(effect.chain.hash))
-      violate('I2 validity', `the chain of height ${top} is not that of its block`);
+      violate('SIM2 validity', `the chain of height ${top} is not that of its block`);
     book.learn(effect.chain);
     const above = effect.overrun.at(-1);
     const certified = above === undefined ? last : hex(headerHash(above.header));
     if (!certifies(effect.certificate, certified))
-      violate('I4 certificates', `seat ${seat} made height ${top} final without a certificate`);
+      violate('SIM4 certificates', `seat ${seat} made height ${top} final without a certificate`);
     // Equal blocks have equal states, so one check for each height is enough.
     if (news) {
       const change = tokenChange(highest, effect.chain.map);
       highest = effect.chain.map;
       // Transactions and slashed bonds burn tokens. Without them, the total must not fall either.
       if (change > 0n || (change < 0n && !mayDestroy))
-        violate('I7 conservation', `tokens came or went up to height ${top}`);
+        violate('SIM7 conservation', `tokens came or went up to height ${top}`);
       for (const listener of onNewHeight) listener(effect);
     }
   };
   const jumped: Checker['jumped'] = (seat, { header, hash }) => {
     if (finals.get(header.height) !== hex(hash))
-      violate('I1 agreement', `seat ${seat} has a snapshot of another chain`);
+      violate('SIM1 agreement', `seat ${seat} has a snapshot of another chain`);
     heights.set(seat, header.height);
   };
   return { finals, finalize, jumped, onNewHeight };

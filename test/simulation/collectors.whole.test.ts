@@ -27,7 +27,7 @@ import { weathers } from './weather.ts';
 import { type Plan, World } from './world.ts';
 
 const host = 'seat-router.test.ts';
-reachEveryLine('collectors', { D13: host, D16: host, D17: host });
+reachEveryLine('collectors', { CL13: host, CL16: host, CL17: host });
 
 const worlds: World[] = [];
 afterEach(() => {

@@ -71,7 +71,7 @@ test('a seat whose disk loses votes is caught equivocating', () => {
     const one = { ...epochCaseOf(seed, 4), seats: 4, role: 'none', weather: 'lossy' } as const;
     return runEpochs(one, epochWorld(one, { forgets, chaos, skewMs: 300 })).violations;
   });
-  expect(found.join('\n')).toMatch(/I10 equivocation/);
+  expect(found.join('\n')).toMatch(/SIM10 equivocation/);
 });
 
 test('under rules 4 no honest seat is slashed, however often it crashes and restarts', () => {

@@ -10,7 +10,7 @@ import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 /** Reports a violation: the name of the invariant, and a description of what happened. */
 export type Violate = (name: string, detail: string) => void;
 
-/** I9: a message is persisted before it is sent. I10: no honest seat signs two conflicting messages. */
+/** SIM9: a message is persisted before it is sent. SIM10: no honest seat signs two conflicting messages. */
 export type Oaths = {
   /** Records that an effect has been persisted. */
   readonly logged: (seat: number, effect: Effect) => void;
@@ -34,10 +34,10 @@ export function oaths(
   const once = (about: string, said: string): void => {
     const before = signed.get(about);
     if (before === undefined) signed.set(about, said);
-    else if (before !== said) violate('I10 equivocation', `${about}: ${before} and ${said}`);
+    else if (before !== said) violate('SIM10 equivocation', `${about}: ${before} and ${said}`);
   };
   const never = (about: string, other: string): void => {
-    if (signed.has(other)) violate('I10 equivocation', `${about} beside ${other}`);
+    if (signed.has(other)) violate('SIM10 equivocation', `${about} beside ${other}`);
   };
 
   const logVote = (vote: Vote): void => {
@@ -68,7 +68,7 @@ export function oaths(
   };
 
   const mustBeLogged = (seat: number, name: string): void => {
-    if (!durable.has(name)) violate('I9 durable before visible', `seat ${seat}: ${name}`);
+    if (!durable.has(name)) violate('SIM9 durable before visible', `seat ${seat}: ${name}`);
   };
   const published = (seat: number, topic: string, bytes: Uint8Array): void => {
     const message = readGossip(topic as 'votes', bytes);

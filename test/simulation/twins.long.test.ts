@@ -14,14 +14,14 @@ const twins: readonly Twin[] = [
       },
     ],
     one: { version: 1, seats: 7, role: 'lying', weather: 'calm' },
-    pattern: /I12 soundness/,
+    pattern: /SIM12 soundness/,
     from: 13,
   },
   {
     name: 'a claim that is the same with another fuel lets a minority set what is paid',
     cuts: [{ file: 'lane/common.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
     one: { version: 1, seats: 7, role: 'miscounting', weather: 'calm' },
-    pattern: /I12 soundness/,
+    pattern: /SIM12 soundness/,
     from: 2,
   },
   {
@@ -39,7 +39,7 @@ const twins: readonly Twin[] = [
       },
     ],
     one: { version: 1, seats: 4, role: 'silent', weather: 'lossy' },
-    pattern: /I20 progress/,
+    pattern: /SIM20 progress/,
   },
 ];
 

@@ -19,7 +19,7 @@ const twins: readonly Twin[] = [
     ],
     one: { ...calm, version: 2 },
     plan: halves,
-    pattern: /I1 agreement/,
+    pattern: /SIM1 agreement/,
   },
   {
     name: 'a vote that is published before it is logged is seen',
@@ -31,7 +31,7 @@ const twins: readonly Twin[] = [
       },
     ],
     one: calm,
-    pattern: /I9 durable/,
+    pattern: /SIM9 durable/,
   },
   {
     name: 'a block that is announced without being logged is seen',
@@ -43,7 +43,7 @@ const twins: readonly Twin[] = [
       },
     ],
     one: calm,
-    pattern: /I9 durable/,
+    pattern: /SIM9 durable/,
   },
   {
     name: 'a refund that is not paid is seen',
@@ -55,7 +55,7 @@ const twins: readonly Twin[] = [
       },
     ],
     one: calm,
-    pattern: /I7 conservation/,
+    pattern: /SIM7 conservation/,
   },
 ];
 
@@ -64,7 +64,7 @@ test.each(twins)('$name', expectFound);
 test('replicas that lose their vote log on restart are caught equivocating', () => {
   const one = { seats: 4, role: 'none', weather: 'stormy', crashes: true } as const;
   const forgets = new Set(['votes', 'proposals'] as const);
-  expect(firstSeed(one, { forgets }, /I10 equivocation/)).not.toBeNull();
+  expect(firstSeed(one, { forgets }, /SIM10 equivocation/)).not.toBeNull();
 });
 
 test('an unmodified copy behaves like the original, and a replacement without a match throws', async () => {

@@ -181,7 +181,7 @@ export class World {
       const next = this.#queue.next();
       if (next === null || next.at > end || this.events > eventCountMax) {
         if (next !== null) this.#queue.add(next.at, next.act);
-        if (this.events > eventCountMax) this.checker.violate('I20 progress', 'too many events');
+        if (this.events > eventCountMax) this.checker.violate('SIM20 progress', 'too many events');
         this.now = Math.max(this.now, end);
         return done();
       }

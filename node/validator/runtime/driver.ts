@@ -73,7 +73,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
   });
   failed.catch(() => undefined);
 
-  // First store everything in one atomic batch: nothing is sent before it is durable (I5).
+  // First store everything in one atomic batch: nothing is sent before it is durable (VR5).
   const performAll = async (effects: readonly Effect[]): Promise<void> => {
     const changes = keeper.changes(effects);
     mark('B1');

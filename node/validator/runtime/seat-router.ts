@@ -41,7 +41,7 @@ export type SeatRouter = {
   readonly review: () => void;
 };
 
-/** @see spec/protocol/collectors.md D13, D16 */
+/** @see spec/protocol/collectors.md CL13, CL16 */
 export function seatRouter(
   network: Pick<Network, 'self' | 'peers' | 'send' | 'publish'>,
   rules: () => Pick<ReplicaRules, 'ledger' | 'seat' | 'keys'>,
@@ -90,7 +90,7 @@ export function seatRouter(
       for (const peer of known.keys()) if (!peers.has(peer)) isChanged = known.delete(peer);
     if (!isLarge) return;
     if (isChanged || routes() === null) rebuild();
-    mark('D13');
+    mark('CL13');
     for (const peer of peers) {
       const isDue = now() - (toldAt.get(peer) ?? -Infinity) >= resendMs;
       if (isDue && network.send?.(peer, current!.frame)) toldAt.set(peer, now());
@@ -106,9 +106,9 @@ export function seatRouter(
 
   const takeMessage = (frame: MessageFrame, from: string): Verdict => {
     const { topic, bytes, to, hops } = frame;
-    mark('D16');
+    mark('CL16');
     const message = readGossip(topic, bytes);
-    // The replica relies on gossip to have relayed each certificate that it receives (D9).
+    // The replica relies on gossip to have relayed each certificate that it receives (CL9).
     if (message?.topic === 'votes' && message.ballot.kind !== 'vote')
       return reject('GOSSIP_MALFORMED');
     const verdict = judge(topic, bytes, from);

@@ -13,5 +13,5 @@ test("Notar is signed only for the leader's block", () => {
     return signVote(state, subjectOf('notar', 1, ref), seat.rules);
   };
   expect(sign(1)).toMatchObject({ kind: 'notar', view: 1, seat: 0 });
-  for (const proposer of [0, 2, 3]) expect(() => sign(proposer)).toThrow('I3');
+  for (const proposer of [0, 2, 3]) expect(() => sign(proposer)).toThrow('VR3');
 });

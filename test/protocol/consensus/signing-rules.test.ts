@@ -1,4 +1,4 @@
-// Goal: rules I1 to I5 hold for everything that the engine signs, in every order of events and across
+// Goal: rules VR1 to VR5 hold for everything that the engine signs, in every order of events and across
 // restarts from the vote log.
 // Method: drive one engine of a four-seat network manually; the test can sign votes for any seat. Also
 // ask the signing function to break each rule, which must throw.
@@ -27,7 +27,7 @@ import {
 const a = blockOf(1, genesis, 'a');
 const b = blockOf(1, genesis, 'b');
 
-describe('I1: one Notar vote per view', () => {
+describe('VR1: one Notar vote per view', () => {
   test('only the first validated block gets the vote', () => {
     const seat = seatOf(rulesOf(0));
     seat.announce(a);
@@ -35,7 +35,7 @@ describe('I1: one Notar vote per view', () => {
     seat.validate(b.id);
     seat.validate(a.id);
     expect(seat.votes.map(({ block }) => hex(block))).toEqual([b.id]);
-    expect(() => signVote(seat.state(), subjectOf('notar', 1, a), seat.rules)).toThrow('I1');
+    expect(() => signVote(seat.state(), subjectOf('notar', 1, a), seat.rules)).toThrow('VR1');
   });
 
   test('holds after a restart, which repeats the first vote', () => {
@@ -73,7 +73,7 @@ describe('I1: one Notar vote per view', () => {
   });
 });
 
-describe('I2: never Final and Skip', () => {
+describe('VR2: never Final and Skip', () => {
   test('a seat that skipped accepts a late notarization but does not vote Final', () => {
     const seat = busySeat();
     seat.tick(100);
@@ -82,7 +82,7 @@ describe('I2: never Final and Skip', () => {
     expect(kinds(late)).toEqual(['relay', 'notarized', 'wanted', 'wake']);
     expect(seat.state().view).toBe(2);
     expect(said(seat.votes)).toEqual(['skip 1']);
-    expect(() => signVote(seat.state(), subjectOf('final', 1, a), seat.rules)).toThrow('I2');
+    expect(() => signVote(seat.state(), subjectOf('final', 1, a), seat.rules)).toThrow('VR2');
   });
 
   test('a seat that voted Final does not skip, even if restarted without certificates', () => {
@@ -90,7 +90,7 @@ describe('I2: never Final and Skip', () => {
     expect(seat.state().view).toBe(1);
     expect(kinds(seat.tick(4_000))).toEqual(['wake']);
     expect(seat.votes).toEqual([]);
-    expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('I2');
+    expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('VR2');
   });
 
   test('a restarted seat that skipped does not vote Final', () => {
@@ -104,18 +104,18 @@ describe('I2: never Final and Skip', () => {
   test('a seat signs at most one Skip or one Final vote per view', () => {
     const seat = busySeat();
     seat.tick(100);
-    expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('I1');
+    expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('VR1');
     const other = busySeat();
     other.certify(notarOf(a));
-    expect(() => signVote(other.state(), subjectOf('final', 1, a), other.rules)).toThrow('I1');
+    expect(() => signVote(other.state(), subjectOf('final', 1, a), other.rules)).toThrow('VR1');
   });
 });
 
-describe('I3: Notar only for a block that extends the chain', () => {
+describe('VR3: Notar only for a block that extends the chain', () => {
   const notVoted = (seat: Seat, block: BlockRef): void => {
     expect(seat.votes.filter(({ kind }) => kind === 'notar')).toEqual([]);
     const ask = () => signVote(seat.state(), subjectOf('notar', block.view, block), seat.rules);
-    expect(ask).toThrow('I3');
+    expect(ask).toThrow('VR3');
   };
 
   test('not before it is validated', () => {
@@ -146,7 +146,7 @@ describe('I3: Notar only for a block that extends the chain', () => {
     seat.certify(notarOf(b));
     seat.give(child);
     expect(said(seat.votes)).toEqual(['notar 1', 'final 1']);
-    expect(() => signVote(seat.state(), subjectOf('notar', 2, child), seat.rules)).toThrow('I3');
+    expect(() => signVote(seat.state(), subjectOf('notar', 2, child), seat.rules)).toThrow('VR3');
     const good = blockOf(2, b);
     seat.give(good);
     expect(said(seat.votes)).toEqual(['notar 1', 'final 1', 'notar 2']);
@@ -170,7 +170,7 @@ describe('I3: Notar only for a block that extends the chain', () => {
     expect(seat.state().view).toBe(4);
     seat.give(child);
     expect(said(seat.votes)).toEqual(['notar 1', 'final 1']);
-    expect(() => signVote(seat.state(), subjectOf('notar', 4, child), seat.rules)).toThrow('I3');
+    expect(() => signVote(seat.state(), subjectOf('notar', 4, child), seat.rules)).toThrow('VR3');
     seat.certify(skipOf(2));
     expect(said(seat.votes)).toEqual(['notar 1', 'final 1', 'notar 4']);
   });
@@ -181,7 +181,7 @@ describe('I3: Notar only for a block that extends the chain', () => {
     seat.certify(finalOf(a));
     const fork = blockOf(2, genesis);
     seat.give(fork);
-    expect(() => signVote(seat.state(), subjectOf('notar', 2, fork), seat.rules)).toThrow('I3');
+    expect(() => signVote(seat.state(), subjectOf('notar', 2, fork), seat.rules)).toThrow('VR3');
     expect(said(seat.votes)).toEqual(['notar 1']);
   });
 
@@ -193,14 +193,14 @@ describe('I3: Notar only for a block that extends the chain', () => {
   });
 });
 
-describe('I4: Final only for a notarized block', () => {
+describe('VR4: Final only for a notarized block', () => {
   test('signing Final for any other block throws', () => {
     const seat = seatOf(rulesOf(0));
     seat.give(a);
-    expect(() => signVote(seat.state(), subjectOf('final', 1, a), seat.rules)).toThrow('I4');
+    expect(() => signVote(seat.state(), subjectOf('final', 1, a), seat.rules)).toThrow('VR4');
     const skipped = busySeat({ certificates: [notarOf(b), skipOf(2)] });
     expect(said(skipped.votes)).toEqual(['final 1']);
-    expect(() => signVote(skipped.state(), subjectOf('final', 2, a), skipped.rules)).toThrow('I4');
+    expect(() => signVote(skipped.state(), subjectOf('final', 2, a), skipped.rules)).toThrow('VR4');
   });
 
   test('a notarization from an earlier view still gets a Final vote, even without the block', () => {
@@ -220,7 +220,7 @@ describe('I4: Final only for a notarized block', () => {
   });
 });
 
-describe('I5: a vote is emitted before any effect that contains it', () => {
+describe('VR5: a vote is emitted before any effect that contains it', () => {
   test('holds within a single step', () => {
     const seat = seatOf(rulesOf(0));
     seat.announce(a);
@@ -249,9 +249,9 @@ describe('I5: a vote is emitted before any effect that contains it', () => {
     expect(() => boot(voteOf(1, 'skip', 1))).toThrow('another seat');
     expect(() => boot({ ...voteOf(0, 'skip', 1), epoch: 1 })).toThrow('another seat');
     expect(() => boot({ ...voteOf(0, 'skip', 1), signature: new Uint8Array(64) })).toThrow('key');
-    expect(() => boot(voteOf(0, 'notar', 1, a), voteOf(0, 'notar', 1, b))).toThrow('I1');
-    expect(() => boot(voteOf(0, 'skip', 1), voteOf(0, 'final', 1, a))).toThrow('I2');
-    expect(() => boot(voteOf(0, 'final', 1, a), voteOf(0, 'skip', 1))).toThrow('I2');
+    expect(() => boot(voteOf(0, 'notar', 1, a), voteOf(0, 'notar', 1, b))).toThrow('VR1');
+    expect(() => boot(voteOf(0, 'skip', 1), voteOf(0, 'final', 1, a))).toThrow('VR2');
+    expect(() => boot(voteOf(0, 'final', 1, a), voteOf(0, 'skip', 1))).toThrow('VR2');
     // Without the rest of the chain, the logged votes cause no new ones.
     expect(boot(voteOf(0, 'notar', 1, a), voteOf(0, 'skip', 1)).votes).toEqual([]);
   });

@@ -19,7 +19,7 @@ export const mutants = {
     ],
   },
   withoutI2: {
-    name: 'without I2: Final beside Skip',
+    name: 'without VR2: Final beside Skip',
     cuts: [
       { file: 'sign-vote.ts', text: "kind !== 'final' || own.skip === null", by: 'true' },
       { file: 'sign-vote.ts', text: "kind !== 'skip' || own.final === null", by: 'true' },
@@ -32,7 +32,7 @@ export const mutants = {
     ],
   },
   withoutGapRule: {
-    name: 'without the gap rule of I3',
+    name: 'without the gap rule of VR3',
     cuts: [
       {
         file: 'chain.ts',
@@ -42,7 +42,7 @@ export const mutants = {
     ],
   },
   withoutI1: {
-    name: 'without I1: a Notar vote for every block',
+    name: 'without VR1: a Notar vote for every block',
     cuts: [
       {
         file: 'sign-vote.ts',

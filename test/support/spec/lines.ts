@@ -24,7 +24,7 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   table: 'Z',
   receipt: 'V',
   replica: 'R',
-  collectors: 'D',
+  collectors: 'CL',
   network: 'W',
   storage: 'B',
   outputs: 'O',
@@ -34,6 +34,9 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   replication: 'P',
 };
 
+/** The letters of a line's name: `CL` for `CL3`. */
+export const seriesOf = (line: string): string => line.replace(/\d+$/, '');
+
 const root = new URL('../../../', import.meta.url);
 
 /** The line names of a series (`A3`, `A4`, …), from all pages of `spec/protocol/`. */
@@ -42,10 +45,10 @@ export function specLines(series: string): string[] {
   if (letter === undefined) throw new Error(`The specification has no series named ${series}`);
   return projectFiles('spec/protocol/*.md')
     .flatMap((page) => [
-      ...readFileSync(new URL(page, root), 'utf8').matchAll(/^- \*\*([A-Z]\d+)\*\*/gm),
+      ...readFileSync(new URL(page, root), 'utf8').matchAll(/^- \*\*([A-Z]+\d+)\*\*/gm),
     ])
     .map(([, line]) => line!)
-    .filter((line) => line.startsWith(letter));
+    .filter((line) => seriesOf(line) === letter);
 }
 
 /**

@@ -14,7 +14,7 @@ export type SeatActivity = {
 
 /**
  * Records what a valid message shows. Returns our seat's vote if the message is a certificate with one.
- * @see spec/protocol/collectors.md D17
+ * @see spec/protocol/collectors.md CL17
  */
 export function noteActivity(
   activity: SeatActivity,
@@ -24,7 +24,7 @@ export function noteActivity(
 ): Vote | null {
   const { epoch, seats, self } = state.rules.engine;
   if (!isCollectorSize(seats)) return null;
-  mark('D17');
+  mark('CL17');
   if (message.topic === 'presence' && message.presence.epoch === epoch) {
     const { seat, view, startedMs, timeMs } = message.presence;
     activity.lastHeard.set(seat, nowMs);

@@ -87,7 +87,8 @@ test.each([-3_600_000, 3_600_000])(
 
 test('a node that restarts without its statements is caught equivocating', async () => {
   const found = new Set<string>();
-  const isCaught = (): boolean => [...found].some((one) => /^I10 equivocation.*abstain/.test(one));
+  const isCaught = (): boolean =>
+    [...found].some((one) => /^SIM10 equivocation.*abstain/.test(one));
   for (let batch = 8; batch < 40 && !isCaught(); batch += 2) {
     const cut = { batch, when: 'after', power: false } as const;
     for (const fault of await crashFaults({ ...plans[1]!, cut, forgets: 'statement' }))
