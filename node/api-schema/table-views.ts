@@ -35,6 +35,19 @@ const batch = {
 const requestFields = { ...batch, expected: count.nullable(), budget: amount };
 const tally = { round: count, messages: count, refused: count };
 
+/** How far the job of a bulk batch's round or gather has come. */
+const roundProgressSchema = z.object({
+  /** The parts whose lanes have accepted a result. */
+  acceptedParts: count,
+  /** The parts that this node has run, and those it was drawn for. Null unless it is running some. */
+  ownParts: z.object({ done: count, total: count }).nullable(),
+  /** How often a lane had to draw more seats. */
+  redraws: count,
+  /** The seats that missed a deadline before such a draw. */
+  late: z.array(count),
+});
+export type RoundProgress = z.infer<typeof roundProgressSchema>;
+
 export const tableSchema = z
   .object({
     address,
@@ -74,6 +87,8 @@ export const tableSchema = z
         stored: count.nullable(),
         /** Set if orders are running: their number, or 0 until they are chosen. */
         orders: count.optional(),
+        /** Set for a bulk batch, once the seats of its job are drawn. */
+        progress: roundProgressSchema.optional(),
       })
       .nullable(),
     /** The bulk batches, and then the first of the waiting orders. */

@@ -160,11 +160,11 @@ test('a CSV batch adds to a decimal balance, and an empty batch names its file',
   expect(JSON.stringify(document)).toMatch(/TABLE_BATCH.*none\.jsonl has no messages/);
 });
 
-test('create and apply print their stages only with -v', async () => {
+test('an order prints its stages only with -v', async () => {
   const created = await table(
     'create quiet --program bank --from accounts.csv --key id --trust dev',
   );
-  expect(created.err).toMatch(/^loading.*\nquiet: version 1.*\n$/);
+  expect(created.err).toMatch(/^loading.*\n(.*\n)*quiet: version 1.*\n$/);
   expect((await table('apply quiet transfers.jsonl --trust dev')).err).toBe('applying the batch\n');
   expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
 });

@@ -244,6 +244,8 @@ export type ProgressView = {
   /** The state in a word or two: `ordered`, `running`, `revealing`. */
   readonly state: string;
   readonly elapsedMs: number;
+  /** The current step within that state. A log gets it only now and then, as it does `work`. */
+  readonly stage?: string | undefined;
   readonly lanes?: readonly LaneView[];
   /** Progress in units of `name`, which defaults to `subtasks`. */
   readonly subtasks?: { readonly done: number; readonly total: number; readonly name?: string };
@@ -290,6 +292,7 @@ export function renderProgress(view: ProgressView, width: number): readonly stri
   if (view.isBrief)
     return [cut(`${progressLine(view)} (${Math.floor(elapsedMs / 1_000)} s)`, width)];
   const lines = [[`${state}  ${(elapsedMs / 1_000).toFixed(1)} s`, ...leftTexts(work)].join(', ')];
+  if (view.stage !== undefined) lines.push(`  ${view.stage}`);
   if (lanes.length > 0) {
     const accepted = lanes.filter((lane) => lane.accepted).length;
     lines.push(row('lanes', bar(accepted, lanes.length), `${accepted} of ${lanes.length}`));
@@ -322,6 +325,7 @@ export function progressLine(view: ProgressView): string {
     ...(lanes.length > 0 ? [`${accepted} of ${lanes.length} lanes`] : []),
     ...(work === undefined && subtasks?.total ? [partsText(subtasks)] : []),
     ...(work === undefined ? [] : [workText(work), ...leftTexts(work)]),
+    ...(view.stage === undefined ? [] : [view.stage]),
     ...(bound == null ? [] : [`bound ${bound.soFar}`]),
     ...(guess == null ? [] : [`provisional guess for ${guess}`]),
     ...(awaited == null ? [] : [`waiting for ${awaited}`]),
@@ -395,11 +399,12 @@ function listing(stream: TextStream): Progress {
   let dueMs = 0;
   const show = (view: ProgressView): void => {
     const accepted = (view.lanes ?? []).filter((lane) => lane.accepted).length;
-    const stage = `${view.state} ${accepted} ${view.guess}`;
-    const { work, elapsedMs } = view;
+    const milestone = `${view.state} ${accepted} ${view.guess}`;
+    const { work, stage, elapsedMs } = view;
     const text = progressLine(view);
-    if (stage === last && (work === undefined || elapsedMs < dueMs || text === lastLine)) return;
-    [last, lastLine] = [stage, text];
+    const isUpdateDue = (work ?? stage) !== undefined && elapsedMs >= dueMs && text !== lastLine;
+    if (milestone === last && !isUpdateDue) return;
+    [last, lastLine] = [milestone, text];
     dueMs = elapsedMs + Math.min(Math.max(elapsedMs, lineMsMin), lineMsMax);
     stream.write(`${text}\n`);
   };

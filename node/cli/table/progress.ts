@@ -1,18 +1,28 @@
 /** The progress display of commands that send batches to a table. */
+import type { TableView } from '../../api-schema/table-views.ts';
 import type { ApplyProgress } from '../../client/tables/apply.ts';
-import { howMany, stageText } from '../../client/tables/text.ts';
+import { howMany, redrawText, stageText } from '../../client/tables/text.ts';
 import type { Context } from '../frame/command.ts';
+import { shortWorkMs } from '../frame/print-work.ts';
 
 /** Milliseconds between two updates of the elapsed time. */
 const tickMs = 500;
+
+type RunningBatch = NonNullable<TableView['run']>;
 
 type BatchDisplay = {
   readonly report: (progress: ApplyProgress, rows?: { done: number; total: number }) => void;
   readonly end: () => void;
 };
 
-/** Shows one line while batches run. Each stage gets a line of its own only with `-v`. */
-export function batchProgress({ output, onExit }: Context, activity: string): BatchDisplay {
+/**
+ * Shows one line while batches run, and adds the stage of a bulk batch that takes long. With `-v`, each
+ * change gets a line of its own.
+ */
+export function batchProgress(
+  { output, onExit }: Pick<Context, 'output' | 'onExit'>,
+  activity: string,
+): BatchDisplay {
   const startedAt = performance.now();
   const display = output.progress();
   let timer: NodeJS.Timeout | undefined;
@@ -21,18 +31,29 @@ export function batchProgress({ output, onExit }: Context, activity: string): Ba
     display.end();
   };
   onExit(end);
+  let lastRedraw = '';
+  const noteRedraw = (run: RunningBatch): void => {
+    const text = redrawText(run);
+    const redraw = `${run.job} ${run.progress?.redraws}`;
+    if (text === null || redraw === lastRedraw) return;
+    lastRedraw = redraw;
+    output.note(run.round === 0 ? text : `round ${run.round}: ${text}`);
+  };
   const report = (progress: ApplyProgress, rows = { done: 0, total: 0 }): void => {
     if (progress.stage === 'resuming') output.note(progressText(progress));
     else output.detail(progressText(progress));
-    const show = (): void =>
+    const bulkRun = 'round' in progress && progress.orders === undefined ? progress : null;
+    if (bulkRun !== null) noteRedraw(bulkRun);
+    const isWaiting = progress.stage === 'queued' && progress.ahead > 0;
+    const show = (): void => {
+      const elapsedMs = performance.now() - startedAt;
       display.show({
-        state:
-          progress.stage === 'queued' && progress.ahead > 0
-            ? 'waiting for earlier batches'
-            : activity,
-        elapsedMs: performance.now() - startedAt,
+        state: isWaiting ? 'waiting for earlier batches' : activity,
+        elapsedMs,
         subtasks: { ...rows, name: 'rows' },
+        stage: bulkRun !== null && elapsedMs >= shortWorkMs ? stageText(bulkRun) : undefined,
       });
+    };
     show();
     clearInterval(timer);
     timer = setInterval(show, tickMs);

@@ -18,6 +18,7 @@ import {
   batchText,
   howMany,
   otherRowsWarnings,
+  redrawText,
   stageText,
   versionText,
 } from '../../client/tables/text.ts';
@@ -275,7 +276,11 @@ export function tableLines(view: TableView): readonly string[] {
     `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
     `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
     `root     ${view.root}`,
-    ...(run === null ? [] : [`running  ${requestText(run)}; ${stageText(run)}`]),
+    ...(run === null
+      ? []
+      : [
+          `running  ${[requestText(run), stageText(run), redrawText(run)].filter(Boolean).join('; ')}`,
+        ]),
     ...(run?.job ? [`job      ${run.job}`] : []),
     ...view.queue.map((one) => `queued   ${requestText(one)}`),
     ...(unlisted > 0 ? [`queued   and ${howMany(unlisted, 'more order')}`] : []),

@@ -1,7 +1,7 @@
 /** Formats tables and their transitions for the command line and the explorer. */
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
-import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
-import { cutText } from '../../base/text.ts';
+import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
+import { cutText, seatsText } from '../../base/text.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
@@ -21,12 +21,30 @@ export function stageText({
   parts,
   stored,
   orders,
+  progress,
 }: NonNullable<TableView['run']>): string {
   if (stage === 'storing') return `storing the new pages: ${howMany(stored ?? 0, 'seat')} done`;
   if (orders !== undefined)
     return orders === 0 ? 'waiting to start' : `running ${howMany(orders, 'order')}`;
-  if (stage === 'step') return `round ${round}: running ${howMany(parts ?? 0, 'part')}`;
+  if (stage === 'step')
+    return `round ${round}: running ${howMany(parts ?? 0, 'part')}${partsDoneText(progress)}`;
   return round === 0 ? 'sorting the batch by page' : `round ${round}: collecting the results`;
+}
+
+/** A lane is accepted only as a whole, so the node's own count shows the progress in between. */
+function partsDoneText(progress: RoundProgress | undefined): string {
+  if (progress === undefined) return '';
+  const { acceptedParts, ownParts } = progress;
+  const own = ownParts ? `; this node has run ${ownParts.done} of its ${ownParts.total}` : '';
+  return `, ${acceptedParts} accepted${own}`;
+}
+
+/** Why more validators were drawn for the running job; null if none were. */
+export function redrawText({ progress }: NonNullable<TableView['run']>): string | null {
+  if (progress === undefined || progress.redraws === 0) return null;
+  return progress.late.length === 0
+    ? 'too few validators gave the same result, so more were drawn'
+    : `${seatsText(progress.late, 'validator')} missed a deadline, so more were drawn`;
 }
 
 export function batchText({

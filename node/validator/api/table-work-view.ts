@@ -12,6 +12,8 @@ import {
 import { type TableRun, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { requestView, type TableView } from '../../api-schema/table-views.ts';
+import type { NodeTables } from '../runtime/tables/tables.ts';
+import { roundProgress } from './round-progress.ts';
 
 /** Further waiting orders are only counted, because clients poll the status. */
 const listedOrderCountMax = 16;
@@ -19,6 +21,7 @@ const listedOrderCountMax = 16;
 export function workView(
   cursor: StateCursor,
   table: Uint8Array,
+  ownParts: NodeTables['ownParts'],
 ): Pick<TableView, 'run' | 'queue' | 'waitingOrders'> {
   const store = tableStore(cursor);
   const orders = orderStore(cursor, table);
@@ -36,7 +39,7 @@ export function workView(
   return {
     run: run && {
       ...(running.length === 1 ? orderView(running[0]!) : requestView(run)),
-      ...stageView(cursor, run),
+      ...stageView(cursor, run, ownParts),
       ...(isGroup(run) && { round: 1, orders: running.length }),
     },
     queue: [
@@ -50,6 +53,7 @@ export function workView(
 function stageView(
   cursor: StateCursor,
   run: TableRun,
+  ownParts: NodeTables['ownParts'],
 ): Omit<NonNullable<TableView['run']>, keyof TableView['queue'][number]> {
   const { stage, round, messages, refused } = run;
   const tally = { round, messages, refused };
@@ -59,5 +63,13 @@ function stageView(
   if (isGroup(run)) return { ...tally, stage: 'step', job, parts: 1, stored: null };
   const task = machineStore(cursor).task(stage.job).get();
   const parts = task?.kind === 'step' ? task.parts.length : null;
-  return { ...tally, stage: parts === null ? 'gather' : 'step', job, parts, stored: null };
+  const progress = roundProgress(cursor, stage.job, ownParts(stage.job));
+  return {
+    ...tally,
+    stage: parts === null ? 'gather' : 'step',
+    job,
+    parts,
+    stored: null,
+    progress,
+  };
 }

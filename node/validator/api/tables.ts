@@ -77,7 +77,8 @@ function tableAt(node: ApiParts['node'], address: string) {
   const table = unhex(address)!;
   const head = store.head(table).get() ?? unknown(`no table at ${address}`);
   const retention = () => retentionOf(store, table, header.timeMs, node.tables.evictedMs(table));
-  return { header, cursor, store, table, head, retention };
+  const work = () => workView(cursor, table, node.tables.ownParts);
+  return { header, cursor, store, table, head, retention, work };
 }
 
 function headRoutes({ node }: ApiParts): readonly Route[] {
@@ -114,6 +115,7 @@ function tableView({
   table,
   head,
   retention,
+  work,
 }: ReturnType<typeof tableAt>): TableView {
   return {
     address: hex(table),
@@ -136,7 +138,7 @@ function tableView({
     deposit: `${head.deposit}`,
     transitions: head.transitions,
     deleted: head.isDeleted,
-    ...workView(cursor, table),
+    ...work(),
     retention: retention(),
     height: header.height,
     timeMs: header.timeMs,

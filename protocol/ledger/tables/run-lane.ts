@@ -33,11 +33,15 @@ export function laneTaskOf(cursor: StateCursor, task: TableTask): TableLaneTask 
   return task.kind === 'group' ? { ...task, log: groupLogOf(cursor, task.table) } : task;
 }
 
-/** @see spec/protocol/table.md Z47 */
+/**
+ * @param onPart - Called after each part of a step, so that the host can report its progress.
+ * @see spec/protocol/table.md Z47
+ */
 export function* runTableLane(
   task: TableLaneTask,
   { lane, lanes }: { readonly lane: number; readonly lanes: number },
   limits: PageLimits = pageLimits,
+  onPart?: () => void,
 ): TableWork<TableLaneResult> {
   mark('Z47');
   const { fuelItem } = task.job;
@@ -67,6 +71,7 @@ export function* runTableLane(
     const { stepped, fuel } = yield* stepPart(part, task.parts[part]!, task.input, limits);
     parts.push(stepped);
     used += callBaseFuel + fuel;
+    onPart?.();
   }
   const items = Math.floor((task.parts.length - lane + lanes - 1) / lanes);
   return { value: laneValue(parts), fuel: minBigInt(used, BigInt(items) * fuelItem) };

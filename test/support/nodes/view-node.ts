@@ -72,6 +72,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     indexedTransaction: async () => null,
     completeId: async () => [],
     tables: {
+      ownParts: () => null,
       evictedMs: () => 0,
       journal: { receipt: async () => null, input: async () => null },
       offer: async () => 'lost',

@@ -2,6 +2,7 @@
 
 import { mark, unreachable } from '../../../../protocol/assert.ts';
 import { concatBytes, hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { laneSubtasks } from '../../../../protocol/job/split.ts';
 import { machineStore } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import {
@@ -19,6 +20,7 @@ import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest } from '../../../../protocol/table/host.ts';
 import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
+import { pageLimits } from '../../../../protocol/table/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
 import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
@@ -51,8 +53,13 @@ export type TableLaneParts = {
   readonly running: Map<string, RunningTableLane>;
 };
 
+/** How many parts of a round a seat has run, and how many it was drawn for. */
+export type PartCount = { done: number; readonly total: number };
+
 /** The work on one lane, and how many duties wait for it. */
 type RunningTableLane = {
+  readonly job: Uint8Array;
+  readonly progress: PartCount;
   readonly outcome: Promise<LaneOutcome>;
   readonly stop: AbortController;
   duties: number;
@@ -66,7 +73,22 @@ type TableHostParts = TableLaneParts & {
   readonly lie: boolean;
 };
 
-type SeatHostParts = TableHostParts & { readonly programPath: string | null };
+type SeatHostParts = TableHostParts & {
+  readonly programPath: string | null;
+  readonly progress: PartCount;
+};
+
+/** Our seat's progress in a round; null unless it is running parts of that job. */
+export function ownPartsOf(running: TableLaneParts['running'], job: Uint8Array): PartCount | null {
+  let done = 0;
+  let total = 0;
+  for (const lane of running.values()) {
+    if (!sameBytes(lane.job, job)) continue;
+    done += lane.progress.done;
+    total += lane.progress.total;
+  }
+  return total === 0 ? null : { done, total };
+}
 
 /** The task of a duty if it is a table task; otherwise null. */
 export function tableTaskOf({ job, task: state }: Duty): TableLaneTask | null {
@@ -97,10 +119,14 @@ export async function runTableTask(
   let lane = parts.running.get(name);
   if (lane === undefined) {
     const stop = new AbortController();
+    const partCount = task.kind === 'step' ? task.parts.length : 0;
+    const progress = { done: 0, total: laneSubtasks(partCount, duty.lanes, duty.lane).length };
     lane = {
+      job: duty.job,
+      progress,
       stop,
       duties: 0,
-      outcome: runOnce(duty, task, { ...parts, programPath }, stop.signal),
+      outcome: runOnce(duty, task, { ...parts, programPath, progress }, stop.signal),
     };
     parts.running.set(name, lane);
   }
@@ -132,7 +158,7 @@ async function runOnce(
   try {
     const { value, fuel } = parts.lie
       ? { value: Uint8Array.of(0), fuel: 0n }
-      : await compute(duty, task, host.answer, signal);
+      : await compute(duty, task, host.answer, parts.progress, signal);
     if (task.kind === 'step') await host.answer({ kind: 'write', of: 'other', blobs: [value] });
     await host.written();
     if (task.kind === 'group') {
@@ -153,9 +179,12 @@ async function compute(
   duty: Duty,
   task: TableLaneTask,
   answer: (request: TableRequest) => Promise<TableReply>,
+  progress: PartCount,
   signal: AbortSignal,
 ) {
-  const work = runTableLane(task, duty);
+  const work = runTableLane(task, duty, pageLimits, () => {
+    progress.done += 1;
+  });
   let untilMs = performance.now() + timeSliceMs;
   for (let next = work.next(); ; ) {
     if (next.done === true) return next.value;

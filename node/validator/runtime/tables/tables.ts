@@ -44,7 +44,7 @@ import {
   type JournalWriterParts,
   startJournalWriter,
 } from './journal-writer.ts';
-import type { TableLaneParts } from './lane.ts';
+import { ownPartsOf, type PartCount, type TableLaneParts } from './lane.ts';
 import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
 import { type OfferedPage, restorePage } from './restore.ts';
 import { type TableSupplyParts, tableSupply } from './supply.ts';
@@ -95,6 +95,8 @@ export type NodeTables = {
   ) => Promise<RestoreState>;
   /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
+  /** Our seat's progress in the job of a round; null unless it is running parts of it. */
+  readonly ownParts: (job: Uint8Array) => PartCount | null;
   readonly evictedMs: TableShelf['evictedMs'];
   readonly journal: Pick<TableJournal, 'receipt' | 'input'>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
@@ -207,6 +209,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       body,
     );
   const seats = seatRequests(parts, keysOf, answer);
+  const running: TableLaneParts['running'] = new Map();
 
   return {
     face: {
@@ -216,11 +219,12 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
       offer,
       health: () => ({ ...maintenance.report(), damaged }),
+      ownParts: (job) => ownPartsOf(running, job),
       evictedMs: shelf.evictedMs,
       journal,
       bytes: shelf.bytes,
     },
-    lane: { shelf, supply, wrote: holder.look, running: new Map() },
+    lane: { shelf, supply, wrote: holder.look, running },
     noteKey: index.noteKey,
     restore: (chain) => {
       final = { chain, rules: parts.rules };
