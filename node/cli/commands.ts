@@ -102,7 +102,7 @@ const firstWords: readonly FirstWord[] = [
     word: 'completion',
     load: async () => [(await import('./help/completion.ts')).completion(allCommands)],
   },
-  { word: 'demo', load: async () => [(await import('./job/demo.ts')).demo] },
+  { word: 'demo', load: async () => [(await import('./demo/demo.ts')).demo] },
   { word: 'dev', load: async () => [(await import('./network/dev.ts')).dev] },
   {
     word: 'program',

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { writeSpecification } from '../../node/cli/job/demo.ts';
+import { writeSpecification } from '../../node/cli/demo/jobs.ts';
 import { programPath } from '../../programs/build.ts';
 import { letterTable, letterTablePath } from '../../programs/letters.ts';
 import { cutInput } from '../../protocol/input/cut.ts';

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
@@ -33,6 +34,8 @@ export type EmbeddedJobOptions = {
   readonly rules?: number | undefined;
   /** Whether the seats use libp2p, as real nodes do. By default they pass messages in memory. */
   readonly overLibp2p?: boolean;
+  /** Overrides for the timeouts of a development network. */
+  readonly parameters?: Partial<NetworkParameters>;
   /** The object stores that the seats may read. */
   readonly stores?: readonly StoreAccess[];
 };
@@ -52,6 +55,7 @@ export async function startNetwork(
     rules,
     sharesItems: true,
     stores,
+    parameters: options.parameters ?? {},
   };
   const starting = startEmbedded({
     seats,

@@ -1,0 +1,103 @@
+/**
+ * The command `demo`: shows on one screen how a state transition is split, signed and aggregated.
+ *
+ * It starts an embedded network in which one validator reports wrong results. `transition.ts` applies a
+ * bulk batch to a table, while `jobs.ts` runs three stateless jobs. `check.ts` verifies their proofs and
+ * receipts offline. This file prints what they recorded.
+ */
+
+import { type Context, defineCommand } from '../frame/command.ts';
+import { startProgress, table } from '../frame/output.ts';
+import { developmentCaveat } from '../job/print-summary.ts';
+import type { DemoResults } from './jobs.ts';
+import type { DemoLane, DemoTransition } from './transition.ts';
+
+/** Six seats make three lanes of two, so the dishonest seat is drawn in every round. */
+const seatCount = 6;
+const liar = seatCount - 1;
+/** All seats share this computer, so drawing more of them cannot help a lane that is slow. */
+const ampleWindows = { commitWindowMs: 30_000, revealWindowMs: 30_000 };
+
+export const demo = defineCommand({
+  name: 'demo',
+  summary: 'Split a state transition among validators, outvote a liar, and verify the result.',
+  examples: [['anwansi demo', 'Start six validators, apply a batch, and run three jobs.']],
+  run: async (context) => {
+    const { embeddedConnection, startNetwork } = await import('../job/embedded-network.ts');
+    const { primesBelow, runJobs } = await import('./jobs.ts');
+    const { runTransition } = await import('./transition.ts');
+    const { output } = context;
+    output.note(
+      `Starting ${seatCount} validators on libp2p gossipsub. Validator ${liar} lies about every result.`,
+    );
+    const network = await startNetwork(
+      {
+        seats: seatCount,
+        faulty: 1,
+        fault: 'wrong-result',
+        seed: null,
+        seatsCheckLaws: false,
+        overLibp2p: true,
+        parameters: ampleWindows,
+      },
+      context,
+    );
+    const connection = await embeddedConnection(network, context);
+    const [transition, results] = await Promise.all([
+      runTransition(network, connection, context),
+      runJobs(connection, withoutProgress(context)),
+    ]);
+    const lines = [...transitionLines(transition), ...jobLines(results, primesBelow)];
+    output.result({ primes: results.primes, words: results.words, transition }, lines.join('\n'));
+    output.note(developmentCaveat);
+  },
+});
+
+function withoutProgress(context: Context): Context {
+  return { ...context, output: { ...context.output, progress: () => startProgress(null, false) } };
+}
+
+const countText = (count: number): string => count.toLocaleString('en');
+
+function transitionLines(transition: DemoTransition): readonly string[] {
+  const { lanes, row, tampered } = transition;
+  const header = ['step', 'parts', 'drawn', 'result', 'signed by', 'outvoted'];
+  const rows = lanes.map((lane, at) => laneCells(lane, at === lanes.length - 1));
+  return [
+    `A transition of ${countText(transition.transfers)} transfers among ${countText(transition.accounts)} accounts is split into parts.`,
+    'Parts share no row, so their results merge in any order. Each line below is',
+    'a lane: validators drawn at random, who sign a result that two must agree on.',
+    `root before  ${transition.rootBefore}`,
+    table([header, ...rows]).replace(/^/gm, '  '),
+    `root after   ${transition.rootAfter}`,
+    `error bound  ${transition.guarantee}`,
+    `             Large networks draw enough of them to meet the chosen ${transition.loss}.`,
+    `offline      Merkle proof of ${row.key} = ${JSON.stringify(row.value)}: ${row.verdict.toUpperCase()}`,
+    `             the same proof with one byte changed: ${tampered.verdict.toUpperCase()} (${tampered.code})`,
+  ];
+}
+
+function laneCells(lane: DemoLane, isLast: boolean): readonly string[] {
+  return [
+    stepName(lane, isLast),
+    lane.parts.join(' '),
+    lane.drawn.join(' '),
+    `…${lane.result.slice(-8)}`,
+    lane.agreed.join(' '),
+    lane.outvoted.join(' '),
+  ];
+}
+
+function stepName({ job, round }: DemoLane, isLast: boolean): string {
+  if (job === 'round') return round === 1 ? 'debit the payers' : 'credit the payees';
+  if (round === 0) return 'split';
+  return isLast ? 'merge' : 'merge, split again';
+}
+
+function jobLines({ rain, primes, words }: DemoResults, primesBelow: number): readonly string[] {
+  return [
+    'Stateless jobs are split in the same way. Their receipts were verified offline:',
+    `  SQL, mm of rain in Seattle (NOAA): ${rain.map((year) => year.join(' ')).join(', ')}`,
+    `  primes below ${primesBelow}: ${primes}; words in the specification: ${words}`,
+  ];
+}
