@@ -18,6 +18,7 @@ const roles: Record<string, readonly string[]> = {
   'table-history': ['owner'],
   'answer-proof': [],
   attestation: ['owner'],
+  statement: ['owner'],
 };
 
 test.each(Object.entries(everyKind))(

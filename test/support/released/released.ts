@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { wait } from '../../../node/base/async.ts';
 import { dataPut } from '../../../node/cli/data/put-get.ts';
+import type { Command } from '../../../node/cli/frame/command.ts';
 import { explain } from '../../../node/cli/help/explain.ts';
 import {
   jobCancel,
@@ -33,7 +34,7 @@ import { programNew, programTest } from '../../../node/cli/program/program.ts';
 import { stateGet } from '../../../node/cli/state/state.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { newPlace } from '../cli/anwansi-process.ts';
-import { runWords } from '../cli/command-line.ts';
+import { runWords, type World } from '../cli/command-line.ts';
 
 const commands = [
   ...[dataPut, dev, explain, genesisNew, jobCancel, jobList, jobReceipt, jobResult, jobShow],
@@ -93,12 +94,7 @@ export async function reopen(): Promise<Reopened> {
     api = await network.ready;
   }
   if (api === null) throw new Error((await network.ended).err);
-  const ask = async (args: readonly string[]): Promise<Answer> => {
-    const real = args.map((word) => (word === '{api}' ? api : word));
-    const { exitCode, out } = await runWords(commands, [...real, '--json'], { directory });
-    const texts = out.startsWith('{\n') ? [out] : out.trimEnd().split('\n');
-    return { words: args, exitCode, documents: texts.map((text) => JSON.parse(text)) };
-  };
+  const ask = askInProcess(commands, api, { directory });
   const close = async () => {
     network.stop();
     const ended = await network.ended;
@@ -108,8 +104,22 @@ export async function reopen(): Promise<Reopened> {
   return { directory, api, ask, close };
 }
 
-/** Starts the network. `ready` resolves to the address of its API, or to null if it failed to start. */
-function startDev(directory: string) {
+/** Runs commands with `--json` in this process. `{api}` stands for the address of the network. */
+export function askInProcess(
+  known: readonly Command[],
+  api: string,
+  world: World,
+): Reopened['ask'] {
+  return async (args) => {
+    const real = args.map((word) => (word === '{api}' ? api : word));
+    const { exitCode, out } = await runWords(known, [...real, '--json'], world);
+    const texts = out.startsWith('{\n') ? [out] : out.trimEnd().split('\n');
+    return { words: args, exitCode, documents: texts.map((text) => JSON.parse(text)) };
+  };
+}
+
+/** Starts the network in `net`. `ready` resolves to the address of its API, or to null if it failed to start. */
+export function startDev(directory: string) {
   const words = ['dev', '--nodes', '4', '--data-dir', 'net', '--api-port', '0', '--json'];
   const { promise: ready, resolve } = Promise.withResolvers<string | null>();
   let stop = (): void => undefined;

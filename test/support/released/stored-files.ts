@@ -44,6 +44,7 @@ function storedFiles(fixture: string) {
 export const released3 = storedFiles('released-3');
 export const released4 = storedFiles('released-4');
 export const released5 = storedFiles('released-5');
+export const released6 = storedFiles('released-6');
 
 export const textFile = (name: string, content: string) => ({ name, data: utf8(content) });
 
