@@ -159,7 +159,15 @@ describe('releases', () => {
     expect(version).not.toBe('0.2.0');
   });
 
-  test('are not referred to by commit hash', () => {
+  test('name the commit that made their fixtures in the table of releases', () => {
+    const listed = [...read('docs/operating/upgrading.md').matchAll(/^\|.*\| `(\w{7})\w*` \|/gm)];
+    const fixtures = ['-6', '-5', '-4', '-3', '-2', ''].map((suffix) =>
+      JSON.parse(read(`test/fixtures/released${suffix}/answers.json`)).commit.slice(0, 7),
+    );
+    expect(listed.map(([, commit]) => commit)).toEqual(fixtures);
+  });
+
+  test('are not referred to by commit hash elsewhere', () => {
     const commits = (page: string): string[] =>
       page.match(/(?<![\w/-])(?!ed25519)(?=\d*[a-f])(?=[a-f]*\d)[\da-f]{7}(?![\w…])/g) ?? [];
     expect(faultsIn(pages, commits)).toEqual([]);
