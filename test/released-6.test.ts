@@ -1,15 +1,18 @@
-// Goal: the statements, receipts, page differences and SQLite mirror of release 0.5.0 (commit ee227384) are
-// read with the same results, and its exports, commands, flags and codes still exist.
+// Goal: the statements, receipts, page differences, journal and SQLite mirror of release 0.5.0 (commit
+// ee227384) are read with the same results, and its exports, commands, flags and codes still exist.
 // Method: give the files that the release made to the current code, and compare with what the release
 // reported. Each file is also tried with a change. No network runs.
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { tableCommands } from '../node/cli/table/table.ts';
+import { verify } from '../node/client/index.ts';
 import { openDatabase } from '../node/extras/mirror/database.ts';
 import { readLeasedPages } from '../node/validator/storage/page-differences.ts';
 import { extentEnd, PageFiles } from '../node/validator/storage/page-files.ts';
 import { PageLeases } from '../node/validator/storage/page-leases.ts';
+import { openTableJournal } from '../node/validator/storage/table-journal.ts';
+import { unhex } from '../protocol/bytes.ts';
 import { mirroredVersion, readMirror, verifiedFiles } from './fixtures/released-6/files.ts';
 import { releasedAnswers, releasedSurface, unpackRelease } from './fixtures/released-6/unpack.ts';
 import { newPlace } from './support/cli/anwansi-process.ts';
@@ -21,6 +24,7 @@ const { reports, history } = releasedAnswers(directory);
 beforeAll(() => unpackRelease(directory, 'blobs', 'store', 'home'));
 afterAll(remove);
 const ask = askInProcess(tableCommands, '', { directory });
+const noBlobs = { claim: () => undefined, release: () => undefined };
 
 describeFiles(directory, verifiedFiles, reports);
 
@@ -32,7 +36,7 @@ test('the release signed one statement of a row, and one of an absence', () => {
 // On the network, a peer with a full copy would hide a difference that cannot be read.
 test('rebuilds each page that is stored as a difference, but not from a changed file', async () => {
   const folder = join(directory, 'net', 'node-0', 'tables');
-  const leases = new PageLeases(folder, { claim: () => undefined, release: () => undefined });
+  const leases = new PageLeases(folder, noBlobs);
   onTestFinished(() => leases.close());
   await leases.load();
   const differences = [...leases.files.values()]
@@ -47,6 +51,30 @@ test('rebuilds each page that is stored as a difference, but not from a changed 
   const file = join(folder, 'pages', '0000000001.pages');
   writeFileSync(file, flipped(readFileSync(file), extentEnd(differences[0]!) - 1));
   expect(await readLeasedPages(disk, differences)).toContain(null);
+});
+
+// On the network, the chain's own recent records would hide a journal that cannot be read.
+test('reads the receipts and the inputs of the journal, and no later ones', async () => {
+  const journal = await openTableJournal({
+    directory: join(directory, 'net', 'node-0', 'journal'),
+    bytesMax: 2 ** 32,
+    blobs: { ...noBlobs, size: async () => null },
+  });
+  onTestFinished(journal.close);
+  const { proved } = reports['row.statement'] as { proved: { table: string } };
+  const table = unhex(proved.table)!;
+  const trust = readFileSync(join(directory, 'net', 'trust.json'));
+  expect(journal.next(table)).toBe(history.length);
+  for (const number of history.keys())
+    expect(await verify((await journal.receipt(table, number))!, { trust })).toMatchObject({
+      verdict: 'verified',
+    });
+  const inputOf = async (number: number) => `${Buffer.from((await journal.input(table, number))!)}`;
+  // The first was uploaded, and the second was an order.
+  expect(await inputOf(3)).toContain('{"cents":4000}');
+  expect(await inputOf(4)).toContain('{"cents":7,"to":"acct-3"}');
+  expect(await journal.receipt(table, history.length)).toBeNull();
+  expect(await journal.input(table, history.length)).toBeNull();
 });
 
 test('the mirror proves each version that it has, and no later one', async () => {

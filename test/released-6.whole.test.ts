@@ -52,7 +52,7 @@ test('finds the ticket of each interrupted batch, and treats a later command as 
   expect(codeOf(is.outdated)).toBe('TABLE_VERSION');
 });
 
-test('serves the messages and changes of the journal', () => {
+test('serves the feed of the versions that the release made', () => {
   const eventsOf = ({ documents }: Answer) => documents.slice(0, -1);
   const events = eventsOf(was.journal);
   expect(changed(events, eventsOf(is.journal))).toEqual([]);
