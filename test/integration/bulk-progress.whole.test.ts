@@ -8,8 +8,7 @@ import { openOutput } from '../../node/cli/frame/output.ts';
 import { batchProgress } from '../../node/cli/table/progress.ts';
 import { openTables } from '../../node/client/tables/tables.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { loadTableExample } from '../../node/extras/authoring/load-program.ts';
-import { tableProgram } from '../../node/program/kind.ts';
+import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { workView } from '../../node/validator/api/table-work-view.ts';
 import { type EmbeddedOptions, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -34,7 +33,7 @@ async function observeRound(
   });
   onTestFinished(network.stop);
   const tables = await openTables(localNode(network));
-  await tables.create('t', { program: tableProgram(await loadTableExample('bank')), rows });
+  await tables.create('t', { program: await buildExample('bank'), rows });
 
   const runs: TableView['run'][] = [];
   const redrawn = Promise.withResolvers<void>();

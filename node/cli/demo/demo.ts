@@ -12,7 +12,7 @@ import { developmentCaveat } from '../job/print-summary.ts';
 import type { DemoResults } from './jobs.ts';
 import type { DemoLane, DemoTransition } from './transition.ts';
 
-/** Six seats make three lanes of two, so the dishonest seat is drawn in every round. */
+/** Six seats make three lanes of two, so the dishonest seat is always drawn. */
 const seatCount = 6;
 const liar = seatCount - 1;
 /** All seats share this computer, so drawing more of them cannot help a lane that is slow. */
@@ -57,47 +57,45 @@ function withoutProgress(context: Context): Context {
   return { ...context, output: { ...context.output, progress: () => startProgress(null, false) } };
 }
 
-const countText = (count: number): string => count.toLocaleString('en');
+/** Letters, so that parts are not mistaken for validators. */
+const partName = (part: number): string => String.fromCodePoint(0x41 + part);
 
 function transitionLines(transition: DemoTransition): readonly string[] {
   const { lanes, row, tampered } = transition;
-  const header = ['step', 'parts', 'drawn', 'result', 'signed by', 'outvoted'];
-  const rows = lanes.map((lane, at) => laneCells(lane, at === lanes.length - 1));
+  const accounts = transition.accounts.toLocaleString('en');
+  const partCount = lanes.flatMap(({ parts }) => parts).length;
+  const header = ['step', 'parts', 'drawn validators', 'result hash', 'signed by', 'outvoted'];
   return [
-    `A transition of ${countText(transition.transfers)} transfers among ${countText(transition.accounts)} accounts is split into parts.`,
-    'Parts share no row, so their results merge in any order. Each line below is',
-    'a lane: validators drawn at random, who sign a result that two must agree on.',
+    `A transition pays interest on ${accounts} accounts. It is split into ${partCount} parts that`,
+    'share no row, so their results merge in any order. Each line below is a lane:',
+    'validators are drawn at random until two of them sign the same result.',
+    '',
     `root before  ${transition.rootBefore}`,
-    table([header, ...rows]).replace(/^/gm, '  '),
+    table([header, ...lanes.map(laneCells)]).replace(/^/gm, '  '),
     `root after   ${transition.rootAfter}`,
     `error bound  ${transition.guarantee}`,
-    `             Large networks draw enough of them to meet the chosen ${transition.loss}.`,
+    `             With one liar, that meets the requested error probability, ${transition.loss}.`,
     `offline      Merkle proof of ${row.key} = ${JSON.stringify(row.value)}: ${row.verdict.toUpperCase()}`,
     `             the same proof with one byte changed: ${tampered.verdict.toUpperCase()} (${tampered.code})`,
+    '',
   ];
 }
 
-function laneCells(lane: DemoLane, isLast: boolean): readonly string[] {
+function laneCells(lane: DemoLane): readonly string[] {
   return [
-    stepName(lane, isLast),
-    lane.parts.join(' '),
-    lane.drawn.join(' '),
+    lane.step,
+    lane.parts.map(partName).join(', ') || 'all',
+    lane.drawn.join(', '),
     `…${lane.result.slice(-8)}`,
-    lane.agreed.join(' '),
-    lane.outvoted.join(' '),
+    lane.agreed.join(', '),
+    lane.outvoted.join(', '),
   ];
-}
-
-function stepName({ job, round }: DemoLane, isLast: boolean): string {
-  if (job === 'round') return round === 1 ? 'debit the payers' : 'credit the payees';
-  if (round === 0) return 'split';
-  return isLast ? 'merge' : 'merge, split again';
 }
 
 function jobLines({ rain, primes, words }: DemoResults, primesBelow: number): readonly string[] {
   return [
-    'Stateless jobs are split in the same way. Their receipts were verified offline:',
-    `  SQL, mm of rain in Seattle (NOAA): ${rain.map((year) => year.join(' ')).join(', ')}`,
+    'Jobs without state are split likewise. Their receipts were verified offline:',
+    `  SQL, Seattle's rain (NOAA), ${rain[0]?.[0]} to ${rain.at(-1)?.[0]}: ${rain.map(([, mm]) => mm).join(', ')} mm`,
     `  primes below ${primesBelow}: ${primes}; words in the specification: ${words}`,
   ];
 }

@@ -33,6 +33,8 @@ const terms = {
   lossExponent: defaultLossExponent,
   adversary: 'max',
   fee: defaultFee,
+  // The project's tests check the laws of these programs.
+  isLawful: true,
 } as const;
 type DemoWork = Omit<JobOptions, keyof typeof terms>;
 
@@ -52,7 +54,7 @@ export async function runJobs(connection: JobConnection, context: Context): Prom
   const sumRain = async (): Promise<DemoResults['rain']> => {
     const { readSqlResult } = await import('../../engines/sql/result.ts');
     context.output.detail(rainQuery);
-    const { rows } = readSqlResult(await run({ ...(await rainJob()), isLawful: true }));
+    const { rows } = readSqlResult(await run(await rainJob()));
     expectEqual('the rain of each year', rows.map((row) => row[1]).join(), rainKnown);
     return rows.map(([year, millimeters]) => [`${year}`, `${millimeters}`]);
   };

@@ -1,4 +1,4 @@
-/** The state transition of the demo: a bulk batch of transfers, and what each lane did with it. */
+/** The state transition of the demo: a bulk batch that pays interest, and what each lane did with it. */
 
 import { assert } from '../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../protocol/bytes.ts';
@@ -10,8 +10,7 @@ import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import { openTables } from '../../client/tables/tables.ts';
-import { loadTableExample } from '../../extras/authoring/load-program.ts';
-import { tableProgram } from '../../program/kind.ts';
+import { buildExample } from '../../extras/authoring/load-program.ts';
 import type { Embedded } from '../../validator/runtime/dev-network.ts';
 import { stateConfidence } from '../../verifier/confidence.ts';
 import type { Context } from '../frame/command.ts';
@@ -19,18 +18,21 @@ import type { JobConnection } from '../job/embedded-network.ts';
 import { expectEqual, verifyOffline } from './check.ts';
 
 /** Enough rows and messages for more parts than there are lanes (Z12). */
-const accountCount = 5_000;
-const transferCount = 2_000;
+const accountCount = 2_400;
 const openingCents = 10_000;
-const transferCents = 2_500;
+/** The bank pays one percent. */
+const closingCents = 10_100;
+/** Given limits save the local trial run that would estimate them. */
+const batchLimits = { fuel: 2n ** 20n, budget: 1_000_000n };
 const tableTerms = { lossExponent: defaultLossExponent, adversary: 'max' } as const;
+
+/** The jobs of a transition with one round, in their order. */
+const steps = ['split', 'run', 'merge'] as const;
 
 /** One lane of one of the transition's jobs, as the final blocks recorded it. */
 export type DemoLane = {
-  /** A gather splits the work of the next round and merges that of the last one. */
-  readonly job: 'gather' | 'round';
-  /** The number of rounds that have begun. */
-  readonly round: number;
+  /** The split and the merge are gathers, and the parts run in the round between them. */
+  readonly step: (typeof steps)[number];
   /** Empty for a gather. */
   readonly parts: readonly number[];
   /** In the order of the draw. */
@@ -44,7 +46,6 @@ export type DemoLane = {
 
 export type DemoTransition = {
   readonly accounts: number;
-  readonly transfers: number;
   readonly rootBefore: string;
   readonly lanes: readonly DemoLane[];
   readonly rootAfter: string;
@@ -61,41 +62,35 @@ const accountKey = (number: number): string => `acct-${`${number + 1}`.padStart(
 
 export async function runTransition(
   network: Embedded,
-  { node, keys, signal, executor, files }: JobConnection,
+  { node, keys, signal }: JobConnection,
   context: Context,
 ): Promise<DemoTransition> {
-  const sandbox = async () => ({ ...executor, files });
-  const tables = await openTables({ node, keys, signal, executor: sandbox });
+  const accounts = Array.from({ length: accountCount }, (_, number) => accountKey(number));
+  const tables = await openTables({ node, keys, signal });
   const before = await tables.create('bank', {
     ...tableTerms,
-    program: tableProgram(await loadTableExample('bank')),
-    rows: Array.from({ length: accountCount }, (_, number) => ({
-      key: accountKey(number),
-      value: { cents: openingCents },
-    })),
+    program: await buildExample('bank'),
+    rows: accounts.map((key) => ({ key, value: { cents: openingCents } })),
   });
   const jobs = recordBatchJobs(network);
   const applied = await tables
     .apply('bank', {
-      messages: Array.from({ length: transferCount }, (_, number) => ({
-        key: accountKey(number),
-        message: { to: accountKey(transferCount + number), cents: transferCents },
-      })),
+      ...batchLimits,
+      messages: accounts.map((key) => ({ key, message: { kind: 'interest' } })),
     })
     .finally(jobs.stop);
 
-  const key = accountKey(transferCount);
+  const key = accounts[0]!;
   const { value, root, proof } = await tables.get('bank', key);
   const balance = JSON.stringify(value);
   expectEqual('the root of the proof', root, applied.root);
-  expectEqual(`the row ${key}`, balance, JSON.stringify({ cents: openingCents + transferCents }));
+  expectEqual(`the row ${key}`, balance, JSON.stringify({ cents: closingCents }));
   const honest = await verifyOffline(proof, context);
   expectEqual('the verdict on the row', honest.verdict, 'verified');
   const { verdict, code } = await verifyOffline(withChangedBalance(proof, key), context);
   expectEqual('the verdict on the changed row', verdict, 'refuted');
   return {
     accounts: before.rows,
-    transfers: transferCount,
     rootBefore: before.root,
     lanes: lanesOf(jobs.ended, network),
     rootAfter: applied.root,
@@ -123,22 +118,22 @@ function recordBatchJobs({ nodes }: Embedded): { ended: readonly EndedJob[]; sto
 }
 
 function lanesOf(jobs: readonly EndedJob[], { genesis }: Embedded): readonly DemoLane[] {
-  let round = 0;
-  return jobs.flatMap(({ id, record, hidden }) => {
-    const isGather = record.tier === 'ledger';
-    if (!isGather) round += 1;
+  assert(jobs.length === steps.length, 'the batch has one round');
+  return jobs.flatMap(({ id, record, hidden }, at) => {
+    const step = steps[at]!;
     return hidden.map((lane, number): DemoLane => {
       const verdicts = slotVerdicts(lane, rulesOfLane(id, record, genesis.parameters, number));
       const seatsWith = (wanted?: SlotVerdict): readonly number[] => {
-        const slots = lane.slots.filter((_, at) => wanted === undefined || verdicts[at] === wanted);
+        const slots = lane.slots.filter(
+          (_, slot) => wanted === undefined || verdicts[slot] === wanted,
+        );
         return [...new Set(slots.map(({ seat }) => seat))];
       };
       const result = acceptedClaim(lane)?.valueCid;
       assert(result != null, 'every lane of a completed transition has accepted a value');
       return {
-        job: isGather ? 'gather' : 'round',
-        round,
-        parts: isGather ? [] : laneSubtasks(record.subtasks, hidden.length, number),
+        step,
+        parts: step === 'run' ? laneSubtasks(record.subtasks, hidden.length, number) : [],
         drawn: seatsWith(),
         result: cidView(result),
         agreed: seatsWith('agreed'),

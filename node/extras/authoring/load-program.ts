@@ -94,7 +94,7 @@ export function earlierBuildsOf({ name, bundled }: Program): readonly string[] {
   return (bundled && earlierTableExamples[name]) || [];
 }
 
-export function loadTableExample(name: string): Promise<Program> {
+function loadTableExample(name: string): Promise<Program> {
   const build = async (): Promise<Program> => {
     const parts = admittedParts(await buildExample(name), (detail) => rejected(name, detail));
     return { name, bundled: true, ...parts };
