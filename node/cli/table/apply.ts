@@ -1,0 +1,285 @@
+/** The command `table apply`. */
+
+import { utf8 } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { total } from '../../../protocol/machine/value.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { cidView } from '../../api-schema/table-views.ts';
+import { plainText, withoutControls } from '../../base/text.ts';
+import type { AppliedBatch } from '../../client/tables/apply.ts';
+import type { BatchCost } from '../../client/tables/batch-cost.ts';
+import type { DryRunResult } from '../../client/tables/dry-run.ts';
+import type { TableRefusal } from '../../client/tables/read.ts';
+import { tallyText, versionText } from '../../client/tables/text.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { batchIn } from '../../verifier/tables/rows-file.ts';
+import { parseTokens, priceLimit } from '../account/keys.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
+import { catalogued } from '../connection/transaction.ts';
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { inputFileOptions, openInputFile, reportingRepeats } from './input-file.ts';
+import {
+  changedRowLines,
+  countOption,
+  fileOption,
+  parseTime,
+  printResult,
+  tableArgument as table,
+  tableOptions,
+  textOption,
+  withTables,
+} from './open.ts';
+import { programOf } from './program.ts';
+import { batchProgress } from './progress.ts';
+
+/** Limits how many refusals are printed. */
+const shownCountMax = 5;
+
+function parseEach(text: string | undefined): unknown {
+  try {
+    return text === undefined ? undefined : parseJson(text);
+  } catch {
+    throw usageError(
+      `--each ${plainText(text!, 80)} is not JSON`,
+      `Put it in single quotes: '{"kind":"interest"}'.`,
+    );
+  }
+}
+
+function appliedLines(
+  applied: AppliedBatch | DryRunResult,
+  file: string | undefined,
+): readonly string[] {
+  const { refusals, rounds: round, order } = applied;
+  const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
+  return [
+    `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
+    `root ${applied.root}`,
+    ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
+    ...(refusals ?? [])
+      .slice(0, shownCountMax)
+      .map(
+        ({ key, line, reason }) =>
+          `refused ${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}: ${reason}`,
+      ),
+    ...(more > 0 && refusals !== null
+      ? [
+          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `all are in ${file}`}`,
+        ]
+      : []),
+  ];
+}
+
+function costLine(cost: BatchCost | null): string {
+  if (cost === null) return 'cost unknown';
+  const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
+  const deposit = tokens(cost.deposit);
+  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${deposit.startsWith('-') ? `${deposit.slice(1)} of the deposit refunded` : `${deposit} as deposit`}`;
+}
+
+async function writeRefusals(
+  file: string | undefined,
+  refusals: readonly TableRefusal[],
+): Promise<void> {
+  if (file === undefined) return;
+  const lines = refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
+  await writeTarget(file, utf8(lines.join('')));
+}
+
+export const tableApply = defineCommand({
+  name: 'table apply',
+  summary: 'Apply a batch of messages to a table atomically.',
+  examples: [
+    ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
+    [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
+    ['anwansi table apply bank pay.jsonl --id invoice-4711', 'Safe to repeat, from any computer.'],
+    ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
+    ['anwansi table apply bank old.jsonl --edit --replace --expect 3', 'Go back to an export.'],
+    ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
+  ],
+  arguments: {
+    table,
+    file: {
+      kind: 'source',
+      optional: true,
+      describe: 'Lines of {"key":…,"message":…}, or a table such as CSV.',
+    },
+  },
+  options: {
+    ...tableOptions,
+    priceLimit,
+    each: textOption(
+      'JSON',
+      'Send this message to every existing row, before the messages in the file.',
+    ),
+    edit: {
+      kind: 'flag',
+      describe:
+        'Replace whole rows, bypassing the program. Each line is {"key":…,"value":…}; null deletes a row.',
+    },
+    replace: {
+      kind: 'flag',
+      describe:
+        'With --edit, also delete all rows that the file lacks. Use --expect to protect later writes.',
+    },
+    ...inputFileOptions,
+    dryRun: {
+      kind: 'flag',
+      describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
+    },
+    id: textOption(
+      'ID',
+      'Idempotency key: repeats within five minutes apply the batch once. For longer, keep a row for each id, as the ledger example does.',
+    ),
+    firstSent: textOption(
+      'TIME',
+      'When this --id was first used, such as 2026-12-31T09:00:00Z. A late repeat then fails instead of applying again.',
+    ),
+    program: textOption(
+      'PROGRAM',
+      'Fail if the table has another program. Default: follow a change.',
+    ),
+    expect: countOption('VERSION', 'Fail unless the table has this version.'),
+    receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
+    refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
+    fuel: countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
+    budget: textOption(
+      'N',
+      'Maximum cost in tokens; unused tokens are refunded. Default: estimated.',
+    ),
+    rounds: countOption(
+      'N',
+      `Maximum number of rounds. Default: ${roundCountMax}.`,
+      1,
+      roundCountMax,
+    ),
+  },
+  run: (context, values) => {
+    const { output } = context;
+    const { receipt: receiptFile, refusals: refusalsFile } = values;
+    if (values.file === undefined && values.each === undefined)
+      throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
+    if (values.dryRun && receiptFile !== undefined)
+      throw usageError('a dry run has no receipt', 'Leave out --receipt or --dry-run.');
+    if (values.replace && (!values.edit || values.each !== undefined))
+      throw usageError(
+        '--replace needs --edit and a file, without --each',
+        'Write: anwansi table apply TABLE FILE --edit --replace',
+      );
+    const requested = {
+      // The transition itself deletes the rows, so the request does not depend on what they are now.
+      each: values.replace ? null : parseEach(values.each),
+      isEdit: values.edit,
+      id: values.id,
+      firstSentMs:
+        values.firstSent === undefined ? undefined : parseTime('--first-sent', values.firstSent),
+      expected: values.expect,
+      rounds: values.rounds,
+      fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
+      budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
+    };
+    return withTables(context, values, 'write', async ({ tables, table }) => {
+      for (const file of [receiptFile, refusalsFile])
+        if (file !== undefined) await checkTarget(file);
+      const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
+      const entries =
+        source && (await batchIn(source.file, values.edit ? 'value' : 'message', source.options));
+      const messages =
+        entries && values.edit
+          ? reportingRepeats(entries, (error) => {
+              if (values.replace) throw error;
+              source!.options.note(`${error.message}; only the last row of each key is written`);
+            })
+          : entries;
+      if (messages === null && values.replace && values.expect === undefined)
+        throw usageError(
+          `${plainText(values.file!, 200)} has no rows, so --replace would delete every row`,
+          'To confirm that, add --expect with the current version.',
+        );
+      if (messages === null && requested.each === undefined)
+        throw catalogued(
+          'TABLE_BATCH',
+          `${plainText(values.file!, 200)} has no messages, so the table is unchanged`,
+          'Skip this file, or add messages to it.',
+        );
+      const pinned = values.program === undefined ? null : await programOf(values.program, context);
+      const program = pinned === null ? undefined : cidView(blobCid(pinned));
+      if (values.dryRun) {
+        const tried = await tables
+          .dryRun(table, { ...requested, program, messages: messages ?? undefined })
+          .catch((error: unknown) => {
+            if (output.json && error instanceof TableError)
+              output.result({ dryRun: true, key: error.detail.key, line: error.detail.line }, '');
+            throw error;
+          });
+        await writeRefusals(refusalsFile, tried.refusals);
+        return printResult(context, { dryRun: true, ...tried }, [
+          'dry run: nothing was changed or paid. The batch would make:',
+          ...appliedLines(tried, refusalsFile),
+          ...changedRowLines(tried.changed),
+        ]);
+      }
+      const { ticketFolder } = await import('./tickets.ts');
+      const tickets = await ticketFolder(dataDirectory(context, values.dataDir), values.expect);
+      let isReported = false;
+      context.onExit(tickets.unlock);
+      context.onExit(() => {
+        if (isReported || tickets.file() === '') return;
+        output.warn(
+          `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, the batch cannot be applied twice`,
+        );
+      });
+      const finish = async (receipt: Uint8Array, print: () => void): Promise<void> => {
+        if (receiptFile !== undefined) await writeTarget(receiptFile, receipt);
+        print();
+        await tickets.forget();
+        isReported = true;
+      };
+      const display = batchProgress(context, 'applying the batch');
+      const applied = await tables
+        .apply(table, {
+          ...requested,
+          program,
+          ...(values.id === undefined && { tickets }),
+          messages: messages ?? undefined,
+          onProgress: display.report,
+        })
+        .finally(display.end)
+        .catch(async (error: unknown) => {
+          if (
+            error instanceof TableError &&
+            /^TABLE_(APPROVAL_PENDING|ALREADY_DECIDED)$/.test(error.code)
+          ) {
+            await tickets.forget();
+            isReported = true;
+          }
+          if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
+          const { transition, receipt, key, line, cost = null } = error.detail;
+          await finish(receipt, () => {
+            if (output.json) output.result({ key, line, transition, cost }, '');
+            else output.note(costLine(cost));
+          });
+          throw error;
+        });
+      const { receipt, ...outcome } = applied;
+      if (outcome.resumed)
+        output.warn(
+          'an earlier attempt already applied this batch; running the command again will apply it a second time',
+        );
+      if (outcome.repeated)
+        output.note('this id was already applied, so this is its earlier outcome');
+      if (outcome.refusals === null)
+        output.warn('the batch was applied, but its refused messages could not be fetched');
+      else await writeRefusals(refusalsFile, outcome.refusals);
+      await finish(receipt, () =>
+        printResult(context, outcome, [
+          ...appliedLines(applied, refusalsFile),
+          costLine(applied.cost),
+        ]),
+      );
+    });
+  },
+});
