@@ -215,6 +215,16 @@ const rules = {
     /(?<!\.apart|\.long)\.test\.ts$/.test(path) && /\bvi\.(mock|useFakeTimers)\b/.test(codeOf(text))
       ? ['name it *.apart.test.ts']
       : [],
+  'the network judges peers by a clock that leaves out its own pauses': (path, text) => {
+    // These use real time only for what expires, or works in a peer's favor.
+    const realTime =
+      /\/(ban-and-repair|dial-peers|expiring-peer-list|gossip[^/]*|pacer|requests|discovery)\.ts$/;
+    if (!path.startsWith('node/validator/network/')) return [];
+    const found = /\bAbortSignal\.timeout\b|\bdeadline\(|\bperformance\.now\b/g;
+    return (codeOf(text).match(found) ?? [])
+      .filter((call) => call !== 'performance.now' || !realTime.test(path))
+      .map((call) => `${call}: use node/base/awake.ts`);
+  },
   'only the table of versions compares a version of the rules with a number': (path, text) => {
     if (!/^(protocol|node|pages)\//.test(path)) return [];
     return rulesCompared.exec(codeOf(text))?.slice(0, 1) ?? [];
@@ -269,6 +279,10 @@ const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: s
   'a test that replaces a module or the clock has a process of its own': [
     'a.test.ts',
     'vi.mock(a)',
+  ],
+  'the network judges peers by a clock that leaves out its own pauses': [
+    'node/validator/network/a.ts',
+    'performance.now()',
   ],
   'only the table of versions compares a version of the rules with a number': [
     'node/a.ts',

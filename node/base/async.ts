@@ -105,14 +105,17 @@ const gapMsMax = 1_000;
 
 /**
  * A clock that counts the milliseconds during which this computer was awake, for use in timeouts. Read
- * it several times per second: a gap of more than one second counts as one second.
+ * it several times per second: a gap of more than `countedMsMax` counts as only that much.
  */
-export function awakeClock(now: () => number = () => performance.now()): () => number {
+export function awakeClock(
+  now: () => number = () => performance.now(),
+  countedMsMax: number = gapMsMax,
+): () => number {
   let lastReadMs = now();
   let awakeMs = 0;
   return () => {
     const atMs = now();
-    awakeMs += Math.min(atMs - lastReadMs, gapMsMax);
+    awakeMs += Math.min(Math.max(atMs - lastReadMs, 0), countedMsMax);
     lastReadMs = atMs;
     return awakeMs;
   };
@@ -265,21 +268,21 @@ export type Deadline = {
   readonly clear: () => void;
 };
 
-export function deadline(): Deadline {
+/** @param now - A monotonic clock in milliseconds, which may run slower than real time. */
+export function deadline(now: () => number = () => performance.now()): Deadline {
   const controller = new AbortController();
-  let timer: NodeJS.Timeout | null = null;
-  const clear = (): void => {
-    if (timer !== null) clearTimeout(timer);
-    timer = null;
-  };
+  let timer: NodeJS.Timeout | undefined;
+  const clear = (): void => clearTimeout(timer);
   const set = (ms: number): void => {
     clear();
-    timer = setTimeout(
-      () => controller.abort(new Error(`timed out after ${Math.round(ms)} ms`)),
-      ms,
-    );
+    const dueMs = now() + ms;
+    const expire = (): void => {
+      const leftMs = dueMs - now();
+      if (leftMs >= 1) timer = setTimeout(expire, leftMs).unref();
+      else controller.abort(new Error(`timed out after ${Math.round(ms)} ms`));
+    };
     // The timer must not keep the process alive: the guarded work does that itself if it matters.
-    timer.unref();
+    timer = setTimeout(expire, ms).unref();
   };
   return { signal: controller.signal, set, clear };
 }

@@ -1,5 +1,6 @@
 /** Reads request bodies, with limits on size and time. */
-import { withTimeout } from '../../base/async.ts';
+import { abortable, withTimeout } from '../../base/async.ts';
+import { awakeDeadline, awakeMs } from '../../base/awake.ts';
 import { ApiServerError } from './error.ts';
 
 /** Limits of one body. */
@@ -41,14 +42,14 @@ export async function* bodyChunks(
   try {
     for (;;) {
       // Only time spent waiting for the sender counts.
-      const askedAt = performance.now();
+      const askedAt = awakeMs();
       const allowedMs = limits.graceMs + (bytes / limits.bytesPerSecondMin) * 1000 - waitedMs;
       const chunk = await within(
         reader.read(),
         Math.min(limits.idleMs, Math.max(0, allowedMs)),
         bytes,
       );
-      waitedMs += performance.now() - askedAt;
+      waitedMs += awakeMs() - askedAt;
       if (chunk.done) return;
       bytes += chunk.value.length;
       if (bytes > limits.bytesMax)
@@ -82,9 +83,10 @@ function within<T>(reading: Promise<T>, ms: number, bytes: number): Promise<T> {
   const read = reading.catch((cause: unknown) => {
     throw new ApiServerError({ code: 'API_BODY_CUT', bytes }, { cause });
   });
-  return withTimeout(read, ms, () => {
-    throw new ApiServerError({ code: 'API_BODY_TOO_SLOW', bytes });
-  });
+  const late = awakeDeadline();
+  late.set(ms);
+  const tooSlow = (): Error => new ApiServerError({ code: 'API_BODY_TOO_SLOW', bytes });
+  return abortable(read, late.signal, tooSlow).finally(late.clear);
 }
 
 // Limits for concurrent work and its duration.

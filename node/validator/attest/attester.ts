@@ -24,6 +24,7 @@ import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { statementAnswerCodec } from '../../api-schema/routes/statements.ts';
 import { backoffMs, turns, wait } from '../../base/async.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { attestAnswerCountMax } from '../network/limits.ts';
 import { targetOf } from '../network/route.ts';
 import { transfer } from '../network/silence.ts';
@@ -165,7 +166,7 @@ function handlers(
         return statements.held(message.ticket) ?? subjects.piece(message.ticket, message.index);
       if (message.kind === 'statement') {
         const fetch = () =>
-          pieceOf(message, 0, AbortSignal.any([host.signal, AbortSignal.timeout(requestMsMax)]));
+          pieceOf(message, 0, AbortSignal.any([host.signal, awakeTimeout(requestMsMax)]));
         return statementAnswerCodec.encode(await signRows(seat ?? 'other peers', fetch));
       }
       const found = lists().findLast(({ list }) => list.epoch === message.epoch);

@@ -28,6 +28,7 @@ import {
   statementAnswerCodec,
 } from '../../api-schema/routes/statements.ts';
 import { limit, poll, turns, wait } from '../../base/async.ts';
+import { awakeMs } from '../../base/awake.ts';
 import { plainText } from '../../base/text.ts';
 import { shortAnswer, transfer } from '../network/silence.ts';
 import { ownHeader } from './check.ts';
@@ -64,12 +65,12 @@ export function statementSigner(
 
   const paced = <T>(work: () => Promise<T>): Promise<T> =>
     inTurn(signal, async () => {
-      if (restedMs > performance.now()) await wait(restedMs - performance.now(), signal);
-      const startMs = performance.now();
+      if (restedMs > awakeMs()) await wait(restedMs - awakeMs(), signal);
+      const startMs = awakeMs();
       try {
         return await work();
       } finally {
-        restedMs = performance.now() + restFactor * (performance.now() - startMs);
+        restedMs = awakeMs() + restFactor * (awakeMs() - startMs);
       }
     });
 

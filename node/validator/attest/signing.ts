@@ -13,6 +13,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { SeatAnswer } from '../../api-schema/routes/attestations.ts';
 import { limit, wait } from '../../base/async.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { checkOwnChain, checkSubject } from './check.ts';
 import type { CheckedSubject } from './check-child.ts';
 import { type AttestHost, pieceBytes, refusal } from './wire.ts';
@@ -145,7 +146,7 @@ async function fetchSubject(
   pieceOf: SubjectSource,
   stopped: AbortSignal,
 ): Promise<Uint8Array> {
-  const signal = AbortSignal.any([stopped, AbortSignal.timeout(fetchMsMax)]);
+  const signal = AbortSignal.any([stopped, awakeTimeout(fetchMsMax)]);
   const pieces: Uint8Array[] = [];
   const hash = createHash('sha256');
   do {

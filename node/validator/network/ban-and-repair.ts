@@ -1,6 +1,7 @@
 /** Monitors connections: restores gossip streams that died, and bans peers with a low score. */
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import type { BanList } from './expiring-peer-list.ts';
 import { scoreThresholds } from './gossip.ts';
 import { type NetworkLog, watchGraceMs, watchMissCountMax, watchMs } from './limits.ts';
@@ -92,7 +93,7 @@ export async function hangUp(host: Libp2p, peer: string): Promise<void> {
   await Promise.all(
     connections.map((connection) =>
       connection
-        .close({ signal: AbortSignal.timeout(1_000) })
+        .close({ signal: awakeTimeout(1_000) })
         .catch((cause: Error) => connection.abort(cause)),
     ),
   );

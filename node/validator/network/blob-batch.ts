@@ -5,6 +5,7 @@ import { CodecError } from '../../../protocol/codec/error.ts';
 import { type Cid, cidCodec, cidDigest, rawCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../../protocol/params.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { isRoute } from './route.ts';
@@ -128,7 +129,7 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
   const fit = peers.filter((one) => !unfit.has(one));
   const kinds = [fit.filter((one) => !isRoute(one)), fit.filter(isRoute)];
   for (const peer of kinds.flatMap((kind) => kind.slice(0, batchPeerCountMax))) {
-    const either = AbortSignal.any([signal, AbortSignal.timeout(peerMsMax)]);
+    const either = AbortSignal.any([signal, awakeTimeout(peerMsMax)]);
     const missing: Uint8Array[] = [];
     let given = 0;
     while (wanted.length > 0) {

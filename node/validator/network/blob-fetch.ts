@@ -14,7 +14,8 @@ import {
 } from '../../../protocol/merkle/blob.ts';
 import { listCodec, manifestBlockCodec } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
-import { abortable, deadline, runInSlices } from '../../base/async.ts';
+import { abortable, runInSlices } from '../../base/async.ts';
+import { awakeDeadline } from '../../base/awake.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { StorageError } from '../storage/error.ts';
 import { answerBatch, isBatchRequest } from './blob-batch.ts';
@@ -138,7 +139,7 @@ export async function fetchBlob(fetch: BlobFetch): Promise<void> {
     absent.abort();
   };
   shared.absent.add(look);
-  const stall = deadline();
+  const stall = awakeDeadline();
   const postpone = (): void => (stalledMsMax === undefined ? undefined : stall.set(stalledMsMax));
   const progress = (): void => {
     postpone();

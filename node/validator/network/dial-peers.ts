@@ -5,6 +5,7 @@ import type { Libp2p } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { mark } from '../../../protocol/assert.ts';
+import { awakeMs, awakeTimeout } from '../../base/awake.ts';
 import {
   type AddressBook,
   addressBook,
@@ -179,8 +180,7 @@ export function createRedial(
       for (const peer of book.peers()) found(dialler, peer, book.of(peer));
     },
     welcome: (peer) => {
-      for (const entry of of(peer))
-        Object.assign(entry, { reason: null, goodMs: performance.now() });
+      for (const entry of of(peer)) Object.assign(entry, { reason: null, goodMs: awakeMs() });
     },
     lost: (peer) => {
       book.disconnected(peer);
@@ -235,7 +235,7 @@ function unknown(
     peer,
     failureCount: 0,
     reachedMs: 0,
-    goodMs: performance.now(),
+    goodMs: awakeMs(),
     reason: 'not dialed yet',
     timer: null,
     dialling: null,
@@ -315,7 +315,7 @@ function lost(dialler: Dialler, entry: Known): void {
 
 /** Dials after a delay that doubles with each failure, with random jitter. */
 function dialLater(dialler: Dialler, entry: Known): void {
-  const isOld = performance.now() - entry.goodMs > foundMsMax && !isRemembered(dialler, entry);
+  const isOld = awakeMs() - entry.goodMs > foundMsMax && !isRemembered(dialler, entry);
   if (entry.isFound && isOld && !isConnected(dialler, entry.peer)) {
     mark('W41');
     forget(dialler, entry);
@@ -370,7 +370,7 @@ async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
   try {
     // The host tries one address after the other, each with the full timeout.
     const ms = dialMsMax * entry.targets.length;
-    const signal = AbortSignal.any([AbortSignal.timeout(ms), stopping.signal]);
+    const signal = AbortSignal.any([awakeTimeout(ms), stopping.signal]);
     const connection = await host.dial([...entry.targets], { signal });
     entry.peer = connection.remotePeer.toString();
     if (dialler.isHere(entry.peer)) entry.reason = null;

@@ -22,6 +22,7 @@ import { bytesUpTo, fixedBytes, struct, uint } from '../../../protocol/codec/sch
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { digestBytes } from '../../../protocol/params.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { answerCountMax, connectionCountMax } from './limits.ts';
@@ -113,7 +114,7 @@ export function addressDirectory(
       .filter(({ far }) => isFirst || compareBytes(far, distance(own, address)) < 0)
       .sort((a, b) => compareBytes(a.far, b.far));
     const body = requestCodec.encode({ address, hops, offered: heldBytes(address) });
-    const signal = AbortSignal.timeout((hops + 1) * hopMs);
+    const signal = awakeTimeout((hops + 1) * hopMs);
     const path = async (): Promise<SignedAddress | null> => {
       for (let next = nearest.shift(); next && !signal.aborted; next = nearest.shift()) {
         // Nodes of earlier releases do not support this protocol.

@@ -12,6 +12,7 @@ import {
 import { type KadDHT, type KadDHTComponents, kadDHT, passthroughMapper } from '@libp2p/kad-dht';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { mark } from '../../../protocol/assert.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import {
   foundAddressCountMax,
   type NetworkNames,
@@ -200,7 +201,7 @@ export function startSearches(
     dueMs = Infinity;
     timer = null;
     mark('W39');
-    const signal = AbortSignal.any([stopping.signal, AbortSignal.timeout(searchMsMax)]);
+    const signal = AbortSignal.any([stopping.signal, awakeTimeout(searchMsMax)]);
     try {
       for (const key of [self.toMultihash().bytes, new Uint8Array(randomBytes(32))])
         for await (const one of search(key, signal)) named(one);

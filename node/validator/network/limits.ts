@@ -7,6 +7,7 @@ import {
   gossipBytesMax,
   protocolName,
 } from '../../../protocol/params.ts';
+import { pauseMsMax } from '../../base/awake.ts';
 import type { StreamProtocol, Topic } from '../../base/interfaces.ts';
 import type { NetworkError } from './error.ts';
 
@@ -177,6 +178,10 @@ assert(
 );
 assert(gossipAnswerBytesMax <= gossipFrameBytesMax / 2, 'ids of messages have room beside them');
 assert(responseBytesMax > blobBlockBytes + 1_024, 'a response holds a block');
+assert(
+  Object.values(timeRates).every(({ burst }) => attackCostFactor * pauseMsMax <= burst),
+  'a pause inside a read leaves no share in debt',
+);
 assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request meets a closed door');
 
 // The names of topics and stream protocols, which include the network's id, so that networks never

@@ -2,6 +2,7 @@
 import type { Connection } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
 import { wait } from '../../base/async.ts';
+import { awakeMs } from '../../base/awake.ts';
 import type { PeerLine } from '../../base/interfaces.ts';
 import { createPacer, type Pacer } from './pacer.ts';
 
@@ -117,10 +118,10 @@ function createPing(muxer: YamuxInternals): Ping {
   return () =>
     new Promise((resolve) => {
       const id = ownIdMin + (count++ % ownIdMin);
-      const sentMs = performance.now();
+      const sentMs = awakeMs();
       waiting.set(id, () => {
         waiting.delete(id);
-        resolve(performance.now() - sentMs);
+        resolve(awakeMs() - sentMs);
       });
       try {
         muxer.sendPing(id);
@@ -144,7 +145,7 @@ async function probe(
   write: (bytes: number) => void,
   bytesMax: number,
 ): Promise<number> {
-  const sample = () => ({ ms: performance.now(), bytes: pacer.confirmedBytes() });
+  const sample = () => ({ ms: awakeMs(), bytes: pacer.confirmedBytes() });
   const first = sample();
   const samples = [first];
   const over = new AbortController();

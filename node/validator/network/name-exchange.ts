@@ -13,6 +13,7 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import type { Signer } from '../../../protocol/crypto/signature.ts';
 import type { Seat } from '../../../protocol/ledger/genesis.ts';
 import { timeMsMax } from '../../../protocol/params.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import type { Network } from '../../base/interfaces.ts';
 
@@ -92,13 +93,7 @@ export function nameExchange(
       askedAt.set(peer, now());
       // Nodes of earlier releases do not support this protocol.
       const response = await peers
-        .request(
-          peer,
-          'names',
-          served.digest,
-          AbortSignal.timeout(timeoutMs),
-          nameListCodec.bytesMax,
-        )
+        .request(peer, 'names', served.digest, awakeTimeout(timeoutMs), nameListCodec.bytesMax)
         .catch(() => null);
       merge((response && tryDecode(nameListCodec, response))?.names ?? []);
       publish(own);

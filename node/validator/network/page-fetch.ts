@@ -3,7 +3,8 @@
 import { mark } from '../../../protocol/assert.ts';
 import type { Hex } from '../../../protocol/bytes.ts';
 import { recent } from '../../../protocol/lru.ts';
-import { backoffMs, deadline, poll, withTimeout } from '../../base/async.ts';
+import { backoffMs, poll, withTimeout } from '../../base/async.ts';
+import { awakeDeadline, awakeMs } from '../../base/awake.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import {
@@ -62,14 +63,14 @@ async function requestPages(
   pace: PeerPace,
   { table, cids, bases, signal }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases' | 'signal'>>,
 ): Promise<readonly (Uint8Array | null)[] | null> {
-  if (bases.some((base) => base !== null) && performance.now() >= pace.deltasFromMs) {
+  if (bases.some((base) => base !== null) && awakeMs() >= pace.deltasFromMs) {
     try {
       return readDeltaAnswer(cids, bases, await send(encodeDeltaRequest(table, cids, bases)));
     } catch (error) {
       if (signal.aborted || (error instanceof NetworkError && error.code === 'NETWORK_TIMEOUT'))
         return null;
     }
-    pace.deltasFromMs = performance.now() + wholePagesMs;
+    pace.deltasFromMs = awakeMs() + wholePagesMs;
   }
   return readPageAnswer(cids, await send(encodePageRequest('pages', table, cids)));
 }
@@ -83,7 +84,7 @@ export function pageFetcher(
   /** Average duration of successful requests, bucketed by the binary logarithm of the page count. */
   const averageMs: number[] = [];
   const paceOf = (peer: string): PeerPace => {
-    const now = performance.now();
+    const now = awakeMs();
     const pace = paces.get(peer) ?? { ms: 0, atMs: now, busy: 0, deltasFromMs: 0 };
     [pace.ms, pace.atMs] = [pace.ms * 0.5 ** ((now - pace.atMs) / forgiveMs), now];
     paces.set(peer, pace);
@@ -104,7 +105,7 @@ export function pageFetcher(
     const indexes = [...pages.keys()].filter((at) => pages[at] === null);
     const wanted = indexes.map((at) => cids[at]!);
     const pace = paceOf(peer);
-    const beganMs = performance.now();
+    const beganMs = awakeMs();
     pace.busy += 1;
     const send = (body: Uint8Array): Promise<Uint8Array> =>
       transfer(network, peer, 'blob', body, { silenceMs, signal });
@@ -115,7 +116,7 @@ export function pageFetcher(
       signal,
     }).catch(() => null);
     pace.busy -= 1;
-    const tookMs = performance.now() - beganMs;
+    const tookMs = awakeMs() - beganMs;
     // If another peer was faster, the elapsed time is only a lower bound for this peer.
     if (found === null) pace.ms = Math.max(pace.ms, signal.aborted ? tookMs : failureMs);
     if (!found?.some((bytes) => bytes !== null)) return;
@@ -148,7 +149,7 @@ export function pageFetcher(
     const average = averageMs[Math.clz32(pages.length)];
     let delayMs =
       average === undefined ? hedgeMs.first : Math.max(hedgeFactor * average, hedgeMs.min);
-    const overdue = deadline();
+    const overdue = awakeDeadline();
     overdue.set(askingMsMax);
     const over = new AbortController();
     const signal = AbortSignal.any([fetch.signal, over.signal, overdue.signal]);
@@ -181,13 +182,13 @@ export function pageFetcher(
 
   return async (fetch) => {
     const pages: (Uint8Array | null)[] = fetch.cids.map(() => null);
-    let untilMs = performance.now() + fetch.fetchTimeoutMs;
+    let untilMs = awakeMs() + fetch.fetchTimeoutMs;
     const round = async (): Promise<typeof pages | undefined> => {
       if (fetch.waitsForPeers && network.peers().length === 0)
-        untilMs = performance.now() + fetch.fetchTimeoutMs;
+        untilMs = awakeMs() + fetch.fetchTimeoutMs;
       await askAll(fetch, pages);
       fetch.signal.throwIfAborted();
-      return !pages.includes(null) || performance.now() >= untilMs ? pages : undefined;
+      return !pages.includes(null) || awakeMs() >= untilMs ? pages : undefined;
     };
     const intervalMs = (rounds: number): number => backoffMs(rounds, roundMs.min, roundMs.max);
     return poll(round, { intervalMs, signal: fetch.signal });

@@ -18,6 +18,7 @@
 import type { Connection, MultiaddrConnection } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
 import { recent } from '../../../protocol/lru.ts';
+import { awakeMs } from '../../base/awake.ts';
 import { type TokenBucket, tokenBucket } from '../../base/token-bucket.ts';
 import { type SocketSlot, surplusSocket } from './connection-slots.ts';
 import type { BanList } from './expiring-peer-list.ts';
@@ -109,6 +110,8 @@ export function peerBudgets(
   };
 
   const spend = (peer: string, limit: keyof typeof peerRates, count: number): boolean => {
+    // A long read of many messages is the peer's doing, and must not look like a pause.
+    awakeMs();
     const account = accounts.get(peer) ?? {
       messages: tokenBucket(peerRates.messages),
       streams: tokenBucket(peerRates.streams),
@@ -148,7 +151,7 @@ export function peerBudgets(
   };
 
   const makeRoom = (added: PeerSocket): void => {
-    const surplus = surplusSocket([...sockets.values()], added, performance.now());
+    const surplus = surplusSocket([...sockets.values()], added, awakeMs());
     if (surplus !== undefined) close([surplus], 'connections');
   };
 
@@ -161,7 +164,7 @@ export function peerBudgets(
       raw,
       address,
       isInbound,
-      openedMs: performance.now(),
+      openedMs: awakeMs(),
       peer: null,
       isPreferred: isKnown,
       share: isKnown ? knownHandshakesShare : strangersShare,

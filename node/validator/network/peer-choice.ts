@@ -5,6 +5,7 @@
 import { mark } from '../../../protocol/assert.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { backoffMs, wait, withTimeout } from '../../base/async.ts';
+import { awakeMs } from '../../base/awake.ts';
 import type { Network } from '../../base/interfaces.ts';
 import type { PeerStatistics } from './peer-statistics.ts';
 
@@ -139,7 +140,7 @@ function choose(members: Members, tried: ReadonlySet<string>): string | null {
   const { peers, options, liars, busy, failures } = members;
   const awaited = awaitedPeer(members);
   if (awaited !== null) return tried.has(awaited) ? null : awaited;
-  const now = performance.now();
+  const now = awakeMs();
   let best: string | null = null;
   let bestWeight = Infinity;
   for (const [index, peer] of peers().entries()) {
@@ -218,9 +219,9 @@ async function askAll<T>(
       reportAbsent(members, search, (peer) => tried.has(peer) && !isRunning(peer));
       if (running.size === 0 && !askNext()) return null;
       const ms = silenceLeftMs(members, running);
-      const sinceMs = performance.now();
+      const sinceMs = awakeMs();
       const first = await firstOf(running, ms);
-      search.soughtMs += Math.min(performance.now() - sinceMs, Math.max(0, ms), hedgeMsMax);
+      search.soughtMs += Math.min(awakeMs() - sinceMs, Math.max(0, ms), hedgeMsMax);
       if (first !== null) {
         running.delete(first.asked);
         if (typeof first.found === 'object') return first.found;
@@ -268,7 +269,7 @@ function reportAbsent(
 
 /** Milliseconds until all open requests have timed out. */
 function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>): number {
-  const now = performance.now();
+  const now = awakeMs();
   const left = [...running].map(({ peer, aliveMs, silentMs }) => {
     const averageMs = hedgeFactor * (options.standing.typicalMs(peer) ?? 0);
     const timeoutMs = Math.max(options.hedgeMs, Math.min(averageMs, hedgeMsMax));
@@ -280,18 +281,18 @@ function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>):
 
 function isOverdue<T>({ options }: Members, { peer, askedMs }: Asked<T>): boolean {
   const verifiedMs = Math.max(askedMs, options.standing.succeededMs(peer));
-  return performance.now() - verifiedMs >= unverifiedMsMax;
+  return awakeMs() - verifiedMs >= unverifiedMsMax;
 }
 
 function noteArrivals<T>(members: Members, asked: Asked<T>): void {
   const bytes = members.options.received?.(asked.peer) ?? 0;
-  if (bytes > asked.receivedBytes && !isOverdue(members, asked)) asked.aliveMs = performance.now();
+  if (bytes > asked.receivedBytes && !isOverdue(members, asked)) asked.aliveMs = awakeMs();
   asked.receivedBytes = bytes;
 }
 
 /** Counts a timeout, once per request. */
 function silent<T>({ options }: Members, asked: Asked<T>): void {
-  const now = performance.now();
+  const now = awakeMs();
   if (asked.silentMs === 0) options.standing.failed(asked.peer, silenceWeight, now);
   asked.silentMs = now;
 }
@@ -313,11 +314,11 @@ function ask<T>(
   { signal, round }: Omit<AttemptContext, 'alive'>,
 ): Asked<T> {
   const { busy, options } = members;
-  const now = performance.now();
+  const now = awakeMs();
   const receivedBytes = options.received?.(peer) ?? 0;
   const asked = { peer, askedMs: now, aliveMs: now, receivedBytes, silentMs: 0 } as Asked<T>;
   const alive = (): void => {
-    asked.aliveMs = performance.now();
+    asked.aliveMs = awakeMs();
   };
   const attempt = async (): Promise<Outcome<T>> => {
     busy.set(peer, (busy.get(peer) ?? 0) + 1);
@@ -331,7 +332,7 @@ function ask<T>(
       silent(members, asked);
       // The peer answered, but with a blob that is too long.
       if (error.code === 'NETWORK_BLOB_TOO_LONG') return 'absent';
-      options.standing.missed(peer, options.blob, performance.now());
+      options.standing.missed(peer, options.blob, awakeMs());
       return 'failed';
     } finally {
       busy.set(peer, busy.get(peer)! - 1);
@@ -345,7 +346,7 @@ function ask<T>(
 
 function judge<T>(members: Members, { peer, askedMs }: Asked<T>, attempt: Attempt<T>): Outcome<T> {
   const { options, liars } = members;
-  const now = performance.now();
+  const now = awakeMs();
   if (attempt === 'absent') {
     failed(members, peer, `${peer} does not have it`);
     return 'absent';

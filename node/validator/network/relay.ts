@@ -14,6 +14,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
 import { type Semaphore, semaphore } from '../../base/async.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import type { Network, NetworkHandlers, StreamProtocol } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import { answerMsMax, connectionCountMax, requestBytesMax } from './limits.ts';
@@ -72,7 +73,7 @@ export function withRelays(inner: Network): Network {
     neighbour.told = list;
     try {
       const body = concatBytes(Uint8Array.of(listMark), utf8(list));
-      const signal = AbortSignal.timeout(listMsMax);
+      const signal = awakeTimeout(listMsMax);
       learn(peer, await inner.request(peer, 'blob', body, signal, requestBytesMax));
     } catch (error) {
       if (error instanceof NetworkError && error.code !== 'NETWORK_REFUSED') neighbour.told = null;
@@ -167,7 +168,7 @@ function forwarder(
       const limits = {
         silenceMs: targetSilenceMs,
         bytesMax: bytes,
-        signal: AbortSignal.timeout(answerMsMax),
+        signal: awakeTimeout(answerMsMax),
       };
       return await transfer(network, target, protocol, request, limits);
     } finally {

@@ -1,6 +1,7 @@
 /** Adapts the number of concurrent requests to each peer to the speed of its answers. */
 import { recent } from '../../../protocol/lru.ts';
 import { type Semaphore, semaphore } from '../../base/async.ts';
+import { awakeMs } from '../../base/awake.ts';
 import { connectionCountMax, outboundStreamCountMax } from './limits.ts';
 
 /** Two requests keep a slow line busy, and leave the peer room for our small requests. */
@@ -26,10 +27,10 @@ export function requestWindow(): RequestWindow {
     const window = windows.get(peer) ?? peerWindow();
     windows.set(peer, window);
     const release = await window.slots.take(signal);
-    const startMs = performance.now();
+    const startMs = awakeMs();
     try {
       const answer = await request();
-      const size = window.size + (performance.now() - startMs < answerMsTarget ? 1 : -1);
+      const size = window.size + (awakeMs() - startMs < answerMsTarget ? 1 : -1);
       window.size = Math.min(Math.max(size, requestCounts.min), requestCounts.max);
       return answer;
     } catch (error) {

@@ -3,7 +3,8 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { mark } from '../../../protocol/assert.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { abortable, type Deadline, deadline } from '../../base/async.ts';
+import { abortable, type Deadline } from '../../base/async.ts';
+import { awakeDeadline, awakeMs } from '../../base/awake.ts';
 import type { NetworkHandlers, StreamProtocol } from '../../base/interfaces.ts';
 import { type AnswerSlot, type AnswerSlots, answerSlots } from './answer-slots.ts';
 import { compress, compressionSuffix } from './compression.ts';
@@ -62,11 +63,11 @@ export async function registerAnswers(
         },
         line: lineOf(connection),
         answer: (body, sent) => {
-          const startMs = performance.now();
+          const startMs = awakeMs();
           return answer(protocol, body, peer, sent).finally(() => {
             // Reading blocks is all work, while other answers may mostly wait.
             if (protocol === 'sync')
-              budgets.chargeStranger(peer, Math.min(performance.now() - startMs, syncChargeMsMax));
+              budgets.chargeStranger(peer, Math.min(awakeMs() - startMs, syncChargeMsMax));
           });
         },
       });
@@ -118,7 +119,7 @@ type PreparedResponse = { readonly kind: number; readonly content: Uint8Array };
 async function serve(served: ServedStream): Promise<void> {
   const { stream, peer, answer } = served;
   const frames = framesOf(stream, requestBytesMax);
-  const timer = deadline();
+  const timer = awakeDeadline();
   const abort = (): void => stream.abort(new Error(`${peer} took too long`));
   timer.signal.addEventListener('abort', abort, { once: true });
   const closed = new AbortController();
@@ -163,7 +164,7 @@ async function send(
   signal: AbortSignal,
 ): Promise<void> {
   const abort = (): void => stream.abort(new Error(`${peer} reads too slowly`));
-  const dueMs = performance.now() + responseBaseMs + frame.length / responseBytesPerMsMin;
+  const dueMs = awakeMs() + responseBaseMs + frame.length / responseBytesPerMsMin;
   const isPaced = frame.length > unpacedBytesMax;
   const release = isPaced ? await sending.take(signal) : undefined;
   let at = 0;
@@ -171,7 +172,7 @@ async function send(
     stream.send(frame.subarray(at, at + bytes));
     at += bytes;
   };
-  const isOverdue = (): boolean => performance.now() > dueMs && slots.isContested();
+  const isOverdue = (): boolean => awakeMs() > dueMs && slots.isContested();
   const progress = (): number => (isOverdue() ? 0 : pacer.confirmedBytes());
   const cancel = watchSilence(progress, responderSilenceMs, abort);
   try {

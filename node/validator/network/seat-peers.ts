@@ -8,6 +8,7 @@ import type { CryptoSuite, SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes } from '../../../protocol/params.ts';
 import { withTimeout } from '../../base/async.ts';
+import { awakeMs, awakeTimeout } from '../../base/awake.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { seatRequest } from './page-requests.ts';
 import { targetOf } from './route.ts';
@@ -70,14 +71,14 @@ export function peerKeys(
   const known = recent<AskedPeer>(peerCountMax);
   const ask = async (peer: string, entry: AskedPeer): Promise<void> => {
     const proof = await network
-      .request(peer, 'blob', seatRequest, AbortSignal.timeout(answerMsMax), proofBytes)
+      .request(peer, 'blob', seatRequest, awakeTimeout(answerMsMax), proofBytes)
       .catch(() => null);
-    entry.againMs = performance.now() + againMs[proof === null ? 'silent' : 'answered'];
+    entry.againMs = awakeMs() + againMs[proof === null ? 'silent' : 'answered'];
     entry.asking = null;
     if (proof !== null) entry.key = provedKey(rules, peer, proof);
   };
   return async (waitMs, recheck = false) => {
-    const now = performance.now();
+    const now = awakeMs();
     const entries = network.peers().map((peer) => {
       const entry = known.get(peer) ?? { key: null, againMs: 0, firstMs: now, asking: null };
       known.set(peer, entry);

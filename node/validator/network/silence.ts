@@ -2,6 +2,7 @@
 
 import { mark } from '../../../protocol/assert.ts';
 import { type AwakeTimer, awakeTimer } from '../../base/async.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import type { Network, StreamProtocol } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import { answerMsMax, transferBytesPerMsMin } from './limits.ts';
@@ -70,6 +71,6 @@ export async function transfer(
 
 /** The limits for a short answer, which may have to wait behind the peer's bulk data. */
 export function shortAnswer(silenceMs: number, signal?: AbortSignal): TransferLimits {
-  const timeout = AbortSignal.timeout(queuedMsMax);
+  const timeout = awakeTimeout(queuedMsMax);
   return { silenceMs, signal: signal ? AbortSignal.any([signal, timeout]) : timeout };
 }

@@ -1,4 +1,6 @@
 /** Divides a share of the process's time fairly among sockets, whatever their data makes it do. */
+
+import { awakeMs } from '../../base/awake.ts';
 import { type Rate, tokenBucket } from '../../base/token-bucket.ts';
 
 /** Milliseconds of reading after which other events get their turn. */
@@ -43,9 +45,9 @@ export function timeShare(rate: Rate, costFactor: () => number = () => 1): TimeS
     const read = next!;
     const count = waiting.size;
     waiting.delete(read);
-    const startMs = performance.now();
+    const startMs = awakeMs();
     const settle = (): void => {
-      const ms = performance.now() - startMs;
+      const ms = awakeMs() - startMs;
       charge(ms);
       servedMs.set(read, servedMs.get(read)! + ms);
       fairMs += ms / count;

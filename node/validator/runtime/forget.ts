@@ -19,6 +19,7 @@ import {
   signReport,
 } from '../../api-schema/forget-view.ts';
 import { poll, withTimeout } from '../../base/async.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { nameText } from '../storage/blob-files.ts';
 import { firstUse } from '../storage/blob-uses.ts';
 import { readPlaces, readSignedJob } from '../storage/jobs.ts';
@@ -56,7 +57,7 @@ export async function forgetEverywhere(
   const { network, options, rules } = parts;
   const jobs = await ownedJobs(parts, request);
   const reports = new Map<string | null, ForgetReport & { readonly signed: string | null }>();
-  const signal = AbortSignal.timeout(limitsMs.answer);
+  const signal = awakeTimeout(limitsMs.answer);
   const ask = async (peer: string): Promise<void> => {
     const answer = await network.request(peer, 'forget', request, signal, answerBytesMax);
     const report = readReport(answer, request, rules.network);

@@ -58,7 +58,8 @@ const peerCountMax = 1_024;
  * ignored rather than rejected, because the peer may know a later block or may be relaying another
  * node's flood.
  * @param judge - Validates a message on its own.
- * @param now - A monotonic clock in milliseconds.
+ * @param now - A monotonic clock in milliseconds, which refills the budgets.
+ * @param chargedNow - The clock that measures what a message has cost.
  * @see spec/protocol/network.md W52 to W55, W62; storage.md B26
  */
 export function judgeByChain(
@@ -66,6 +67,7 @@ export function judgeByChain(
   state: () => ReplicaState,
   now: () => number,
   inputs?: GossipInputs,
+  chargedNow: () => number = now,
 ): GossipValidator {
   const jobs = budgetOfPeers(jobBytesPerSecondMax, jobBytesAtOnceMax, now);
   const strangers = budgetOfPeers(strangersPerSecondMax, strangersAtOnceMax, now);
@@ -98,9 +100,9 @@ export function judgeByChain(
       mark('W62');
       return ignore('PEER_TOO_MANY_JOBS');
     }
-    const beganMs = now();
+    const beganMs = chargedNow();
     const verdict = judgeItem(bytes, from);
-    const ms = now() - beganMs;
+    const ms = chargedNow() - beganMs;
     time(from, commonTime('', ms) ? ms : scarceTimeFactor * ms);
     return verdict;
   };

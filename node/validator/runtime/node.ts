@@ -44,6 +44,7 @@ import { routeReviewMs } from '../../../protocol/replica/routes.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
 import { judgeRules, readGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { featuresOf, latestRules, versionAt } from '../../../protocol/versions.ts';
+import { awakeMs } from '../../base/awake.ts';
 import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip-judge.ts';
@@ -354,6 +355,7 @@ function gossipListener(
     driver.state,
     () => performance.now(),
     gossipInputs(parts, driver),
+    awakeMs,
   );
   return {
     judge: withoutGuestJobs(byChain, (peer) => parts.network.isGuest?.(peer) ?? false),

@@ -16,6 +16,7 @@ import {
   rawCodec,
 } from '../../../protocol/merkle/cid.ts';
 import { digestBytes, valueBytesMax } from '../../../protocol/params.ts';
+import { awakeTimeout } from '../../base/awake.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
@@ -183,7 +184,7 @@ function blobDownload(
   return async ({ peer, cid }) => {
     outcome = null;
     const lied = new AbortController();
-    const turn = AbortSignal.timeout(turnMs);
+    const turn = awakeTimeout(turnMs);
     await fetchBlob({
       network,
       cid,

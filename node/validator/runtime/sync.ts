@@ -18,6 +18,7 @@ import {
   syncResponseCodec,
 } from '../../../protocol/replica/wire.ts';
 import { withTimeout } from '../../base/async.ts';
+import { awakeDeadline, awakeMs } from '../../base/awake.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
 import { connectionCountMax } from '../network/limits.ts';
 import { shuffled } from '../network/relay.ts';
@@ -61,12 +62,14 @@ export async function askPeers(
   const { running, isSlow } = transfers;
   const name = hex(syncRequestCodec.encode(request));
   const start = (peer: string): RunningRequest => {
-    const startMs = performance.now();
-    const timer = setTimeout(() => isSlow.set(peer, true), slowMs);
+    const startMs = awakeMs();
+    const slow = awakeDeadline();
+    slow.signal.addEventListener('abort', () => isSlow.set(peer, true));
+    slow.set(slowMs);
     const answer = askPeer(network, peer, request).finally(() => {
-      clearTimeout(timer);
+      slow.clear();
       running.delete(name + peer);
-      isSlow.set(peer, performance.now() - startMs > slowMs);
+      isSlow.set(peer, awakeMs() - startMs > slowMs);
     });
     running.set(name + peer, { startMs, answer });
     return { startMs, answer };
@@ -93,7 +96,7 @@ async function firstAnswer(
   delayMs: number,
 ): Promise<SyncResponse | null> {
   while (open.size + starts.length > 0) {
-    const leftMs = Math.max(...[...open].map((one) => one.startMs)) + delayMs - performance.now();
+    const leftMs = Math.max(...[...open].map((one) => one.startMs)) + delayMs - awakeMs();
     if (leftMs <= 0 && starts.length > 0) {
       open.add(starts.shift()!());
       continue;

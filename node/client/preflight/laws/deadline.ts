@@ -4,7 +4,7 @@ import type { Program } from '../../../program/program.ts';
 
 type DeadlineFactory = (program: Program) => Deadline;
 
-let create: DeadlineFactory = deadline;
+let create: DeadlineFactory = () => deadline();
 
 export function lawDeadline(program: Program): Deadline {
   return create(program);

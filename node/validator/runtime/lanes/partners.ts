@@ -8,6 +8,7 @@
  */
 import { mark } from '../../../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, unhex } from '../../../../protocol/bytes.ts';
+import { awakeMs } from '../../../base/awake.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import { isRoute } from '../../network/route.ts';
@@ -55,12 +56,14 @@ export function lanePartners(parts: PartnerParts): LanePartners {
     mark('W104');
     // While our own items are arriving, those of the partner probably are too.
     const received = (): number => receivedFrom(network, origin) + receivedFrom(network, source);
-    let progress = { bytes: received(), atMs: performance.now() };
+    let progress = { bytes: received(), atMs: awakeMs() };
     return () => {
-      const now = performance.now();
+      const now = awakeMs();
       if (received() - progress.bytes >= progressBytesMin)
         progress = { bytes: received(), atMs: now };
-      if (now > Math.min(untilMs, progress.atMs + lagMsMax + itemMs)) late.add(source);
+      const isStalled = now > progress.atMs + lagMsMax + itemMs;
+      // The commit window runs on during a pause of this node.
+      if (isStalled || performance.now() > untilMs) late.add(source);
       return !late.has(source);
     };
   };

@@ -3,7 +3,8 @@
 import { ProtocolError } from '../../../../protocol/errors.ts';
 import { syncRequestCodec } from '../../../../protocol/replica/wire.ts';
 import { snapshotRequestCodec } from '../../../../protocol/snapshot/wire.ts';
-import { backoffMs, deadline, wait } from '../../../base/async.ts';
+import { backoffMs, wait } from '../../../base/async.ts';
+import { awakeDeadline, awakeMs, awakeTimeout } from '../../../base/awake.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import { NetworkError } from '../../network/error.ts';
 import { shuffled } from '../../network/relay.ts';
@@ -42,7 +43,7 @@ export async function havePruned(
     error instanceof NetworkError &&
     error.detail.code === 'NETWORK_REFUSED' &&
     error.detail.reason === 'HISTORY_NOT_KEPT';
-  const timeout = deadline();
+  const timeout = awakeDeadline();
   timeout.set(5_000);
   const within = AbortSignal.any([signal, timeout.signal]);
   const refusals = await Promise.all(
@@ -63,7 +64,7 @@ export function askPeer(
   silenceMs: number,
 ): AskSnapshot {
   // A manifest can only be checked when it is complete, so a peer could send a false one for hours.
-  const timeout = AbortSignal.timeout(peerMsMax);
+  const timeout = awakeTimeout(peerMsMax);
   return async (request) => {
     const body = snapshotRequestCodec.encode(request);
     const limits = { silenceMs, signal: AbortSignal.any([signal, timeout]) };
@@ -96,8 +97,8 @@ export function peerSource(
   return async (request, read) => {
     const tried = new Set<string>();
     const slow = new Set<string>();
-    for (let endMs = performance.now() + 3 * timeoutMs; performance.now() < endMs; ) {
-      const startMs = performance.now();
+    for (let endMs = awakeMs() + 3 * timeoutMs; awakeMs() < endMs; ) {
+      const startMs = awakeMs();
       const [peer] = directPeers(network)
         .filter(
           (one) => !liars.has(one) && !tried.has(one) && recordOf(one).pausedUntilMs <= startMs,
@@ -113,7 +114,7 @@ export function peerSource(
       record.running += 1;
       const bytes = await askPeer(network, peer, signal, timeoutMs)(request);
       record.running -= 1;
-      record.lastMs = performance.now() - startMs;
+      record.lastMs = awakeMs() - startMs;
       // One slow peer must not use up the time of the others.
       if (!slow.has(peer) && record.lastMs > 2 * timeoutMs) {
         slow.add(peer);
@@ -123,7 +124,7 @@ export function peerSource(
       record.failures = piece === null ? record.failures + 1 : 0;
       if (piece !== null) return piece;
       record.pausedUntilMs =
-        performance.now() + backoffMs(record.failures, timeoutMs / 1_000, timeoutMs / 4);
+        awakeMs() + backoffMs(record.failures, timeoutMs / 1_000, timeoutMs / 4);
       if (bytes.length === 0 || liars.has(peer)) continue;
       liars.add(peer);
       lied(peer);

@@ -15,6 +15,7 @@ import {
   snapshotRequestCodec,
 } from '../../../../protocol/snapshot/wire.ts';
 import { immediate, semaphore, wait } from '../../../base/async.ts';
+import { awakeMs } from '../../../base/awake.ts';
 import type { Store } from '../../../base/interfaces.ts';
 import { readHandovers } from '../../storage/handovers.ts';
 import { readHistoryBaseBytes } from '../../storage/history.ts';
@@ -120,9 +121,9 @@ function throttle(): <T>(task: () => Promise<T>) => Promise<T> {
       await wait(workedMs);
       workedMs = 0;
     }
-    const startMs = performance.now();
+    const startMs = awakeMs();
     return task().finally(() => {
-      workedMs += performance.now() - startMs;
+      workedMs += awakeMs() - startMs;
       release();
     });
   };

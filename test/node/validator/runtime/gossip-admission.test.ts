@@ -106,6 +106,27 @@ test('unfunded jobs get a limited number of checks, even if time passes between 
 });
 
 test.each([
+  ['a pause of this node', 250, 'accept'],
+  ['slow validation', 12_000, 'ignore'],
+])('after %s, the next job of the peer gets the verdict', (_, chargedMs, verdict) => {
+  let awakeMs = 0;
+  const slowly = (): typeof accept => {
+    now += 12_000;
+    awakeMs += chargedMs;
+    return accept;
+  };
+  const judge = judgeByChain(
+    slowly,
+    () => state,
+    () => now,
+    undefined,
+    () => awakeMs,
+  );
+  judge('jobs', Uint8Array.of(1), 'peer');
+  expect(judge('jobs', Uint8Array.of(2), 'peer').verdict).toBe(verdict);
+});
+
+test.each([
   [1, 150],
   [50, 800],
 ])('%i peers whose jobs are slow to validate get at most %i ms per second', (peers, mostMs) => {
