@@ -70,6 +70,8 @@ export type PeerLine = {
 export type Network = {
   /** Whether the network is closed, and this node or connected peer is not a member. */
   readonly isGuest?: (peer: string) => boolean;
+  /** Whether a peer is configured or has proved a seat. Any other peer is a stranger. */
+  readonly isPreferred?: (peer: string) => boolean;
   /** This node's peer id as a string. */
   readonly self: string;
   readonly start: (handlers: NetworkHandlers) => Promise<void>;

@@ -227,6 +227,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
         return gate.roleOf(self, gate.keys && hex(gate.keys.publicKey)) !== 'member';
       return standingOf(gate, running, peer).role !== 'member';
     },
+    isPreferred: budgets.isPreferred,
     request,
     addresses,
     dial: redial.add,

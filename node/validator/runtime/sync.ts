@@ -28,12 +28,12 @@ import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
 import type { DriverInput } from './driver.ts';
 
-/** Milliseconds of silence that end a request, and maximum number of peers that are asked in turn. */
+/** Milliseconds of silence that end a request, and the number of peers that are asked in turn. */
 const silenceMs = 2_000;
 const askedPeerCountMax = 3;
 /** Milliseconds after which the next peer is asked too, although an answer is still arriving. */
 const aloneMs = { final: 20_000, block: 10_000, certificates: 2_000 };
-/** A peer whose last answer took longer is asked last. */
+/** A peer whose last answer took longer, or never came, is asked last. */
 const slowMs = 5_000;
 
 type RunningRequest = { readonly startMs: number; readonly answer: Promise<SyncResponse | null> };
@@ -66,27 +66,52 @@ export async function askPeers(
     const slow = awakeDeadline();
     slow.signal.addEventListener('abort', () => isSlow.set(peer, true));
     slow.set(slowMs);
-    const answer = askPeer(network, peer, request).finally(() => {
-      slow.clear();
-      running.delete(name + peer);
-      isSlow.set(peer, awakeMs() - startMs > slowMs);
-    });
+    let isSilent = false;
+    const answer = askPeer(network, peer, request)
+      .catch((error: unknown) => {
+        if (!(error instanceof ProtocolError)) throw error;
+        isSilent = error.code === 'NETWORK_TIMEOUT';
+        return null;
+      })
+      .finally(() => {
+        slow.clear();
+        running.delete(name + peer);
+        isSlow.set(peer, isSilent || awakeMs() - startMs > slowMs);
+      });
     running.set(name + peer, { startMs, answer });
     return { startMs, answer };
   };
   const others = shuffled(network.peers().filter((peer) => peer !== prefer && !isRoute(peer)));
   const all = prefer === null || prefer === '' ? others : [prefer, ...others];
   const joined = all.flatMap((peer) => running.get(name + peer) ?? []);
-  const peers = all
-    .filter((peer) => !running.has(name + peer))
-    .sort((a, b) => Number(isSlow.get(a) ?? false) - Number(isSlow.get(b) ?? false))
-    .slice(0, askedPeerCountMax);
+  const idle = all.filter((peer) => !running.has(name + peer));
+  const peers = peersToAsk(network, idle, isSlow);
   const response = await firstAnswer(
     new Set(joined),
     peers.map((peer) => () => running.get(name + peer) ?? start(peer)),
     aloneMs[request.kind],
   );
   return { kind: 'answered', id, response };
+}
+
+/**
+ * Preferred peers come first, because there can be any number of silent strangers. One stranger is
+ * always included, because it may be the only peer that has kept the blocks.
+ */
+function peersToAsk(
+  network: Network,
+  candidates: readonly string[],
+  isSlow: Recent<boolean>,
+): readonly string[] {
+  const slowLast = (peers: readonly string[]): readonly string[] =>
+    peers.toSorted((a, b) => Number(isSlow.get(a) ?? false) - Number(isSlow.get(b) ?? false));
+  const ranked = slowLast(candidates);
+  const preferred = ranked
+    .filter((peer) => network.isPreferred?.(peer))
+    .slice(0, askedPeerCountMax);
+  const strangers = ranked.filter((peer) => !network.isPreferred?.(peer));
+  const strangerCount = Math.max(1, askedPeerCountMax - preferred.length);
+  return slowLast([...preferred, ...strangers.slice(0, strangerCount)]);
 }
 
 /** Starts the next request whenever all open ones have failed or are older than `delayMs`. */
@@ -111,21 +136,19 @@ async function firstAnswer(
   return null;
 }
 
-/** Returns null if the peer is gone or silent, or has no valid answer. */
+/**
+ * Returns null if the peer does not have the answer.
+ * @throws ProtocolError if the peer is gone or silent, or its answer is malformed
+ */
 async function askPeer(
   network: Network,
   peer: string,
   request: SyncRequest,
 ): Promise<SyncResponse | null> {
-  try {
-    const body = syncRequestCodec.encode(request);
-    const answer = await transfer(network, peer, 'sync', body, { silenceMs });
-    const response = syncResponseCodec.decode(answer);
-    return response.kind === request.kind && !isEmpty(response) ? response : null;
-  } catch (error) {
-    if (error instanceof ProtocolError) return null;
-    throw error;
-  }
+  const body = syncRequestCodec.encode(request);
+  const answer = await transfer(network, peer, 'sync', body, { silenceMs });
+  const response = syncResponseCodec.decode(answer);
+  return response.kind === request.kind && !isEmpty(response) ? response : null;
 }
 
 /** If a peer has nothing, the next one is asked. */

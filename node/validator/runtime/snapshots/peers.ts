@@ -13,7 +13,7 @@ import { transfer } from '../../network/silence.ts';
 import type { AskSnapshot, PieceSource } from './assemble.ts';
 import { unavailableSnapshot } from './error.ts';
 
-export type SnapshotNetwork = Pick<Network, 'peers' | 'request' | 'line'>;
+export type SnapshotNetwork = Pick<Network, 'peers' | 'request' | 'line' | 'isPreferred'>;
 
 export type PeerSourceOptions = {
   readonly signal: AbortSignal;
@@ -25,14 +25,24 @@ export type PeerSourceOptions = {
 
 type PeerSpeed = { running: number; lastMs: number; failures: number; pausedUntilMs: number };
 
+/** Sorts strangers last, because there can be any number of silent ones. */
+function strangersLast({ isPreferred }: SnapshotNetwork): (a: string, b: string) => number {
+  return (a, b) => Number(!isPreferred?.(a)) - Number(!isPreferred?.(b));
+}
+
+/** The preferred peers and then the strangers, each in random order. */
 export function directPeers(network: SnapshotNetwork): readonly string[] {
-  return shuffled(network.peers().filter((peer) => !isRoute(peer)));
+  const peers = network.peers().filter((peer) => !isRoute(peer));
+  return shuffled(peers).toSorted(strangersLast(network));
 }
 
 /** Peers that are asked for a manifest, or about their history. */
 export const askedPeerCountMax = 8;
 
-/** Whether most peers say that they no longer keep a block. A slow link or one liar is not enough. */
+/**
+ * Whether most peers, or most of several preferred ones, say that they no longer keep a block. A slow
+ * link or one liar is not enough.
+ */
 export async function havePruned(
   network: SnapshotNetwork,
   height: number,
@@ -46,12 +56,14 @@ export async function havePruned(
   const timeout = awakeDeadline();
   timeout.set(5_000);
   const within = AbortSignal.any([signal, timeout.signal]);
+  const peers = directPeers(network).slice(0, askedPeerCountMax);
   const refusals = await Promise.all(
-    directPeers(network)
-      .slice(0, askedPeerCountMax)
-      .map((peer) => network.request(peer, 'sync', body, within).then(() => false, isRefusal)),
+    peers.map((peer) => network.request(peer, 'sync', body, within).then(() => false, isRefusal)),
   ).finally(timeout.clear);
-  return 2 * refusals.filter(Boolean).length > refusals.length;
+  const haveMost = (some: readonly boolean[]): boolean =>
+    2 * some.filter(Boolean).length > some.length;
+  const ofPreferred = refusals.filter((_, at) => network.isPreferred?.(peers[at]!));
+  return haveMost(refusals) || (ofPreferred.length > 1 && haveMost(ofPreferred));
 }
 
 const peerMsMax = 300_000;
@@ -103,7 +115,7 @@ export function peerSource(
         .filter(
           (one) => !liars.has(one) && !tried.has(one) && recordOf(one).pausedUntilMs <= startMs,
         )
-        .sort((a, b) => expectedMs(a) - expectedMs(b));
+        .sort((a, b) => strangersLast(network)(a, b) || expectedMs(a) - expectedMs(b));
       if (peer === undefined) {
         tried.clear();
         await wait(timeoutMs / 100, signal);
