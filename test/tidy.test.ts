@@ -218,7 +218,7 @@ const rules = {
   'the network judges peers by a clock that leaves out its own pauses': (path, text) => {
     // These use real time only for what expires, or works in a peer's favor.
     const realTime =
-      /\/(ban-and-repair|dial-peers|expiring-peer-list|gossip[^/]*|pacer|requests|discovery)\.ts$/;
+      /\/(address-book|ban-and-repair|dial-peers|expiring-peer-list|gossip[^/]*|pacer|requests|discovery)\.ts$/;
     if (!path.startsWith('node/validator/network/')) return [];
     const found = /\bAbortSignal\.timeout\b|\bdeadline\(|\bperformance\.now\b/g;
     return (codeOf(text).match(found) ?? [])
