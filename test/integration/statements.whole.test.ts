@@ -4,7 +4,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { commandsFor } from '../../node/cli/commands.ts';
 import { statementName } from '../../node/cli/table/statements.ts';
@@ -263,6 +263,47 @@ test('two spellings of a key have other ids, and an attestation of 0.4 still ope
     warnings: [expect.stringContaining('other spellings')],
   });
   expect((await withQuestion(lower, upper)).code).toBe('ATTEST_WRONG');
+});
+
+test('old versions are signed after two validators have started from a snapshot, while the state has their records', async () => {
+  const edit = (value: number) =>
+    tables.apply('old', { isEdit: true, messages: [{ key: 'ama', message: value }] });
+  await tables.create('old', { rows: [{ key: 'ama', value: 1 }] });
+  await command('table mirror old old.db --once');
+  await edit(2);
+  await edit(3);
+  await command('table mirror old old.db --once');
+  const start = (await node.status()).final.height + 1;
+  await until('all have a later block', () =>
+    network.nodes.every((one) => one.state().final.header.height >= start),
+  );
+  for (const one of network.nodes.slice(2)) {
+    const { block } = one;
+    const spies = [
+      vi.spyOn(one.history, 'start').mockReturnValue(start),
+      vi.spyOn(one, 'block').mockImplementation(async (at) => (at < start ? null : block(at))),
+    ];
+    onTestFinished(() => {
+      for (const spy of spies) spy.mockRestore();
+    });
+  }
+  const mirror = '--mirror old.db --trust dev';
+  for (const version of [1, 2, 3]) {
+    await command(`table get old ama ${mirror} --at ${version} --statement old.statement`);
+    await command(`table statements old old-${version} ${mirror} --at ${version}`);
+    for (const file of ['old.statement', `old-${version}/ama.statement`])
+      expect((await verify(read(file), { trust: devTrust })).proved).toMatchObject({
+        version,
+        value: `${version}`,
+      });
+  }
+
+  // Without the table, the node can no longer prove its versions.
+  await command('table delete old');
+  const { err } = await command(`table get old ama ${mirror} --at 2 --statement gone.statement`, 6);
+  expect(err).toMatch(
+    /STATEMENT_NO_QUORUM.*2 of the 4.*from a snapshot.*Save\s+statements\s+early/s,
+  );
 });
 
 test('a statement needs a quorum, and its error names the others', async () => {

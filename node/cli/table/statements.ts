@@ -94,7 +94,7 @@ export const tableStatements = defineCommand({
     ['anwansi table statements bank june', 'Run it again to continue after an interruption.'],
     [
       'anwansi table statements bank june --mirror bank.db --at 2026-06-30T23:59Z',
-      'The validators must still have the blocks of that time.',
+      'Do this early, because validators that start from a snapshot lack old blocks.',
     ],
   ],
   arguments: {

@@ -16,7 +16,14 @@ import { mapLimit } from '../../base/async.ts';
 import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../verifier/tables/pages.ts';
-import { provedRecord, provedVersion, type TableVersion, wrongAnswer } from './read.ts';
+import {
+  nullIfUnavailable,
+  provedRecord,
+  provedRoot,
+  provedVersion,
+  type TableVersion,
+  wrongAnswer,
+} from './read.ts';
 import type { TableSession } from './session.ts';
 
 const concurrentPageCount = 8;
@@ -53,13 +60,41 @@ export async function provableVersion(
   const { proof, ...opened } = await provedVersion(session, table, at);
   const { state, about } = tableProofCodec.decode(proof);
   if (about.kind === 'row' || !opened.version) return { ...opened, table, states: [state] };
-  // The transition that made the version shows its program, and since when it was current.
-  const filter = { version: `${opened.version - 1}` };
+  const origin = await originProof(session, table, opened.version);
+  return { ...opened, table, states: origin === null ? [state] : [origin, state] };
+}
+
+/**
+ * The state proof of the transition that made a version, which shows its program and since when it was
+ * current. Null if the state no longer has that record.
+ */
+async function originProof(
+  session: TableSession,
+  table: Uint8Array,
+  version: number,
+): Promise<Uint8Array | null> {
+  const filter = { version: `${version - 1}` };
   const [last] = (await session.ask.transitions(table, { limit: 1 }, filter)).data;
   const made = last && (await provedRecord(session, table, last.number));
-  const states =
-    made?.record.outcome.kind === 'done' ? [stateProofIn(made.receipt), state] : [state];
-  return { ...opened, table, states };
+  return made?.record.outcome.kind === 'done' ? stateProofIn(made.receipt) : null;
+}
+
+/**
+ * Proves the whole period of a version again, under recent blocks, which every validator has.
+ * @returns Null if the state no longer has the records.
+ */
+export async function freshStates(
+  session: TableSession,
+  table: Uint8Array,
+  version: number,
+): Promise<ProvableVersion['states'] | null> {
+  try {
+    const { proof } = await provedRoot(session, table, version);
+    const origin = version > 0 ? await originProof(session, table, version) : null;
+    return origin && [origin, stateProofIn(proof)];
+  } catch (error) {
+    return nullIfUnavailable(error);
+  }
 }
 
 /** Makes a proof, and returns only what its audit shows. */

@@ -193,17 +193,28 @@ function hasLines(page: Uint8Array, count: number): boolean {
   }
 }
 
-/** Opens the latest version or an earlier one. An earlier root is proved by a transition from it. */
+type RootProof = Freshness & { readonly proof: Uint8Array; readonly name: string };
+
+/** Opens the latest version or an earlier one. */
 export async function provedVersion(
   session: TableSession,
   table: Uint8Array,
   requested?: number | 'before',
-): Promise<TableVersion & Freshness & { readonly proof: Uint8Array; readonly name: string }> {
+): Promise<TableVersion & RootProof> {
+  const { version, root, ...proved } = await provedRoot(session, table, requested);
+  return { ...(await openVersion(session, table, { version, root })), ...proved };
+}
+
+/** Needs no page of an earlier version, whose root is proved by a transition from it. */
+export async function provedRoot(
+  session: TableSession,
+  table: Uint8Array,
+  requested?: number | 'before',
+): Promise<Pick<TableHead, 'version' | 'root'> & RootProof> {
   const { head, proof, blockTimeMs, staleWarning } = await provedRow(session, table, '-');
   const latest = { name: head.name, blockTimeMs, staleWarning };
   const version = requested === 'before' ? head.version - 1 : (requested ?? head.version);
-  if (version === head.version)
-    return { ...(await openVersion(session, table, head)), proof, ...latest };
+  if (version === head.version) return { version, root: head.root, proof, ...latest };
   const filter = { version: `${version}` };
   const [left] = filter.version.startsWith('-')
     ? []
@@ -219,7 +230,7 @@ export async function provedVersion(
     );
   const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');
-  return { ...(await openVersion(session, table, record)), proof: receipt, ...latest };
+  return { version, root: record.root, proof: receipt, ...latest };
 }
 
 /** Like {@link provedHead}, but needs no page. */

@@ -31,7 +31,7 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { ApiError } from '../http/error.ts';
 import { download } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
-import type { ProvableVersion } from './many-rows.ts';
+import { freshStates, type ProvableVersion } from './many-rows.ts';
 import { wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
 
@@ -52,7 +52,27 @@ type ProvedPage = Pick<ProvableVersion, 'table' | 'version' | 'states'> &
 /** Signs the rows of a page, or with a key only that row. */
 type PageSigner = (proved: ProvedPage) => Promise<readonly RowStatement[]>;
 
+/**
+ * Signs pages of one version. The proofs of a mirror name old blocks, which a validator lacks if it has
+ * started from a later snapshot. If too few sign, the version is therefore proved again.
+ */
 function pageSigner(session: TableSession): PageSigner {
+  const sign = signerOfGivenProofs(session);
+  let fresh: ProvedPage['states'] | null = null;
+  return async (proved) => {
+    if (fresh !== null) return sign({ ...proved, states: fresh });
+    try {
+      return await sign(proved);
+    } catch (error) {
+      if (!(error instanceof TableError) || error.code !== 'STATEMENT_NO_QUORUM') throw error;
+      fresh ??= await freshStates(session, proved.table, proved.version);
+      if (fresh === null) throw error;
+      return sign({ ...proved, states: fresh });
+    }
+  };
+}
+
+function signerOfGivenProofs(session: TableSession): PageSigner {
   const { node, trust, suite, signal } = session;
   let seats: StatementFile['seats'] | undefined;
   return async ({ table, version, states, ...rows }) => {

@@ -53,7 +53,9 @@ export async function ownHeader({ node, signal }: ChainHost, height: number): Pr
     signal,
   });
   if (own !== undefined) return own.block.header;
-  const reason = isPruned ? `, because its history begins at ${node.history.start()}` : '';
+  const reason = isPruned
+    ? `, because its history begins at ${node.history.start()}: it has started from a snapshot, or has pruned`
+    : '';
   throw new AttestError('ATTEST_UNAVAILABLE', `it does not have block ${height}${reason}`);
 }
 
