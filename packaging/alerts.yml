@@ -37,6 +37,11 @@ groups:
         for: 5m
         annotations:
           summary: Less than 5 GiB are free. At zero the node stops.
+      - alert: AnwansiDiskFilling
+        expr: anwansi_disk_full_days < 14
+        for: 1h
+        annotations:
+          summary: At the present rate, the disk will be full within two weeks. The setting history.keep_days prunes old blocks.
       - alert: AnwansiRestarts
         expr: changes(anwansi_node_start_time_seconds[1h]) > 3
         annotations:

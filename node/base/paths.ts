@@ -35,6 +35,8 @@ export type OperatorPaths = {
   readonly peers: string;
   /** The keys that refused seats have changed to. */
   readonly refused: string;
+  /** Recent measurements of the disk, for the forecast of when it will be full. */
+  readonly diskUsage: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -93,6 +95,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     unused: join(data, 'unused'),
     peers: join(data, 'peers.txt'),
     refused: join(data, 'refused.txt'),
+    diskUsage: join(data, 'disk-usage.json'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     tokens: join(data, 'tokens'),

@@ -22,7 +22,12 @@ import {
 } from '../../client/http/http.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import { engineReport } from '../../sandbox/executor/self-test.ts';
-import { freeBytes, freeBytesAdvised, freeBytesMin } from '../../validator/operator/disk-space.ts';
+import {
+  diskRemedy,
+  freeBytes,
+  freeBytesAdvised,
+  freeBytesMin,
+} from '../../validator/operator/disk-space.ts';
 import { OperatorError } from '../../validator/operator/error.ts';
 import { genesisOf } from '../../validator/operator/genesis.ts';
 import { lockKey } from '../../validator/operator/key-lock.ts';
@@ -409,7 +414,7 @@ async function disk(directory: string): Promise<Finding> {
       state: free < freeBytesMin ? 'failed' : 'warning',
       cause: `${gib} GiB are free at ${directory}`,
       consequence: 'A validator stops voting when its disk is full.',
-      remedy: 'Free some space, or lower blobs.quota_bytes in config.toml.',
+      remedy: diskRemedy,
     };
   } catch (error) {
     const missing = systemCode(error) === 'ENOENT';

@@ -16,7 +16,7 @@ import {
   rulesWarning,
 } from '../api/status-view.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
+import { diskRemedy, freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
 import { reasonCode, reasonText } from './log.ts';
 
 /** How long an object store failure is reported as a finding, in milliseconds. */
@@ -65,7 +65,7 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   const free = await freeBytes(directory);
   const name = 'disk';
   const cause = `${Math.floor(free / 1024 ** 2)} MiB are free on the disk of ${directory}.`;
-  const remedy = `Free some space, or lower blobs.quota_bytes in config.toml.`;
+  const remedy = diskRemedy;
   if (free < freeBytesMin)
     return {
       name,

@@ -10,6 +10,7 @@ import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts
 import type { GuardOptions } from '../api/request-guard.ts';
 import { startApi } from '../api/server.ts';
 import { memberFindings, refusalFinding } from './closed-network.ts';
+import { growthFinding, measureDisk, watchDisk } from './disk-forecast.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
 import type { Log } from './log.ts';
@@ -40,13 +41,19 @@ const apiServer: ServerStart = async (parts) => {
     help: 'Free space on the disk of the data directory.',
     read: () => freeBytes(paths.data),
   };
+  const forecast = await watchDisk(paths.diskUsage, () => measureDisk(parts), log);
+  const diskFull = {
+    name: 'anwansi_disk_full_days',
+    help: 'Days until the disk is full at the present rate; +Inf if never, NaN if not known yet. history.keep_days prunes old blocks.',
+    read: async () => (await forecast.daysLeft()) ?? Number.NaN,
+  };
   const held = {
     name: 'anwansi_peer_held_bytes',
     help: 'Bytes that wait to be sent to peers, or to become a whole message.',
     read: () => network.usage().heldBytes,
   };
   const exceeded = () => network.usage().exceeded;
-  const measures = [disk, held, ...(fleet?.measures ?? [])];
+  const measures = [disk, diskFull, held, ...(fleet?.measures ?? [])];
   const metrics = createMetrics({ node, software, peers, measures, exceeded, process: true });
   measuring.set(parts, { metrics, token });
   const app = createApi({
@@ -60,6 +67,7 @@ const apiServer: ServerStart = async (parts) => {
     names: network.validatorNames.list,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
+      growthFinding(await forecast.daysLeft(), config.history.keep_days),
       ...(isClosed ? memberFindings(peers()) : []),
       ...(parts.gate?.refusedKeys().map((one) => refusalFinding(one, canVote())) ?? []),
       ...settings.findings(),
@@ -83,7 +91,8 @@ const apiServer: ServerStart = async (parts) => {
     allowRemote,
     log: logEvent,
   });
-  return { name: 'api', address, stop };
+  const stopSampling = forecast.start();
+  return { name: 'api', address, stop: () => stopSampling().then(stop) };
 };
 
 const metricsServer: ServerStart = async (parts) => {

@@ -60,7 +60,7 @@ const outputShare = 1 / 2;
 /** Size limit for replaced table versions, as a fraction of the quota. */
 const retiredShare = 1 / 4;
 /** The same for the journals of tables. */
-const journalShare = 1 / 4;
+export const journalShare = 1 / 4;
 
 // Nodes of one process share this cache of verified signatures.
 export const suite = rememberingSuite(nativeSuite);

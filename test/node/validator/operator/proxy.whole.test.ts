@@ -2,22 +2,14 @@
 // the operator's own commands still work.
 // Method: real nodes on loopback with several settings; requests with the headers of a proxy.
 
-import { readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { operatorPaths } from '../../../../node/base/paths.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { nodeDoctor, nodeStatus } from '../../../../node/cli/node/node.ts';
-import { settleConfig } from '../../../../node/validator/operator/config.ts';
-import { makeKeys } from '../../../../node/validator/operator/keys.ts';
-import { openLog } from '../../../../node/validator/operator/log.ts';
-import { servers } from '../../../../node/validator/operator/servers.ts';
-import { startValidator, type Validator } from '../../../../node/validator/operator/start.ts';
-import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
-import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules } from '../../../../protocol/versions.ts';
+import type { Validator } from '../../../../node/validator/operator/start.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
+import { startObserver } from '../../../support/nodes/observer.ts';
 
 const folder = temporaryFolder('proxy');
 const started: Validator[] = [];
@@ -26,29 +18,10 @@ afterAll(async () => {
   await removeTemporaryFolder(folder);
 });
 
-/** An observer with these lines under `[api]`. */
 async function start(lines: string) {
-  const paths = await operatorPaths(join(folder, `${started.length}`));
-  await makeKeys(paths);
-  const genesis = devGenesis({
-    seats: 4,
-    nonce: new Uint8Array(32),
-    timeMs: Date.now(),
-    version: defaultRules,
-  });
-  writeFileSync(paths.genesis, genesisCodec.encode(genesis));
-  writeFileSync(paths.config, `[api]\n${lines}\n`);
-  const flags = { 'network.listen': ['127.0.0.1:0'], 'api.port': 0, 'metrics.port': 0 };
-  const sources = { flags, environment: {}, file: paths.config, fileGiven: true };
-  const { config } = await settleConfig(sources);
-  const log = openLog('silent', process.stderr);
-  const role = 'observer';
-  const node = await startValidator({ paths, config, genesisFile: null, role, log, servers });
-  started.push(node);
-  const [api, metrics] = node.servers.map(({ address }) => address) as [string, string];
-  const bearer = { authorization: `Bearer ${readFileSync(paths.apiToken, 'utf8').trim()}` };
-  const environment = { ANWANSI_DATA_DIR: paths.data, ANWANSI_API_PORT: new URL(api).port };
-  return { api, metrics: `${metrics}/metrics`, bearer, environment };
+  const observer = await startObserver(join(folder, `${started.length}`), lines);
+  started.push(observer.node);
+  return observer;
 }
 
 function status(url: string, headers: Record<string, string> = {}, method = 'GET') {
