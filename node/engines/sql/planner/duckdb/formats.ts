@@ -8,18 +8,27 @@ export function formatted(call: DialectCall): TypedExpr {
     call.name === 'printf' ? /(%[^a-z%]*.?)/is : /(\{\{|\}\}|\{[^{}]*\}?|\})/,
   );
   const values = call.args.slice(1);
-  const refuse = (): never =>
-    refuseAt(
-      call,
-      `${call.name}() needs one field for each argument, such as ${call.name === 'printf' ? '%-9s for a string, %05d for an integer' : '{} for a string or an integer'}, or ${call.name === 'printf' ? '%.2f' : '{:.2f}'} for a fraction`,
-    );
+  const refuseCount = (): never =>
+    refuseAt(call, `${call.name}() needs one field for each argument, such as ${examplesOf(call)}`);
   const parts = pieces.map((piece, at) => {
     if (at % 2 === 0) return stringLiteral(piece);
-    return /^(%%|\{\{|\}\})$/.test(piece)
-      ? `'${piece[0]}'`
-      : (fieldText(piece, values.shift() ?? refuse(), call) ?? refuse());
+    if (/^(%%|\{\{|\}\})$/.test(piece)) return `'${piece[0]}'`;
+    const value = values.shift() ?? refuseCount();
+    return (
+      fieldText(piece, value, call) ??
+      refuseAt(
+        call,
+        `${call.name}() does not support the field ${piece} for a value of type ${strictType(value)}; use a field such as ${examplesOf(call)}`,
+      )
+    );
   });
-  return values.length > 0 ? refuse() : computed('text', `(${parts.join(' || ')})`);
+  return values.length > 0 ? refuseCount() : computed('text', `(${parts.join(' || ')})`);
+}
+
+function examplesOf({ name }: DialectCall): string {
+  return name === 'printf'
+    ? '%-9s for a string, %05d for an integer, or %.2f for a fraction'
+    : '{} for a string or an integer, or {:.2f} for a fraction';
 }
 
 function fieldText(field: string, value: TypedExpr, call: DialectCall): string | undefined {

@@ -171,3 +171,13 @@ test('a long list of grouping keys cannot stall a verifier', async () => {
   const query = `select 1 from t group by cube(x, x, x, x, x, x, x, x)${',x'.repeat(9_000)}`;
   await expect(load(query)).rejects.toMatchObject({ code: 'SQL_TOO_LARGE' });
 });
+
+test.each([
+  ["format('{:,.2f}', 1.5)", 'does not support the field {:,.2f}'],
+  ["format('{} {:>8}', 1, 'a')", 'does not support the field {:>8}'],
+  ["printf('%d', 'a')", 'does not support the field %d for a value of type text'],
+  ["format('{} {}', 1)", 'needs one field for each argument'],
+  ["format('{}', 1, 2)", 'needs one field for each argument'],
+])('the error for %s says that it %s', async (call, reason) => {
+  expect(await textOf(`select ${call} from t`, { dialect: 'duckdb' })).toContain(reason);
+});
