@@ -15,13 +15,13 @@ export function savedText(bytes: Uint8Array): string | null {
   }
 }
 
-/** Normalizes hexadecimal text: lowercase, without `0x`, whitespace or surrounding quotes. */
+/** Normalizes hexadecimal text: lowercase, without `0x`, `\x`, whitespace, quotes or a final ellipsis. */
 export function bareDigits(text: string): string {
   return text
     .replace(/[\s\p{Cf}]/gu, '')
     .replace(/^(["'])(.*)\1$/, '$2')
     .toLowerCase()
-    .replace(/^0x/, '');
+    .replace(/^[0\\]x|…$/g, '');
 }
 
 /** Parses exactly `length` bytes of hexadecimal, in any such spelling; null for any other string. */

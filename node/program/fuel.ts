@@ -4,6 +4,7 @@ import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { callFuel } from '../../protocol/execution/fuel.ts';
 import type { Job } from '../../protocol/job/job.ts';
 import { fuelCallMax, fuelFoldMax, valueBytesMax } from '../../protocol/params.ts';
+import { wholeNumber } from '../base/printed-values.ts';
 import { ClientError } from './error.ts';
 
 /** The four limits of a job, in units of fuel. */
@@ -80,7 +81,7 @@ const suffixes = { k: 10n ** 3n, M: 10n ** 6n, G: 10n ** 9n, T: 10n ** 12n } as 
 /** Parses fuel such as `1000000`, `64M` or `1.5G`; null if it is malformed. */
 export function parseFuel(text: string): bigint | null {
   const match = /^(\d{1,19})(?:\.(\d{1,12}))?([kMGT]?)$/.exec(text);
-  if (match === null) return null;
+  if (match === null) return wholeNumber(text);
   const [, whole, fraction = '', suffix] = match;
   const factor = suffix === '' ? 1n : suffixes[suffix as keyof typeof suffixes];
   const scale = 10n ** BigInt(fraction.length);

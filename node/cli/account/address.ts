@@ -1,5 +1,7 @@
 /** The commands under `address`. */
-import { hex, unhex } from '../../../protocol/bytes.ts';
+
+import { hex } from '../../../protocol/bytes.ts';
+import { savedBytes } from '../../base/saved-text.ts';
 import { plainText, withoutControls } from '../../base/text.ts';
 import { accountOptions } from '../connection/account-options.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
@@ -25,7 +27,8 @@ const addressText = (address: Uint8Array): string => addressPrefix + hex(address
 /** Parses an address. The prefix is optional, because JSON output and earlier releases omit it. */
 function parseAddress(text: string): Uint8Array {
   const digits = text.startsWith(addressPrefix) ? text.slice(addressPrefix.length) : text;
-  if (/^[0-9a-f]{64}$/i.test(digits)) return unhex(digits.toLowerCase())!;
+  const address = savedBytes(digits, 32);
+  if (address !== null) return address;
   throw usageError(
     `${plainText(text, 80)} is not an address`,
     'Give what `anwansi address publish` printed.',

@@ -8,6 +8,7 @@ import { devAccount, devAccountSeed } from '../../../protocol/receipt/trust/dev-
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { defaultPriceLimitFactor } from '../../base/defaults.ts';
+import { wholeNumber } from '../../base/printed-values.ts';
 import { savedBytes } from '../../base/saved-text.ts';
 import { readAccountKey } from '../../validator/operator/keys.ts';
 import type { accountOptions } from '../connection/account-options.ts';
@@ -72,11 +73,11 @@ function notAKey(text: string): string {
 }
 
 export function parseTokens(text: string | undefined, option = '--tokens'): bigint {
-  const tokens = /^[1-9]\d{0,19}$/.test(text ?? '') ? BigInt(text!) : 0n;
+  const tokens = wholeNumber(text ?? '') ?? 0n;
   if (tokens > 0n && tokens < 2n ** 64n) return tokens;
   throw usageError(
     text === undefined ? `missing ${option}` : `${option} ${text}: not a valid number of tokens`,
-    `Give a positive whole number, without separators: ${option} 1000.`,
+    `Give a positive whole number: ${option} 1000.`,
   );
 }
 

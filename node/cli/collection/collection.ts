@@ -9,6 +9,8 @@ import { parseJson } from '../../../protocol/json.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, peerMemoryBytesMin } from '../../base/defaults.ts';
 import { operatorPaths } from '../../base/paths.ts';
+import { byteCount } from '../../base/printed-values.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { withoutControls } from '../../base/text.ts';
 import { putBlob, streamBlob } from '../../extras/collections/blobs.ts';
@@ -115,7 +117,7 @@ const collectionNew = defineCommand({
     if ((await peer.definitions()).some((one) => one.name === values.name))
       throw usageError(`there is a collection ${values.name} already`, 'Choose another name.');
     const own = await peer.publicKey();
-    const keyOf = (word: string): string => (word === 'me' ? own : word.toLowerCase());
+    const keyOf = (word: string): string => (word === 'me' ? own : bareDigits(word));
     let order = values.order === 'none' ? null : keyOf(values.order ?? 'me');
     if (values.machine !== undefined) {
       const { openAccount } = await import('../../client/machines/machines.ts');
@@ -280,7 +282,7 @@ const collectionGrant = defineCommand({
   options: local,
   run: async (context, values) => {
     const { definition, grant } = await openNamed(context, values);
-    await grant(values.key.toLowerCase());
+    await grant(bareDigits(values.key));
     if (definition.writers === null)
       context.output.warn(`${values.name} has no writer list: any connected peer may write anyway`);
     return printLines(context, { key: values.key }, []);
@@ -446,12 +448,14 @@ const collectionServe = defineCommand({
     memoryMax: {
       kind: 'integer',
       placeholder: 'BYTES',
+      parse: byteCount,
       min: peerMemoryBytesMin,
       max: Number.MAX_SAFE_INTEGER,
       describe: 'Memory cap for replication, at least 32 MiB. Default: no cap.',
     },
   },
   stopMsMax: 10_000,
+  isServer: true,
   run: async (
     context,
     { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins, memoryMax },

@@ -1,5 +1,7 @@
 /** The commands for a collection's owner, and `collection writers`. */
 
+import { byteCount } from '../../base/printed-values.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import type { Collection } from '../../extras/collections/collection.ts';
 import { forget, readCharter, revoke, setQuota } from '../../extras/collections/owner.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -63,7 +65,7 @@ const collectionRevoke = defineCommand({
   options: local,
   run: async (context, values) => {
     const collection = await openNamed(context, values);
-    const key = values.key.toLowerCase();
+    const key = bareDigits(values.key);
     const { writers } = await readCharter(collection);
     await revoke(collection, key);
     if (!Object.hasOwn(writers, key))
@@ -82,13 +84,13 @@ const collectionQuota = defineCommand({
   arguments: { name, bytes: { kind: 'text', describe: 'Limit per writer, in bytes.' } },
   options: local,
   run: async (context, values) => {
-    if (!/^\d{1,15}$/.test(values.bytes) || Number(values.bytes) < 1_024)
+    const quota = Number(byteCount(values.bytes) ?? 0);
+    if (quota < 1_024 || quota >= 10 ** 15)
       throw usageError(
         'expected a number of bytes, at least 1024',
-        'Write it in digits, like 1000000.',
+        'Write it like 1000000 or 1MB.',
       );
     const collection = await openNamed(context, values);
-    const quota = Number(values.bytes);
     await setQuota(collection, quota);
     warnIfOpen(context, collection);
     return printLines(context, { quota }, [`each writer has ${quota} bytes`]);

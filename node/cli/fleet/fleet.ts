@@ -152,6 +152,7 @@ export const workerStart = defineCommand({
     },
   },
   stopMsMax: drainMs + 5_000,
+  isServer: true,
   run: async ({ output, signal }, { config, cores = availableParallelism() }) => {
     if (config === undefined)
       throw usageError('--config is missing', 'Name the file that `anwansi fleet add` has made.');

@@ -1,10 +1,12 @@
 /** Defines a command as an object; its help, parsing and errors are derived from it. */
+
 import {
   Argument,
   type Command as CommanderCommand,
   Option as CommanderOption,
   InvalidArgumentError,
 } from 'commander';
+import { wholeNumber } from '../../base/printed-values.ts';
 import type { Context } from './context.ts';
 import { usageError } from './error.ts';
 import type { NamedFile } from './files.ts';
@@ -43,6 +45,8 @@ export type OptionSpec =
       readonly min: number;
       readonly max: number;
       readonly default?: number;
+      /** Reads a value that can have a unit. Default: a whole number. */
+      readonly parse?: (text: string) => bigint | null;
     }
   /** A path, resolved against the caller's directory. */
   | { readonly kind: 'path'; readonly placeholder: string; readonly describe: string }
@@ -118,6 +122,8 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
    * its signal fires. If it returns in time, its result is used as if it had not been interrupted.
    */
   readonly stopMsMax?: number;
+  /** It only prints that it is ready, and keeps running if its output is closed or full. */
+  readonly isServer?: true;
   /** Returns the exit code, 0 by default; throws a CliError or ProtocolError when it fails. */
   readonly run: (context: Context, values: Values<A, O>) => CommandEnd;
 };
@@ -143,6 +149,7 @@ export type FoundCommand = {
   readonly run: (context: Context) => CommandEnd;
   /** See {@link CommandSpec}; null for a command that is aborted immediately when interrupted. */
   readonly stopMsMax: number | null;
+  readonly isServer: boolean;
 };
 
 /** Creates a command from its specification. */
@@ -209,6 +216,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
           );
         },
         stopMsMax: spec.stopMsMax ?? null,
+        isServer: spec.isServer ?? false,
       });
     });
   };
@@ -355,7 +363,7 @@ function optionOf(name: string, spec: OptionSpec): CommanderOption {
   if (spec.kind === 'repeated')
     option.argParser((text, before: readonly string[] = []) => [...before, text]);
   if (spec.kind === 'integer')
-    option.argParser((text) => integer(text, spec.min, spec.max)).default(spec.default);
+    option.argParser((text) => integer(text, spec)).default(spec.default);
   if (spec.kind === 'text') {
     if (spec.choices !== undefined) option.choices(spec.choices);
     option.default(spec.default);
@@ -363,8 +371,9 @@ function optionOf(name: string, spec: OptionSpec): CommanderOption {
   return option;
 }
 
-function integer(text: string, min: number, max: number): number {
-  const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
+function integer(text: string, spec: Extract<OptionSpec, { kind: 'integer' }>): number {
+  const { min, max, parse = wholeNumber } = spec;
+  const value = Number(parse(text) ?? Number.NaN);
   if (!Number.isSafeInteger(value) || value < min || value > max)
     throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
   return value;

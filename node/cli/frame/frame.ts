@@ -16,8 +16,10 @@
  *
  * Interrupting a command (Ctrl+C, a signal, a closed pipe) aborts its signal, runs its cleanups and
  * sets its exit code. Commands that run until they are stopped, such as `node start`, get time to
- * end by themselves.
+ * end by themselves. A command that streams is also interrupted by the first event that it cannot
+ * write (`standard-output.ts`), unless it is a server.
  */
+
 import { realpathSync } from 'node:fs';
 import { isAbsolute, relative, resolve } from 'node:path';
 import { Command as CommanderCommand, CommanderError } from 'commander';
@@ -34,11 +36,17 @@ import { CliError, type ExitCode, exitCodes, usageError } from './error.ts';
 import { exitCodeOf, hintOf, ofSystem, stackOf } from './error-to-exit-code.ts';
 import { configureHelp, helpAllFlag } from './help.ts';
 import { type OutputFrame, openOutput, type TextStream } from './output.ts';
+import {
+  isUnread,
+  type OutputFailure,
+  type StandardOutput,
+  standardOutput,
+} from './standard-output.ts';
 
 /** Signals that end a command, and EPIPE for closed output. */
 export type Stop = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'EPIPE';
 
-/** A signal, closed output, or an uncaught error. */
+/** A signal, closed output, or an error: an uncaught one, or that of an event that was not written. */
 export type Interruption = Stop | Error;
 
 const stops: Readonly<Record<Stop, { readonly exitCode: ExitCode; readonly message: string }>> = {
@@ -50,7 +58,7 @@ const stops: Readonly<Record<Stop, { readonly exitCode: ExitCode; readonly messa
 
 /** The process as the command line sees it. Tests provide their own. */
 export type ProcessInterface = {
-  readonly stdout: TextStream;
+  readonly stdout: StandardOutput;
   readonly stderr: TextStream;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The directory for relative paths; null if it was deleted. */
@@ -135,7 +143,7 @@ function resolvePath({ directory }: ProcessInterface, path: string): string {
 }
 
 async function perform(
-  { run, stopMsMax }: FoundCommand,
+  { run, stopMsMax, isServer }: FoundCommand,
   output: OutputFrame,
   surroundings: ProcessInterface,
   verbose: boolean,
@@ -143,8 +151,22 @@ async function perform(
   const { environment, onInterruption, stdin = nothing } = surroundings;
   const abort = new AbortController();
   const cleanUps: (() => Promise<void> | void)[] = [];
+  const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();
+  /** Once output is lost, the command fails, even if it then ends in good order. */
+  let lostOutput = null as Interruption | null;
+  const stop = (what: Interruption, isOutputLost: boolean): void => {
+    if (isOutputLost && isServer) return;
+    if (isOutputLost && !abort.signal.aborted) lostOutput = what;
+    abort.abort(what);
+    interrupt(what);
+  };
+  const event: OutputFrame['event'] = (...parts) => {
+    output.event(...parts);
+    const failure = surroundings.stdout.failure?.() ?? null;
+    if (failure !== null) stop(failure.isClosed ? 'EPIPE' : unwrittenEvent(failure), true);
+  };
   const context: Context = {
-    output,
+    output: { ...output, event },
     signal: abort.signal,
     environment,
     resolvePath: (path) => resolvePath(surroundings, path),
@@ -152,23 +174,19 @@ async function perform(
     isTerminal: surroundings.stdout.isTTY === true,
     onExit: (cleanUp) => void cleanUps.push(cleanUp),
   };
-  const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();
-  const unsubscribe = onInterruption((what) => {
-    // A command that runs until it is stopped, such as a node, keeps running if its output is closed.
-    if (what === 'EPIPE' && stopMsMax !== null) return;
-    abort.abort(what);
-    interrupt(what);
-  });
+  const unsubscribe = onInterruption((what) => stop(what, what === 'EPIPE'));
   try {
     const ended = run(context).then(
       (code) => ({ code: code ?? exitCodes.done }),
       (error: unknown) => ({ error }),
     );
     let first = await Promise.race([ended, interrupted]);
-    if (stopMsMax !== null && typeof first === 'string') {
+    if (stopMsMax !== null && (typeof first === 'string' || first === lostOutput)) {
       const interruption = first;
-      first = await withTimeout(ended, stopMsMax, () => interruption);
+      const end = await withTimeout(ended, stopMsMax, () => interruption);
+      first = lostOutput ?? end;
     }
+    if (first instanceof CliError && first === lostOutput) reportedFailures.add(first.cause);
     if (typeof first === 'object' && 'error' in first && isAbortion(first.error, abort.signal))
       first = await interrupted;
     await cleanUp(cleanUps, output);
@@ -181,6 +199,21 @@ async function perform(
     unsubscribe();
   }
 }
+
+function unwrittenEvent({ cause }: OutputFailure): CliError {
+  return new CliError(
+    {
+      code: 'OUTPUT_UNWRITABLE',
+      message: `the output cannot be written: ${systemReason(cause)}`,
+      hint: 'The command stopped at that point. If the last line of the output is incomplete, remove it before you append more.',
+      exitCode: exitCodes.usage,
+    },
+    { cause },
+  );
+}
+
+/** The errors of the output that have stopped a command, and so need no second message at exit. */
+const reportedFailures = new Set<unknown>();
 
 /** Whether an error only reports that the signal was aborted. */
 function isAbortion(error: unknown, { aborted, reason }: AbortSignal): boolean {
@@ -345,22 +378,20 @@ function globals(options: Record<string, unknown>) {
 export async function runProcess(program: CommandLine, packageRoot: string): Promise<never> {
   const surroundings = processSurroundings(packageRoot);
   const exitCode = await runCommandLine(process.argv.slice(2), program, surroundings);
-  return endProcess(await flushed(exitCode));
+  return endProcess(await flushed(exitCode, surroundings.stdout));
 }
 
 /** The process's streams, environment, directory, signals and uncaught errors. */
 export function processSurroundings(packageRoot: string): ProcessInterface {
-  for (const stream of [process.stdout, process.stderr])
-    stream.on('error', (error: NodeJS.ErrnoException) => {
-      // The reader may close the pipe early (`anwansi quote | head -1`), which is not an error.
-      if (!isUnread(error)) outputFailure ??= error;
-    });
+  process.stderr.on('error', (error: NodeJS.ErrnoException) => {
+    if (!isUnread(error)) stderrFailure ??= error;
+  });
   const root = realpathSync(packageRoot);
   const { env, argv } = process;
   const current = currentDirectory();
   const directory = current === null ? null : callerDirectory(env, current, root);
   return {
-    stdout: process.stdout,
+    stdout: standardOutput(),
     stderr: process.stderr,
     environment: env,
     directory,
@@ -376,13 +407,8 @@ export function processSurroundings(packageRoot: string): ProcessInterface {
   };
 }
 
-/** The first error when writing to standard output or standard error. */
-let outputFailure: Error | null = null;
-
-/** Whether the error means that the pipe or terminal was closed. */
-function isUnread({ code = '' }: NodeJS.ErrnoException): boolean {
-  return ['EPIPE', 'EIO', 'ECONNRESET', 'ERR_STREAM_DESTROYED'].includes(code);
-}
+/** The first error when writing to standard error, unless its reader closed it. */
+let stderrFailure: Error | null = null;
 
 /** The current directory; null if it was deleted. */
 function currentDirectory(): string | null {
@@ -431,10 +457,12 @@ function onInterruption(callback: (what: Interruption) => void): () => void {
  * Waits until both streams are flushed, and returns the exit code. Success becomes a failure if the
  * output could not be written, for example because the disk is full.
  */
-async function flushed(exitCode: number): Promise<number> {
+async function flushed(exitCode: number, stdout: StandardOutput): Promise<number> {
   for (const stream of [process.stdout, process.stderr])
     await new Promise<void>((resolve) => stream.write('', () => resolve()));
-  if (outputFailure === null) return exitCode;
+  const failure = stdout.failure?.() ?? null;
+  const outputFailure = failure === null || failure.isClosed ? stderrFailure : failure.cause;
+  if (outputFailure === null || reportedFailures.has(outputFailure)) return exitCode;
   const entry = codeEntry('OUTPUT_UNWRITABLE')!;
   const message =
     `error ${entry.code} the output cannot be written: ${systemReason(outputFailure)}\n` +

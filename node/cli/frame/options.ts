@@ -35,12 +35,16 @@ export function parseLoss(text: string): number {
   );
 }
 
-/** Returns the denominator of 0.05, 0.1 or 0.2, or 0 for `max`. @throws USAGE for anything else */
+/** Returns the denominator of a share such as `0.2`, `1/5` or `20%`, or 0 for `max`. @throws USAGE */
 export function parseAdversary(text: string): AdversaryDenominator {
   if (text === 'max') return 0;
   const share = parseDecimal(text);
   for (const denominator of [20, 10, 5] as const)
-    if (share !== null && compare(share, ratio(1n, BigInt(denominator))) === 0) return denominator;
+    if (
+      [`1/${denominator}`, `${100 / denominator}%`].includes(text) ||
+      (share !== null && compare(share, ratio(1n, BigInt(denominator))) === 0)
+    )
+      return denominator;
   throw usageError(
     `--adversary ${text} is not a supported share of dishonest validators`,
     'Expected 0.05, 0.1, 0.2, or max for as many as consensus tolerates.',
@@ -56,9 +60,9 @@ const unitMs = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 /** One year, the longest epoch that a genesis can specify. */
 const epochMsMax = 366 * unitMs.d;
 
-/** Parses a duration such as `90s` into milliseconds. Returns NaN if it is invalid. */
+/** Parses a duration such as `90s` or `5 min` into milliseconds. Returns NaN if it is invalid. */
 export function durationMs(text: string): number {
-  const [, count, unit] = /^([1-9]\d{0,8})(s|min|h|d)$/.exec(text) ?? [];
+  const [, count, unit] = /^([1-9]\d{0,8}) ?(s|min|h|d)$/.exec(text.replace(/days?$/, 'd')) ?? [];
   return Number(count) * unitMs[unit as keyof typeof unitMs];
 }
 

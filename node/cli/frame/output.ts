@@ -25,6 +25,7 @@ export type Output = {
   /**
    * Prints one result of a streaming command immediately, as a line of text or, with `--json`, a line
    * of JSON. The final document is then printed on one line too. A terminal shows `onTerminal`.
+   * If the line cannot be written, the command's signal has fired when this returns.
    */
   readonly event: (data: unknown, shown: string, onTerminal?: string) => void;
   /** Prints an informational line, unless `--quiet` is set. */

@@ -76,7 +76,7 @@ function withProgramFirst(
 
 function memoryOf(text: string): number {
   const { min, max } = memoryMiBRange;
-  const size = Number(/^(\d{1,4})(?:M|MB|MiB)$/i.exec(text)?.[1]);
+  const size = Number(/^(\d{1,4}) ?(?:M|MB|MiB)$/i.exec(text)?.[1]);
   if (size >= min && size <= max) return size;
   throw usageError(
     `--memory ${text} is not a valid memory limit`,

@@ -1,5 +1,6 @@
 /** Finds a job on a node by its name or by the first digits of its id. */
 
+import { bareDigits } from '../../base/saved-text.ts';
 import type { Client, JobView } from '../../client/http/http.ts';
 import { everyPage } from '../connection/connect.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
@@ -11,7 +12,7 @@ const shownCountMax = 5;
  * @throws CliError JOB_NOT_FOUND, USAGE
  */
 export async function findJob(client: Client, text: string, signal: AbortSignal): Promise<string> {
-  const prefix = text.toLowerCase();
+  const prefix = bareDigits(text);
   const isDigits = /^[0-9a-f]{1,64}$/.test(prefix);
   if (isDigits && prefix.length === 64) return prefix;
   if (text === '') throw usageError('missing job id', idHint);
@@ -21,6 +22,8 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
     if (isDigits && id.startsWith(prefix)) begun.add(id);
     if (name === text) called.add(id);
   }
+  // A name such as `ad d` has the digits of a prefix, but is not written as one.
+  if (called.size > 0 && prefix !== text.toLowerCase()) begun.clear();
   const found = begun.size > 0 ? begun : called;
   const [only, ...others] = found;
   if (only !== undefined && others.length === 0) return only;

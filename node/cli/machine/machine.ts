@@ -598,6 +598,8 @@ const listen = defineCommand({
       output.note(`${values.count === 0 ? 'you hold' : 'listening to'} ${values.name}`);
       const printing: Adapter = (delivery, signal) => {
         output.event(delivery, withoutControls(`${delivery.method} ${sentJson(delivery.value)}`));
+        // A message that could not be printed must stay in the inbox.
+        context.signal.throwIfAborted();
         return adapter?.(delivery, signal);
       };
       await account.listen(values.name, printing, {

@@ -92,6 +92,7 @@ export const dev = defineCommand({
     },
   },
   stopMsMax,
+  isServer: true,
   run: async (context, values) => {
     const { output, signal, onExit } = context;
     if (values.upgrade && values.dataDir === undefined)

@@ -13,6 +13,7 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { withClosedMark } from '../../validator/operator/closed-mark.ts';
@@ -98,6 +99,7 @@ export const genesisNew = defineCommand({
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
+      parse: byteCount,
       describe: `Maximum total size of all tables; 0 allows no rows (from rules 4 on; default: ${defaultTableBytes / 2 ** 30} GiB).`,
       min: 0,
       max: 2 ** 50,
@@ -148,7 +150,7 @@ export const genesisNew = defineCommand({
     for (const file of [out, trust]) await checkTarget(file);
     // Accepts a validator.json file in place of a 64-digit key.
     const keyedAccount = async (account: string): Promise<string> => {
-      const [, file, tokens] = /^(.+)=(\d{1,20})$/.exec(account) ?? [];
+      const [, file, tokens] = /^(.+)=([\d,]+)$/.exec(account) ?? [];
       if (file === undefined || !/\.json$/i.test(file)) return account;
       const { seat } = await readValidator(resolvePath(file));
       return `${hex(seat.publicKey)}=${tokens}`;
@@ -272,9 +274,12 @@ function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly strin
 /** @throws CliError for an invalid time */
 function readTime(text: string | undefined): number {
   if (text === undefined) return Date.now();
-  const timeMs = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z$/.test(text) ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(timeMs) || timeMs < 0)
-    throw usageError(`${text} is not a valid time`, 'Write it like 2031-05-01T12:00:00Z, in UTC.');
+  const timeMs = instantMs(text);
+  if (timeMs === null || timeMs < 0)
+    throw usageError(
+      `${text} is not a valid time`,
+      'Write it like 2031-05-01T12:00:00Z, with a time zone.',
+    );
   return timeMs;
 }
 
@@ -327,7 +332,8 @@ function readLeastFee(text: string | undefined, rules: number): bigint | undefin
 }
 
 function readTokens(option: string, text: string): bigint {
-  if (/^\d{1,15}$/.test(text)) return BigInt(text);
+  const tokens = wholeNumber(text);
+  if (tokens !== null && tokens < 10n ** 15n) return tokens;
   throw usageError(
     `${option} ${text}: expected a whole number of tokens of at most 15 digits`,
     `Write it like ${option} 10.`,

@@ -1,5 +1,6 @@
 /** The command `node compare`: queries several nodes and reports any that are wrong or behind. */
 
+import { bareDigits } from '../../base/saved-text.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
@@ -34,7 +35,8 @@ export const nodeCompare = defineCommand({
       describe: 'File with the API token of the first node. The others get none.',
     },
   },
-  run: async (context, { api, trust: trustName, job, tokenFile }) => {
+  run: async (context, { api, trust: trustName, job: given, tokenFile }) => {
+    const job = given && bareDigits(given);
     const { output, signal } = context;
     if (api.length < 2 || api.length > nodeCountMax)
       throw usageError(`expected 2 to ${nodeCountMax} nodes`, 'Give --api URL for each.');

@@ -1,4 +1,5 @@
 /** The command `node names`: reviews the names that validators declare, and accepts them into a trust file. */
+
 import { isValidName } from '../../../protocol/account/validator-name.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
@@ -10,6 +11,7 @@ import {
 } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import { plainText, quotedName } from '../../base/text.ts';
 import { malformed } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
@@ -110,7 +112,7 @@ function chooseNames(
   reviewed: readonly ReviewedName[],
   accept: readonly string[],
 ): readonly ReviewedName[] {
-  const words = accept.map((word) => word.toLowerCase());
+  const words = accept.map(bareDigits);
   const unknown = words.find((word) => word !== 'new' && !reviewed.some(({ key }) => key === word));
   if (unknown !== undefined)
     throw usageError(

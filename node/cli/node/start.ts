@@ -84,6 +84,7 @@ export const nodeStart = defineCommand({
     },
   },
   stopMsMax,
+  isServer: true,
   run: async (context, values) => {
     if (values.validator && values.observer)
       throw usageError('--validator and --observer exclude each other', 'Use one of them.');
@@ -103,6 +104,7 @@ export const nodeRestore = defineCommand({
   ],
   options: startOptions,
   stopMsMax,
+  isServer: true,
   run: (context, values) => runNode(context, values, { role: 'any', restore: true }),
 });
 

@@ -6,6 +6,8 @@ import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { nativeSuite } from '../../base/crypto.ts';
+import { safeNumber } from '../../base/printed-values.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import type { Client } from '../../client/http/http.ts';
 import { latestOf } from '../../client/http/latest.ts';
 import { stateDocument } from '../../verifier/document.ts';
@@ -72,10 +74,13 @@ export const stateGet = defineCommand({
     }),
 });
 
-/** Parses a state key, which must be in its canonical text form. @throws CliError USAGE */
+/** Parses a state key. Its ids and numbers can have any of their printed forms. @throws CliError USAGE */
 export function parseKey(text: string): Uint8Array {
-  const key = keyOf(text.split('/'));
-  if (key !== null && formatStateKey(key) === text) return key;
+  const parts = text
+    .split('/')
+    .map((part) => (part.includes(',') ? `${safeNumber(part)}` : bareDigits(part)));
+  const key = keyOf(parts);
+  if (key !== null && formatStateKey(key) === parts.join('/')) return key;
   throw usageError(
     `${text} is not a state key`,
     'Write job/HEX, account/HEX, seat/N, lane/HEX/N, recent/N, open, ordered, or bytes in hex.',

@@ -12,6 +12,7 @@ import type { BatchCost } from '../../client/tables/batch-cost.ts';
 import type { DryRunResult } from '../../client/tables/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
 import { tallyText, versionText } from '../../client/tables/text.ts';
+import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { batchIn } from '../../verifier/tables/rows-file.ts';
 import { parseTokens, priceLimit } from '../account/keys.ts';
@@ -145,7 +146,10 @@ export const tableApply = defineCommand({
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
-    fuel: countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
+    fuel: {
+      ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
+      parse: parseFuel,
+    },
     budget: textOption(
       'N',
       'Maximum cost in tokens; unused tokens are refunded. Default: estimated.',

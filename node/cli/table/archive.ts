@@ -1,4 +1,7 @@
 /** The options `--at` and `--mirror`, with which a command reads an earlier version. */
+
+import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import type { ArchivedVersion } from '../../extras/mirror/archive.ts';
 import type { MirrorDatabase } from '../../extras/mirror/database.ts';
 import type { Context } from '../frame/command.ts';
@@ -25,7 +28,8 @@ type VersionValues = {
 
 export function parseAt(at: string | undefined): number | 'before' | undefined {
   if (at === undefined || at === 'before') return at;
-  if (/^\d{1,14}$/.test(at)) return Number(at);
+  const version = looksLikeTime(at) ? null : safeNumber(at);
+  if (version !== null && version < 10 ** 14) return version;
   throw usageError(
     `--at ${at} is not a version`,
     'Give a number, or the word before. A time needs --mirror.',
@@ -55,7 +59,7 @@ export async function archivedVersion(
   mirror: string,
   values: VersionValues,
 ): Promise<ArchivedVersion> {
-  const at = /^\d{4}-/.test(values.at ?? '')
+  const at = looksLikeTime(values.at ?? '')
     ? new Date(parseTime('--at', values.at!))
     : parseAt(values.at);
   const trust = await readTrust(values.trust ?? null, context);
@@ -69,10 +73,11 @@ export async function archivedVersion(
     import('../../job-host/host.ts'),
   ]);
   const database = await databaseOpener(mirror, 'read', context)();
-  const request = { table: values.table, at, trust, suite: fastestSuite() };
+  const table = values.table.replace(/^[^/]+(?=\/)/, bareDigits);
+  const request = { table, at, trust, suite: fastestSuite() };
   const archived = await openArchived(database, request).finally(database.close);
   // Anyone can give a table this name.
-  if (!/^[\da-f]{64}($|\/)/i.test(values.table))
+  if (!/^[\da-f]{64}($|\/)/i.test(table))
     context.output.note(`the owner of this table is ${archived.owner}`);
   return archived;
 }

@@ -2,6 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { instantMs } from '../../base/printed-values.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import type { ChangedRows } from '../../client/tables/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
@@ -107,13 +108,14 @@ export async function tableOfWord(given: string, genesis: Genesis) {
   return { table, isOwn: given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table) };
 }
 
-/** A time without a zone would mean something else on each computer. */
+/** @throws CliError USAGE */
 export function parseTime(option: string, text: string): number {
-  const ms = /^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
-  if (!Number.isNaN(ms)) return ms;
+  const ms = instantMs(text);
+  if (ms !== null) return ms;
+  const isZoneMissing = instantMs(text, 'UTC') !== null;
   throw usageError(
-    `${option} ${plainText(text, 80)} is not a time with a time zone`,
-    'Write it like 2026-12-31T09:00:00Z.',
+    `${option} ${plainText(text, 80)} is not a ${isZoneMissing ? 'time with a time zone' : 'valid time'}`,
+    'Write it like 2026-12-31T09:00:00Z or "2026-12-31 10:00:00+01".',
   );
 }
 

@@ -1,4 +1,5 @@
 /** Opens proved versions of the network's tables as the input of a job. */
+import { safeNumber } from '../../base/printed-values.ts';
 import { invalidOptions } from '../../program/job-error.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import {
@@ -21,9 +22,9 @@ export async function openInputTables(
     throw invalidOptions(`a job can read at most ${inputTableCountMax} tables`, 'Name fewer.');
   const versions = [];
   for (const text of names) {
-    const [, name, number] = /^(.*?)(?:@(\d{1,15}))?$/s.exec(text)!;
-    const { session, address } = await openTable(name!);
-    const requested = number === undefined ? undefined : Number(number);
+    const [, before, number = ''] = /^(.*)@([\d,]+)$/s.exec(text) ?? [];
+    const requested = safeNumber(number) ?? undefined;
+    const { session, address } = await openTable(requested === undefined ? text : before!);
     const version = await provedVersion(session, address, requested);
     if (hasNoRows(version)) {
       const text = `${versionText(version)} has no rows`;

@@ -1,4 +1,5 @@
 /** The search route. It reads only indexes, and a bounded number of pages. */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -7,6 +8,8 @@ import { rowInPage } from '../../../protocol/table/page.ts';
 import { linesOfBytes, pathOf, rowKeyBytesMax, textAt } from '../../../protocol/table/row.ts';
 import type { SearchResult } from '../../api-schema/routes/explorer.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { safeNumber } from '../../base/printed-values.ts';
+import { bareDigits } from '../../base/saved-text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ListedTable } from '../runtime/tables/catalog.ts';
 import { places } from './body.ts';
@@ -77,7 +80,7 @@ export function searchRoute({ node }: ApiParts): Route {
           .map((table) => rowsIn(table, text, signal).catch(() => null)),
       );
       const data = [
-        ...(await idResults(node, lower.replace(/^0x/, ''), tables)),
+        ...(await idResults(node, bareDigits(text), tables)),
         ...matches,
         ...rows.flatMap((some) => some ?? []),
       ];
@@ -91,7 +94,7 @@ async function idResults(
   digits: string,
   tables: readonly ListedTable[],
 ): Promise<readonly SearchResult[]> {
-  const height = /^[1-9]\d{0,14}$/.test(digits) ? Number(digits) : Infinity;
+  const height = (!digits.startsWith('0') && safeNumber(digits)) || Infinity;
   const block = height <= node.state().final.header.height ? await node.block(height) : null;
   const found: SearchResult[] = block
     ? [{ kind: 'block', id: hex(headerHash(block.block.header)), height }]

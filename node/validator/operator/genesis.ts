@@ -31,6 +31,7 @@ import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import { readBounded, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
+import { wholeNumber } from '../../base/printed-values.ts';
 import { savedBytes, savedText } from '../../base/saved-text.ts';
 import { nearestWord } from '../../base/text.ts';
 import { defaultFee } from '../../program/fuel.ts';
@@ -139,14 +140,14 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
     const refuse = (reason: string): never => {
       throw new OperatorError({ code: 'GENESIS_ACCOUNT', account, reason });
     };
-    const [, keyText, tokenText] = /^([^=]*)=(\d{1,20})$/.exec(account) ?? [];
-    if (keyText === undefined || tokenText === undefined)
+    const [, keyText, tokenText = ''] = /^([^=]*)=(.*)$/.exec(account) ?? [];
+    const tokens = wholeNumber(tokenText);
+    if (keyText === undefined || tokens === null)
       return refuse('write it KEY=TOKENS, the key in hexadecimal, the tokens as a whole number');
     const key = savedBytes(keyText, publicKeyBytes);
     if (key === null || !nativeSuite.validKey(key))
       return refuse('its key is not a public key in hexadecimal');
     if (accounts.has(hex(key))) return refuse('its key is listed twice');
-    const tokens = BigInt(tokenText);
     sum += tokens;
     if (sum > tokensMax) return refuse(`with it there are more than ${tokensMax} tokens in all`);
     accounts.set(hex(key), { key, tokens });

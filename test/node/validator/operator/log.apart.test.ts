@@ -317,6 +317,7 @@ test('a long-running command exits with its own code when stopped, or 143 if it 
         file: { kind: 'sources', placeholder: 'FILE', describe: 'Some.' },
       },
       stopMsMax,
+      isServer: true,
       run: async ({ output, signal, onExit }, { peer, file }) => {
         onExit(() => void ends.push('cleaned'));
         output.event({ ready: true, peer, file }, `ready ${peer.join(' ')} ${file.join(' ')}`);
