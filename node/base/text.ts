@@ -93,10 +93,23 @@ export function utf8Text(bytes: Uint8Array): string | null {
 
 /** Puts untrusted text on one line, with its invisible characters escaped. */
 export function oneLine(text: string): string {
-  return text.replace(
-    /[\p{C}\p{Default_Ignorable_Code_Point}]|[^\P{Z} ]/gu,
-    (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
-  );
+  return text.replace(/[\p{C}\p{Default_Ignorable_Code_Point}]|[^\P{Z} ]/gu, escaped);
+}
+
+const escaped = (character: string): string => `\\u{${character.codePointAt(0)!.toString(16)}}`;
+
+/** Escapes everything but printable ASCII, so that no letter can pass for another. */
+export function asciiText(text: string): string {
+  return text.replace(/[^ -~]/gu, escaped);
+}
+
+/**
+ * A key or name for a web page. If it has characters outside ASCII, or spaces that a page would not
+ * show, it is followed by its escaped form: `Zoë (Zo\u{eb})`.
+ */
+export function unmistakable(name: string): string {
+  const exact = asciiText(name).replace(/(?<=^| ) | $/g, escaped);
+  return exact === name ? name : `${name} (${exact})`;
 }
 
 /** Quotes an untrusted name, so that it cannot pass for the text around it or for several names. */

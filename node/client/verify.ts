@@ -57,6 +57,8 @@ const optionNames = [
   'dialect',
   'params',
   'submitter',
+  'rowKey',
+  'tableName',
   'maxAgeMs',
   'require',
   'executor',

@@ -7,6 +7,7 @@
  * - A warning about the signers of any part is a warning about the whole.
  * - A part that is duplicated, unused or from another history is refused.
  * - Each dependency is shown as compared or not compared, and one that does not match is refused.
+ * - Characters outside ASCII are also shown as escapes, so that a look-alike cannot pass.
  * - What the file proves is withheld unless the verdict is `verified`.
  */
 
@@ -21,7 +22,7 @@ import {
 import { isOneSuccession, renewalOf } from '../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { type AuditVerdict, cannotTell, fails, verdictOf } from '../../protocol/receipt/verdict.ts';
-import { oneLine } from '../base/text.ts';
+import { asciiText, oneLine } from '../base/text.ts';
 import { validatorWarnings } from '../base/validator-warnings.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import { confidenceSentences } from './confidence.ts';
@@ -35,6 +36,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
+import { withEscapedWords } from './look-alikes.ts';
 import { describeSubmitters, type ProvedSubmitter } from './submitters.ts';
 import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
 
@@ -105,7 +107,7 @@ export function conclude<Fields extends KindFields>(
     verdict,
     code,
     reason: isVerified ? null : findings.find((finding) => finding.code === code)!.because,
-    title: outcome?.title ?? evidence.title,
+    title: asciiText(outcome?.title ?? evidence.title),
     summary: outcome?.summary ?? null,
     hasFailed: outcome?.hasFailed ?? false,
     result: outcome?.result ?? null,
@@ -114,7 +116,7 @@ export function conclude<Fields extends KindFields>(
       ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
       ...(outcome?.facts ?? []),
       ...(validators === null ? [] : [validatorsFact(validators)]),
-    ],
+    ].flatMap(withEscapedWords),
     dependencies: asked.filter(isDependency),
     assumptions: isVerified ? [...new Set(bounds.flatMap(boundSentences))] : [],
     warnings: isVerified ? [...new Set(outcome?.warnings), ...signerWarnings(signers)] : [],

@@ -111,6 +111,10 @@ export type Requirements = {
   readonly params?: QuerySettings['params'];
   /** The submitter or table owner: a public key in hexadecimal, or a name from your trust file. */
   readonly submitter?: string | undefined;
+  /** The key of a row that the file must prove, either with its value or as absent. */
+  readonly rowKey?: string | undefined;
+  /** The table that the file must be about: NAME, OWNER/NAME with a hexadecimal owner, or an address. */
+  readonly tableName?: string | undefined;
   /** The greatest age of the job, transition or state, by your clock. */
   readonly maxAgeMs?: number | undefined;
   readonly require?: readonly VerifyCondition[] | undefined;

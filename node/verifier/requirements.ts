@@ -11,6 +11,7 @@ import { VerifyError } from './error.ts';
 import { type Dependency, type ReportFinding, reportFinding } from './evidence.ts';
 import { remainingWarnings } from './report.ts';
 import type { Requirements, VerifyCondition, VerifyRequest } from './request.ts';
+import { checkRowKey, checkTableName } from './table-requirements.ts';
 import { dateText } from './text.ts';
 
 const conditions: Readonly<
@@ -20,9 +21,12 @@ const conditions: Readonly<
 /** An empty variable in a script must not switch a requirement off. @throws VerifyError */
 export function validateRequirements(given: Requirements): void {
   const { maxAgeMs, require = [] } = given;
-  for (const name of ['query', 'submitter'] as const)
+  for (const name of ['query', 'submitter', 'tableName'] as const)
     if (given[name] !== undefined && (typeof given[name] !== 'string' || given[name].trim() === ''))
       throw new VerifyError(null, `the required ${name} is empty, or not a string`);
+  // A key can consist of spaces.
+  if (given.rowKey !== undefined && (typeof given.rowKey !== 'string' || given.rowKey === ''))
+    throw new VerifyError(null, 'the required rowKey is empty, or not a string');
   if (
     given.query === undefined &&
     (given.dialect !== undefined || Object.keys(given.params ?? {}).length > 0)
@@ -45,10 +49,19 @@ export function requirementFindings(
   report: VerifyReport,
   request: VerifyRequest,
 ): readonly ReportFinding[] {
-  const { query, submitter, maxAgeMs, require = [] } = request.requirements ?? {};
+  const {
+    query,
+    submitter,
+    tableName,
+    rowKey,
+    maxAgeMs,
+    require = [],
+  } = request.requirements ?? {};
   const outcomes: CheckOutcome<true>[] = [];
   if (query !== undefined) outcomes.push(checkQuery(report, query, request.requirements!));
   if (submitter !== undefined) outcomes.push(checkSubmitter(report, submitter));
+  if (tableName !== undefined) outcomes.push(checkTableName(report, tableName));
+  if (rowKey !== undefined) outcomes.push(checkRowKey(report, rowKey));
   if (maxAgeMs !== undefined) outcomes.push(checkAge(timeOf(report), request.host.nowMs, maxAgeMs));
   for (const name of new Set(require)) outcomes.push(conditions[name](report, request));
   return outcomes.map((outcome) => reportFinding('requirement', outcome));

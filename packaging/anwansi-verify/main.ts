@@ -49,6 +49,8 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --dialect NAME    With --program FILE.sql, require this dialect. Default: sqlite.
   --param NAME=VAL  With --program FILE.sql, require this value of a parameter. Can be repeated.
   --submitter WHO   Require this submitter or table owner: a public key, or a name in the trust file.
+  --table-name NAME Require that the proof is about this table: NAME, OWNER/NAME, or an address.
+  --row-key KEY     Require that the proof shows the row with this key, or its absence.
   --max-age TIME    Require that the job or state is at most this old, such as 12h or 7d.
   --require LIST    Require any of: success, inputs (all were compared), no-warnings.
   --out FILE        Output file for the verified result; a folder if it consists of files.
@@ -69,6 +71,8 @@ const options = {
   dialect: { type: 'string' },
   param: { type: 'string', multiple: true },
   submitter: { type: 'string' },
+  'table-name': { type: 'string' },
+  'row-key': { type: 'string' },
   'max-age': { type: 'string' },
   require: { type: 'string', multiple: true },
   out: { type: 'string' },
@@ -120,7 +124,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     name: paths.join(', '),
     files: (mayBeEmpty: boolean) => findFiles(paths, { mayBeEmpty }),
   };
-  const requirements = await readRequirements({ ...values, maxAge: values['max-age'] }, resolve);
+  const { 'max-age': maxAge, 'row-key': rowKey, 'table-name': tableName } = values;
+  const requirements = await readRequirements({ ...values, maxAge, rowKey, tableName }, resolve);
   const [program, ...morePrograms] =
     requirements.query === undefined ? (values.program ?? []).map(programSource) : [];
   const copies = {

@@ -1,6 +1,6 @@
 /** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
 
-import { utf8Text } from '../../node/base/text.ts';
+import { unmistakable, utf8Text } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
 import { count, element, section, visible } from '../elements.ts';
@@ -50,7 +50,11 @@ export function rowView(key: string, value: string | null): HTMLElement {
   if (value === null)
     return section(
       'Row',
-      element('p', {}, `The table has no row with the key ${visible(JSON.stringify(key))}.`),
+      element(
+        'p',
+        {},
+        `The table has no row with the key ${unmistakable(visible(JSON.stringify(key)))}.`,
+      ),
     );
   const [parsed] = (jsonOf(`[${value}]`) ?? [value]) as readonly unknown[];
   const fields = isContainer(parsed) && !Array.isArray(parsed) ? Object.entries(parsed) : [];
@@ -64,7 +68,7 @@ export function rowView(key: string, value: string | null): HTMLElement {
     element(
       'dl',
       { className: 'table-row' },
-      cell('Row key', visible(key)),
+      cell('Row key', unmistakable(visible(key))),
       ...cells.map(([name, field]) => cell(name, tree(null, field))),
     ),
   );

@@ -61,12 +61,4 @@ export function clockText(ms: number): string {
   return new Date(ms).toLocaleTimeString(undefined, { hour12: false });
 }
 
-export function dateText(ms: number): string {
-  return new Date(ms).toLocaleString(undefined, {
-    dateStyle: 'medium',
-    timeStyle: 'medium',
-    hour12: false,
-  });
-}
-
 export const figure = (number: number | string): string => BigInt(number).toLocaleString('en');

@@ -1,9 +1,9 @@
 /** The components that all pages share. Text from the network goes through `visible` before it is shown. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { cutText } from '../../node/base/text.ts';
+import { cutText, unmistakable } from '../../node/base/text.ts';
 import { copyText, visible } from '../elements.ts';
-import { dateText } from './labels.ts';
+import { dateText } from './date-text.ts';
 import { links } from './links.ts';
 import { access, storageKeys, useNetwork } from './network.ts';
 
@@ -12,6 +12,9 @@ type WithChildren = { readonly children?: ComponentChildren };
 /** Also escapes line breaks, so that a key or a name cannot pass for several lines. */
 export const oneLine = (text: string): string =>
   visible(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t');
+
+/** A key or a name, which must not pass for another that looks the same. */
+export const nameText = (name: string): string => unmistakable(oneLine(name));
 
 export function Page({
   title,
@@ -123,7 +126,7 @@ export function Id({
   const short = id.startsWith('baf') ? `${id.slice(0, 16)}…` : `${id.slice(0, 12)}…`;
   const label = (
     <>
-      {name !== undefined && <bdi>{oneLine(name)} </bdi>}
+      {name !== undefined && <bdi>{nameText(name)} </bdi>}
       <code title={id}>{short}</code>
     </>
   );

@@ -1,4 +1,5 @@
 /** The command `table audit`: proves that only programs changed a table. */
+
 import { existsSync } from 'node:fs';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
@@ -9,6 +10,7 @@ import type { AuditedTable } from '../../client/tables/audit.ts';
 import { earlierBuildsOf, loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Fact } from '../../verifier/evidence.ts';
+import { withEscapedWords } from '../../verifier/look-alikes.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget } from '../frame/write-files.ts';
@@ -66,7 +68,7 @@ export const tableAudit = defineCommand({
         suite: rememberingSuite(nativeSuite),
       });
       if (save !== undefined) await writeWhole(save, evidence);
-      const facts = [...report.facts, ...edits.map(editFact)];
+      const facts = [...report.facts, ...edits.map(editFact).flatMap(withEscapedWords)];
       printReport({ ...report, facts }, null, context.output, { edits });
       exitCode = verdictCode(report);
     });

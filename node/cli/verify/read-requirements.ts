@@ -13,15 +13,18 @@ export type RequirementFlags = {
   readonly dialect?: string | undefined;
   readonly param?: readonly string[] | undefined;
   readonly submitter?: string | undefined;
+  readonly rowKey?: string | undefined;
+  readonly tableName?: string | undefined;
   readonly maxAge?: string | undefined;
   readonly require?: readonly string[] | undefined;
 };
 
 /** If the result has a query, `--program` named it, and there is no program to compare. */
 export async function readRequirements(
-  { program = [], dialect, param = [], submitter, maxAge, require = [] }: RequirementFlags,
+  flags: RequirementFlags,
   resolvePath: (path: string) => string,
 ): Promise<Requirements> {
+  const { program = [], dialect, param = [], submitter, maxAge, require = [] } = flags;
   const maxAgeMs = maxAge === undefined ? undefined : durationMs(maxAge);
   if (Number.isNaN(maxAgeMs))
     throw usageError(`--max-age ${maxAge} is not a duration`, 'Write it like 30min, 12h or 7d.');
@@ -33,6 +36,8 @@ export async function readRequirements(
     dialect: dialect as Requirements['dialect'],
     params: paramsOf(param),
     submitter,
+    rowKey: flags.rowKey,
+    tableName: flags.tableName,
     maxAgeMs,
     // The verifier refuses unknown names.
     require: require.flatMap((list) => list.split(/(?:(?<!\s)\s+)?,\s*/)) as VerifyCondition[],

@@ -138,6 +138,16 @@ export const verify = defineCommand({
       placeholder: 'KEY|NAME',
       describe: 'Require this submitter or table owner: a public key, or a name in the trust file.',
     },
+    tableName: {
+      kind: 'text',
+      placeholder: 'TABLE',
+      describe: 'Require that the proof is about this table: NAME, OWNER/NAME, or an address.',
+    },
+    rowKey: {
+      kind: 'text',
+      placeholder: 'KEY',
+      describe: 'Require that the proof shows the row with this key, or its absence.',
+    },
     maxAge: {
       kind: 'text',
       placeholder: 'DURATION',
@@ -176,7 +186,10 @@ export const verify = defineCommand({
       throw usageError('--renew needs a trust file', 'Pass one with --trust FILE.');
     if (confirm && !renew) throw usageError('--confirm needs --renew', 'Add --renew.');
     if (values.key !== undefined && values.input.length === 0)
-      throw usageError('--key needs --input', 'Pass the batch with --input FILE.');
+      throw usageError(
+        '--key needs --input',
+        'Pass the batch with --input FILE. To require the key of a row, use --row-key.',
+      );
     // The general help loads this file too, and should not wait for the verifier.
     const { commandHost, readOutputCopy } = await import('./host.ts');
     const { verdictCode } = await import('./print-report.ts');

@@ -8,7 +8,7 @@ import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
-import { Card, Facts, Grid, Id, oneLine, Page, Pager } from '../parts.tsx';
+import { Card, Facts, Grid, Id, nameText, oneLine, Page, Pager } from '../parts.tsx';
 
 const limit = 20;
 const textLengthMax = 300;
@@ -90,7 +90,7 @@ export function MachinePage({ address }: { readonly address: string }) {
                 label="entries"
                 columns={['Key', 'Value', 'Capabilities']}
                 rows={entries.data.map((one) => [
-                  oneLine(one.key),
+                  nameText(one.key),
                   <code class="fields">{oneLine(cutText(one.text, textLengthMax))}</code>,
                   capabilitiesText(one),
                 ])}
@@ -127,7 +127,7 @@ export function MachinePage({ address }: { readonly address: string }) {
                 columns={['Holder', 'Entry', 'Capabilities']}
                 rows={holders.data.map((one) => [
                   <Id id={one.holder} />,
-                  oneLine(one.key),
+                  nameText(one.key),
                   capabilitiesText(one),
                 ])}
                 empty="Nobody holds a capability for it."

@@ -6,7 +6,7 @@ import { capitalized } from '../../../node/verifier/text.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { Card, Download, Grid, oneLine, Page, Value, Verified } from '../parts.tsx';
+import { Card, Download, Grid, nameText, oneLine, Page, Value, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { isRecord, TableLink } from './table-link.tsx';
 
@@ -25,7 +25,7 @@ function Field({ name, value }: { readonly name: string; readonly value: unknown
   return (
     <Grid
       label={name}
-      columns={columns.map(oneLine)}
+      columns={columns.map(nameText)}
       rows={records.map((record) => columns.map((column) => <Value value={record.get(column)} />))}
       empty=""
     />
@@ -78,7 +78,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
   const [wantsStatement, setWantsStatement] = useState(false);
   return (
     <Page
-      title={oneLine(rowKey)}
+      title={nameText(rowKey)}
       kind={
         <>
           Row of <TableLink address={address} />
@@ -98,7 +98,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                 <dl>
                   {Object.entries(isRecord(value) ? value : { value }).flatMap(([name, one]) => [
                     <dt key={`${name}:`}>
-                      <bdi>{oneLine(name)}</bdi>
+                      <bdi>{nameText(name)}</bdi>
                     </dt>,
                     <dd key={name}>
                       <Field name={oneLine(name)} value={one} />

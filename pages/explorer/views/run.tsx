@@ -12,7 +12,7 @@ import { count, visible } from '../../elements.ts';
 import { failureText } from '../labels.ts';
 import { useLoad } from '../load.tsx';
 import { ask, node, useNetwork } from '../network.ts';
-import { oneLine, Page } from '../parts.tsx';
+import { nameText, Page } from '../parts.tsx';
 import { type OfferedProgram, offeredPrograms, parametersOf } from '../programs.ts';
 import { perform } from '../start-worker.ts';
 import type { OfferedTable, PageWork } from '../workers/jobs.ts';
@@ -144,7 +144,7 @@ export function RunPage() {
               <legend>Tables on this network</legend>
               {tables.map(({ address, name, owner }) => (
                 <label key={address}>
-                  <input type="checkbox" name="table" value={address} /> <bdi>{oneLine(name)}</bdi>{' '}
+                  <input type="checkbox" name="table" value={address} /> <bdi>{nameText(name)}</bdi>{' '}
                   <span class="hint">owner {owner.slice(0, 12)}</span>
                 </label>
               ))}

@@ -7,7 +7,7 @@ import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { transport, useNetwork } from '../network.ts';
-import { Account, Card, Grid, Id, oneLine, Page } from '../parts.tsx';
+import { Account, Card, Grid, Id, nameText, oneLine, Page } from '../parts.tsx';
 
 export const search = (text: string) =>
   call(transport, routes.search, { query: { text } }, undefined);
@@ -35,7 +35,7 @@ function cellsOf(result: SearchResult) {
     return [
       'Table',
       <a href={href}>
-        <bdi>{oneLine(name!)}</bdi>
+        <bdi>{nameText(name!)}</bdi>
       </a>,
       owned,
     ];
@@ -43,10 +43,10 @@ function cellsOf(result: SearchResult) {
     return [
       'Row',
       <a href={href}>
-        <bdi>{oneLine(key!)}</bdi>
+        <bdi>{nameText(key!)}</bdi>
       </a>,
       <>
-        in <bdi>{oneLine(name!)}</bdi>, {owned}
+        in <bdi>{nameText(name!)}</bdi>, {owned}
       </>,
     ];
   return [

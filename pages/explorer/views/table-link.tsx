@@ -3,7 +3,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { links } from '../links.ts';
 import { useLoad } from '../load.tsx';
 import { ask } from '../network.ts';
-import { oneLine } from '../parts.tsx';
+import { nameText } from '../parts.tsx';
 
 export const useTable = (address: string, isLive = false) =>
   useLoad(address, () => ask.table(unhex(address)!), isLive);
@@ -11,7 +11,7 @@ export const useTable = (address: string, isLive = false) =>
 export function TableLink({ address }: { readonly address: string }) {
   return (
     <a href={links.table(address)}>
-      <bdi>{oneLine(useTable(address).data?.name ?? address.slice(0, 12))}</bdi>
+      <bdi>{nameText(useTable(address).data?.name ?? address.slice(0, 12))}</bdi>
     </a>
   );
 }

@@ -15,6 +15,7 @@ import {
   Facts,
   Grid,
   Id,
+  nameText,
   oneLine,
   Page,
   Pager,
@@ -35,7 +36,7 @@ const cellLengthMax = 80;
 export function TableGrid({ tables }: { readonly tables: readonly TableView[] }) {
   const rows = tables.map(({ address, name, owner, control, rows, version }) => [
     <a href={links.table(address)}>
-      <bdi>{oneLine(name)}</bdi>
+      <bdi>{nameText(name)}</bdi>
     </a>,
     figure(rows),
     figure(version),
@@ -94,15 +95,15 @@ function RowGrid({
   );
   const cells = rows.map(([key], at) => [
     <a href={links.row(address, key)}>
-      <bdi>{oneLine(key)}</bdi>
+      <bdi>{nameText(key)}</bdi>
     </a>,
     ...fields.map((field) => <Value value={records[at]!.get(field)} lengthMax={cellLengthMax} />),
   ]);
   return (
     <Grid
       label="rows"
-      columns={['Key', ...fields.map(oneLine)]}
-      figures={figures.map(oneLine)}
+      columns={['Key', ...fields.map(nameText)]}
+      figures={figures.map(nameText)}
       rows={cells}
       empty="There are no rows here."
     />
@@ -130,7 +131,7 @@ export function TablePage({ address, from }: { readonly address: string; readonl
   } = view.data ?? {};
   const waiting = waitingOrders + queue.filter(({ order }) => !order).length;
   return (
-    <Page title={oneLine((proved.data ?? view.data)?.name ?? address.slice(0, 12))} kind="Table">
+    <Page title={nameText((proved.data ?? view.data)?.name ?? address.slice(0, 12))} kind="Table">
       <Loaded from={proved} wait="Verifying …">
         {(table) => (
           <>

@@ -16,6 +16,7 @@ import {
   Facts,
   Grid,
   Id,
+  nameText,
   oneLine,
   Page,
   Pager,
@@ -165,7 +166,7 @@ function fields(text: string | null, other: string | null = null) {
     <div class="fields">
       {differing.map(([name, one]) => (
         <div key={name}>
-          <bdi class="hint">{oneLine(name)}</bdi> <Value value={one} />
+          <bdi class="hint">{nameText(name)}</bdi> <Value value={one} />
         </div>
       ))}
     </div>
@@ -188,7 +189,7 @@ function Details({
     );
   const row = (key: string) => (
     <a href={links.row(address, key, version)}>
-      <bdi>{oneLine(key)}</bdi>
+      <bdi>{nameText(key)}</bdi>
     </a>
   );
   const more = (all: readonly unknown[]) =>

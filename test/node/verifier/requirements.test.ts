@@ -5,7 +5,14 @@ import type { VerifyOptions } from '../../../node/client/index.ts';
 import { requirementFindings } from '../../../node/verifier/requirements.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { documentOf, released3, undecided } from '../../support/released/stored-files.ts';
+import {
+  documentOf,
+  factText,
+  released3,
+  released4,
+  released6,
+  undecided,
+} from '../../support/released/stored-files.ts';
 
 const { copy, read, report } = released3;
 const own = hex(devAccount(0).publicKey);
@@ -24,6 +31,8 @@ test.each<[file: string, code: string | null, options: VerifyOptions]>([
   ['early.receipt', 'AUDIT_OTHER_SUBMITTER', { submitter: other }],
   ['early.receipt', 'AUDIT_OTHER_SUBMITTER', { submitter: 'Acme Bank' }],
   ['seat.proof', 'AUDIT_OTHER_SUBMITTER', { submitter: own }],
+  ['early.receipt', 'AUDIT_OTHER_TABLE_NAME', { tableName: 'bank' }],
+  ['seat.proof', 'AUDIT_OTHER_ROW_KEY', { rowKey: 'a' }],
   ['early.receipt', null, { maxAgeMs: 2 ** 50 }],
   ['early.receipt', 'AUDIT_TOO_OLD', { maxAgeMs: 1 }],
   ['early.receipt', null, { require: ['success'] }],
@@ -38,6 +47,27 @@ test.each<[file: string, code: string | null, options: VerifyOptions]>([
   ['value.proof', 'AUDIT_WARNING', { require: ['no-warnings'], trust: 'dev' }],
 ])('%s gives %s (case %#)', async (file, code, options) => {
   expect(await report(file, options)).toMatchObject(code ? undecided(code) : { code });
+});
+
+test.each([
+  ['row.proof', released3, true],
+  ['transition.receipt', released3, false],
+  ['row.statement', released6, true],
+  ['absence.statement', released6, true],
+  ['mirror.proof', released6, true],
+  ['bank.audit', released4, false],
+])('%s is verified only for its own table and key', async (file, release, hasRow) => {
+  const found = await release.report(file);
+  const [, name, address] = /^"(.*)", (.*)$/.exec(factText(found, 'table')!)!;
+  const owner = found.submitters.find(({ role }) => role === 'owner')!.key;
+  const key = hasRow ? JSON.parse(factText(found, 'key')!) : 'a';
+  const codeOf = async (options: VerifyOptions) => (await release.report(file, options)).code;
+  for (const tableName of [name!, address!.toUpperCase(), `0x${owner}/${name}`])
+    expect(await codeOf({ tableName }), tableName).toBe(null);
+  for (const tableName of [name!.toUpperCase(), owner, `${other}/${name}`, `${owner}/x`])
+    expect(await codeOf({ tableName }), tableName).toBe('AUDIT_OTHER_TABLE_NAME');
+  expect(await codeOf({ rowKey: key })).toBe(hasRow ? null : 'AUDIT_OTHER_ROW_KEY');
+  expect(await codeOf({ rowKey: `${key} ` })).toBe('AUDIT_OTHER_ROW_KEY');
 });
 
 const named = (key: string, name: string | null) => ({ role: 'submitter', key, name });
@@ -62,6 +92,9 @@ test.each([
 test.each([
   { submitter: '' },
   { query: ' ' },
+  { rowKey: '' },
+  { rowKey: 7 },
+  { tableName: '' },
   { maxAgeMs: Number.NaN },
   { require: ['sucess'] },
   { require: 'success' },

@@ -61,6 +61,8 @@ export function statementScene() {
   };
   const file = fileOf(requestFor(rowsProof({ keys: ['a'] }), null), 'a');
   const absent = fileOf(requestFor(rowsProof({ keys: ['nobody'] }), 'nobody'), 'nobody');
+  const absence = (key: string): Uint8Array =>
+    statementFileCodec.encode(fileOf(requestFor(rowsProof({ keys: [key] }), key), key));
   const { claim } = file;
   const withLine = (line: string) => ({
     leaf: new Uint8Array([...file.leaf.subarray(0, 16), ...utf8(line)]),
@@ -100,5 +102,5 @@ export function statementScene() {
     row: statementFileCodec.encode(file),
     absent: statementFileCodec.encode(absent),
   };
-  return { scene, requestFor, honest, forged };
+  return { scene, requestFor, honest, forged, absence };
 }
