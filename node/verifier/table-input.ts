@@ -101,7 +101,8 @@ export async function sideFileEvidence(
     const terms = tableTerms(proved, state!.proof!.final.version!, table);
     bounds.push({ kind: 'state', terms });
   }
-  const exported = await readExports(versions, request);
+  const cautions: string[] = [];
+  const exported = await readExports(versions, request, (text) => cautions.push(text));
   if (exported.value === null) return refused(exported);
   const tables = versions.map((version, at) => ({
     ...version,
@@ -109,11 +110,9 @@ export async function sideFileEvidence(
     exported: exported.value!.get(version)?.file,
     page: exported.value!.get(version)?.page ?? fetchedPages(version, request),
   }));
-  const cautions = versions
-    .filter((version) => !exported.value!.get(version)?.isConfirmed)
-    .map(
-      (version) =>
-        `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
+  for (const version of versions.filter((one) => !exported.value!.get(one)?.isConfirmed))
+    cautions.push(
+      `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
     );
   return { findings: [], tables, parts, bounds, cautions };
 }
@@ -142,12 +141,18 @@ type MatchedExport = Pick<InputVersion, 'page'> & {
 async function readExports(
   versions: readonly SavedVersion[],
   { copies, host }: VerifyRequest,
+  warn: (text: string) => void,
 ): Promise<CheckOutcome<ReadonlyMap<SavedVersion, MatchedExport>>> {
   const pages = new Map<SavedVersion, MatchedExport>();
   for (const file of copies.rows ?? []) {
-    const made = await versionOfRows(exportedRows(file, host.signal)).catch((error: unknown) => {
-      if (error instanceof TableError && error.code === 'TABLE_KEY_TWICE') return error.message;
-      throw error;
+    const rows = exportedRows(file, { note: () => {}, signal: host.signal }, (text) =>
+      warn(oneLine(`Parts of ${file.path} are not verified: ${text}.`)),
+    );
+    const made = await versionOfRows(rows).catch((error: unknown) => {
+      if (!(error instanceof TableError)) throw error;
+      if (error.code === 'TABLE_KEY_TWICE') return error.message;
+      if (error.code !== 'TABLE_FILE') throw error;
+      throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
     });
     if (typeof made === 'string') return cannotTell('AUDIT_OTHER_INPUT', `${file.path}: ${made}`);
     const same = versions.filter(({ root }) => sameBytes(root, made.root));

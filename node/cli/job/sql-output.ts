@@ -97,6 +97,12 @@ export async function presenter(values: OutputValues, context: OutputContext): P
   };
 }
 
+/** The format that an extension promises, which is the extension itself unless it has a usual name. */
+export function promisedFormat(extension: string): string | undefined {
+  const isKnown = compressors.has(extension) || unsupported.has(extension);
+  return formats.get(extension) ?? (isKnown ? extension : undefined);
+}
+
 function targetOf(
   { out, format }: OutputValues,
   { isTerminal, output }: OutputContext,

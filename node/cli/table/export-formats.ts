@@ -1,4 +1,5 @@
 /** Encodes a table's rows in the format that a file's name asks for, a few megabytes at a time. */
+import { basename } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { constants, createGzip, createZstdCompress } from 'node:zlib';
 import { withoutControls } from '../../base/text.ts';
@@ -8,7 +9,12 @@ import type { ResultTypeName } from '../../engines/sql/result-types.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import { nameBesideKey } from '../../verifier/tables/input.ts';
 import { usageError } from '../frame/error.ts';
-import { byteOrderMark, type DelimitedValues, formulaGuard } from '../job/sql-output.ts';
+import {
+  byteOrderMark,
+  type DelimitedValues,
+  formulaGuard,
+  promisedFormat,
+} from '../job/sql-output.ts';
 
 /** The number of JSON lines per write. */
 const lineCount = 1_024;
@@ -24,6 +30,8 @@ export type OpenRows = () => AsyncIterable<TableRow>;
 export type RowEncoder = {
   readonly encode: (open: OpenRows) => AsyncIterable<string | Uint8Array>;
   readonly compressor: (() => Duplex) | undefined;
+  /** Whether the format keeps every value. With columns, that depends on the rows. */
+  readonly isExact: boolean;
 };
 
 const compressors: Readonly<Record<string, () => Duplex>> = {
@@ -41,6 +49,11 @@ export function rowEncoder(
     out.toLowerCase(),
   )!;
   const mark = byteOrderMark(values, format);
+  const promised = promisedByName(out, compression);
+  if (promised !== undefined && promised !== format)
+    warn(
+      `${out} will contain ${format === 'jsonl' ? 'JSON Lines' : format}${compression && ` in .${compression}`}, although its name says ${promised}; end the name with .jsonl, .csv, .tsv or .parquet, optionally followed by .gz or .zst`,
+    );
   async function* encode(open: OpenRows): AsyncGenerator<string | Uint8Array> {
     if (format === 'jsonl') return yield* jsonLinesOf(open());
     const parts = partsOf(open(), await fieldTypes(open()), format === 'parquet');
@@ -53,11 +66,15 @@ export function rowEncoder(
       }
       guard.report();
     } else yield* (await import('./export-parquet.ts')).parquetParts(parts, warn);
-    warn(
-      `\`table restore\` and \`verify --rows\` cannot use ${out}, and importing it can change types; for an exact copy, export to .jsonl or .jsonl.gz`,
-    );
   }
-  return { encode, compressor: compressors[compression] };
+  return { encode, compressor: compressors[compression], isExact: format === 'jsonl' };
+}
+
+/** The last format in a name, apart from the compression that is applied. `a.csv.tmp` promises CSV. */
+function promisedByName(out: string, compression: string): string | undefined {
+  const extensions = basename(out).toLowerCase().split('.').slice(1);
+  if (compression !== '') extensions.pop();
+  return extensions.flatMap((extension) => promisedFormat(extension) ?? []).at(-1);
 }
 
 export async function* jsonLinesOf(rows: AsyncIterable<TableRow>): AsyncGenerator<string> {

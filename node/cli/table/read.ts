@@ -38,7 +38,9 @@ import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
 import { outputOptions } from '../job/sql-output.ts';
 import { archivedVersion, parseAt, versionOptions } from './archive.ts';
 import { tableAudit } from './audit.ts';
+import { hashingRows, isRestorable } from './backup.ts';
 import { jsonLinesOf, type OpenRows, type RowEncoder, rowEncoder } from './export-formats.ts';
+import { openRowsFile } from './input-file.ts';
 import {
   countOption,
   fileOption,
@@ -164,9 +166,9 @@ const exportRows = defineCommand({
 });
 
 async function writeRows(
-  { output, signal, onExit }: Context,
+  context: Context,
   out: string,
-  { encode, compressor }: RowEncoder,
+  { encode, compressor, isExact }: RowEncoder,
   open: OpenRows,
   summary: Partial<Freshness> & {
     readonly version: number;
@@ -174,24 +176,43 @@ async function writeRows(
     readonly rows: number;
   },
 ): Promise<void> {
+  const { output, signal, onExit } = context;
   if (out !== '-') {
+    let digest = '';
+    const rows: OpenRows = isExact ? open : () => hashingRows(open(), (end) => (digest = end));
     const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
     onExit(() => rm(part, { force: true }));
     try {
       const file = createWriteStream(part, { flags: 'wx' });
-      if (compressor === undefined) await pipeline(encode(open), file, { signal });
-      else await pipeline(encode(open), compressor(), file, { signal });
+      if (compressor === undefined) await pipeline(encode(rows), file, { signal });
+      else await pipeline(encode(rows), compressor(), file, { signal });
       await rename(part, out);
     } catch (error) {
       if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
       throw unwritable(out, systemReason(error), error as Error);
     }
-  } else if (output.json) for await (const row of open()) output.event(row, '');
-  else for await (const lines of jsonLinesOf(open())) output.event(null, lines.slice(0, -1));
+    if (!isExact) await reportRestorable(context, out, digest);
+  } else
+    for await (const part of output.json ? open() : jsonLinesOf(open())) {
+      output.event(part, typeof part === 'string' ? part.slice(0, -1) : '');
+      signal.throwIfAborted();
+    }
   output.note(
     `${howMany(summary.rows, 'row')} of version ${summary.version}, root ${summary.root}`,
   );
   if (output.json) output.result(summary, '');
+}
+
+/** Reads an export with columns back, because a backup must not fail only when it is needed. */
+async function reportRestorable(context: Context, out: string, digest: string): Promise<void> {
+  const { output, signal } = context;
+  const { file } = await openRowsFile(out, context);
+  if (await isRestorable(file, digest, signal))
+    output.note(`\`table restore\` can use ${out}, but \`verify --rows\` needs JSON Lines`);
+  else
+    output.warn(
+      `${out} is not a backup: \`table restore\` cannot restore the table from it, because its columns do not keep every value; for an exact copy, export to .jsonl or .jsonl.gz`,
+    );
 }
 
 /** Merges transitions and administrative changes by height, the latest first. */

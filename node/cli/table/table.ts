@@ -11,13 +11,14 @@ import { plainText, shellWord } from '../../base/text.ts';
 import { checkRows } from '../../client/tables/check-rows.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
-import { messagesIn } from '../../verifier/tables/json-file.ts';
+import type { TableRow } from '../../verifier/tables/batch.ts';
 import { accountKey, keyForms, priceLimit } from '../account/keys.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { tableApply } from './apply.ts';
+import { readingsOf } from './backup.ts';
 import { tableMirror, tableWatch } from './follow.ts';
 import { rowsIn } from './initial-rows.ts';
 import { inputFileOptions, openInputFile, openRowsFile } from './input-file.ts';
@@ -41,16 +42,21 @@ const restore = defineCommand({
   examples: [['anwansi table restore bank bank.jsonl', 'Use a file that `table export` wrote.']],
   arguments: {
     table: tableArgument,
-    file: { kind: 'source', describe: 'The export, in JSON Lines.' },
+    file: { kind: 'source', describe: 'The export, in any format of `table export`.' },
   },
   options: tableOptions,
   run: (context, values) =>
     withTables(context, values, 'report', async ({ tables, table }) => {
       const { output } = context;
       const { file, options } = await openRowsFile(values.file, context);
-      const rows = () => messagesIn(file, 'value', options);
-      // A stream can be read only once.
-      if (file.bytes !== null) await checkRows(rows);
+      const readings = await readingsOf(file, options);
+      await checkRows(readings[0]!).catch((error: unknown) => {
+        if (!(error instanceof ProtocolError && error.code === 'TABLE_KEY_TWICE')) throw error;
+        options.note(`${error.message}; only rows that match the table are used`);
+      });
+      async function* rows(): AsyncGenerator<TableRow> {
+        for (const open of readings) yield* open();
+      }
       const result = await tables.restore(table, rows());
       const { version, available, restored } = result;
       printResult(context, result, [

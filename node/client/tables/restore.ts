@@ -31,24 +31,65 @@ type PageOffer = readonly [index: number, bytes: Uint8Array];
 /** Offered for a page that the export does not have. The node still reports whether it is lost. */
 const nothing = new Uint8Array(0);
 
-/** Yields each non-empty page once. An export is in page order, so few rows are in memory at a time. */
+/**
+ * Yields each non-empty page once. An export is in page order, so few rows are in memory at a time.
+ * The rows can be several exports, one after another, and each gets its chance to match a page.
+ */
 async function* pagesOfRows(
   { pages, find }: TableVersion,
   rows: Streamed<TableRow>,
 ): AsyncGenerator<PageOffer> {
-  const waiting = new Map<number, { readonly key: string; readonly text: string }[]>();
-  for (const [index, page] of pages.entries()) if (page.rows > 0) waiting.set(index, []);
+  /** For each page without a match, the lines of the keys that were read last, in that order. */
+  const waiting = new Map<number, Map<string, string>>();
+  for (const [index, page] of pages.entries()) if (page.rows > 0) waiting.set(index, new Map());
+  function* offerIfMatching(index: number): Generator<PageOffer> {
+    const lines = waiting.get(index);
+    if (lines === undefined || lines.size < pages[index]!.rows) return;
+    const bytes = bytesOfLines([...lines.keys()].sort(compareKeys).map((key) => lines.get(key)!));
+    lines.clear();
+    if (!sameBytes(blobCid(bytes), pages[index]!.cid)) return;
+    waiting.delete(index);
+    yield [index, bytes];
+  }
+  let last = { index: -1, key: '' };
   for await (const { key, value, line = null } of rows) {
     const text = `[${checkedKey(key, line)},${checkedValue(value, key, line)}]`;
     const index = find(pathOf(key));
-    const found = waiting.get(index);
-    if (found === undefined || found.push({ key, text }) < pages[index]!.rows) continue;
-    waiting.delete(index);
-    found.sort((a, b) => compareKeys(a.key, b.key));
-    const bytes = bytesOfLines(found.map((row) => row.text));
-    yield [index, sameBytes(blobCid(bytes), pages[index]!.cid) ? bytes : nothing];
+    // Within one export, the rows of a page are adjacent and sorted.
+    const continuesPage = index === last.index && compareKeys(last.key, key) < 0;
+    if (!continuesPage) yield* offerIfMatching(last.index);
+    last = { index, key };
+    const lines = waiting.get(index);
+    if (lines === undefined) continue;
+    lines.delete(key);
+    lines.set(key, text);
+    if (lines.size > pages[index]!.rows) lines.delete(lines.keys().next().value!);
   }
+  yield* offerIfMatching(last.index);
   for (const index of waiting.keys()) yield [index, nothing];
+}
+
+/** The number of joined exports that are tried for a lost list. */
+const copyCountMax = 8;
+
+/** Rebuilds the version with this root from the first row of each key, or from the second, and so on. */
+async function rebuiltVersion(
+  rows: Streamed<TableRow>,
+  root: Uint8Array,
+): Promise<Awaited<ReturnType<typeof versionOfRows>> | null> {
+  const copies = [new Map<string, TableRow>()];
+  for await (const row of rows) {
+    const copy = copies.find((one) => !one.has(row.key));
+    if (copy !== undefined) copy.set(row.key, row);
+    else if (copies.length < copyCountMax) copies.push(new Map([[row.key, row]]));
+  }
+  const chosen = copies[0]!;
+  for (const copy of copies) {
+    for (const [key, row] of copy) chosen.set(key, row);
+    const rebuilt = await versionOfRows(chosen.values());
+    if (sameBytes(rebuilt.root, root)) return rebuilt;
+  }
+  return null;
 }
 
 /** Restores the list if it is lost, which takes all rows in memory. Then yields the pages. */
@@ -60,8 +101,8 @@ async function* offersFor(
 ): AsyncGenerator<PageOffer> {
   if ((await ask.restoreList(table, version, nothing)).state !== 'lost')
     return yield* pagesOfRows(await openVersion({ ask }, table, { version, root }), rows);
-  const rebuilt = await versionOfRows(rows);
-  if (!sameBytes(rebuilt.root, root))
+  const rebuilt = await rebuiltVersion(rows, root);
+  if (rebuilt === null)
     throw new TableError(
       'TABLE_PAGES_LOST',
       `the list of pages is lost, and only an export of version ${version} can restore it`,

@@ -63,7 +63,7 @@ export function keyIn(file: InputFile, object: Fields, field: string, line: numb
 }
 
 /**
- * Reads objects that have a `key` and either a `message` or, as in an export, a `value`.
+ * Reads objects that have a `key` and either a `message` or a `value`, and no other field.
  * @param advice - Follows the error for an object of neither form.
  */
 export async function* messagesIn(
@@ -84,15 +84,26 @@ export async function* messagesIn(
     }
 }
 
-/** The rows of an export. @throws TableError TABLE_BATCH */
+/**
+ * The rows of an export. Other fields, such as annotations, are ignored.
+ * @param onIgnored - Receives a clause about the first such field.
+ * @throws TableError TABLE_FILE
+ */
 export async function* exportedRows(
   file: InputFile,
-  signal: AbortSignal,
+  options: ReadingOptions,
+  onIgnored: (text: string) => void = options.note,
 ): AsyncGenerator<TableRow> {
-  try {
-    yield* messagesIn(file, 'value', { note: () => {}, signal });
-  } catch (error) {
-    if (!(error instanceof TableError)) throw error;
-    throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
-  }
+  let isNoted = false;
+  for await (const some of objectsOf(file, options))
+    for (const [object, line] of some) {
+      if (!('key' in object && 'value' in object))
+        refuse(file, line, 'is not of the form {"key":…,"value":…}');
+      const other = Object.keys(object).find((name) => name !== 'key' && name !== 'value');
+      if (other !== undefined && !isNoted) {
+        isNoted = true;
+        onIgnored(`line ${line} has the field ${quoted(other)}, and only key and value are read`);
+      }
+      yield { key: keyIn(file, object, 'key', line), value: object.value, line };
+    }
 }

@@ -25,6 +25,8 @@ export type RowFileOptions = ReadingOptions &
     readonly key?: string | undefined;
     /** Columns that are kept as strings. */
     readonly text?: readonly string[];
+    /** Keeps all columns as strings. */
+    readonly isAllText?: boolean;
   };
 
 function openRows(
@@ -123,6 +125,7 @@ export async function tabularRows(
     });
     const column: SourceColumn = {
       ...decided,
+      ...(given.isAllText && { given: { ...decided.given, type: 'text' } }),
       path: file.path,
       options,
       nulls: table.nulls,

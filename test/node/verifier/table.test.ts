@@ -62,6 +62,19 @@ describe('a job that read a table', () => {
     expect(documentOf(found)).toMatchObject({ verdict: 'verified', tables: [{ name: 'bank' }] });
   });
 
+  test('is verified with an annotated export, and a warning about the annotations', async () => {
+    const text = new TextDecoder().decode(read('bank.jsonl'));
+    const verified = (rows: string) =>
+      report('pages.receipt', { table, rows: textFile('bank.jsonl', rows) });
+    const annotated = await verified(text.replaceAll('{"key"', '{"paid":true,"key"'));
+    expect(annotated.verdict).toBe('verified');
+    expect(annotated.warnings).toEqual(
+      expect.arrayContaining([expect.stringContaining('line 1 has the field "paid"')]),
+    );
+    expect((await verified(text)).warnings).toHaveLength(annotated.warnings.length - 1);
+    await expect(verified('{"key":"a"}')).rejects.toMatchObject({ code: 'TABLE_BATCH' });
+  });
+
   test.each([
     ['the rows of another table', { table, rows: copy('frozen.jsonl') }, 'AUDIT_OTHER_INPUT'],
     ['a truncated side file', { table: table.slice(0, -1) }, 'TABLE_PROOF_MALFORMED'],

@@ -1,10 +1,12 @@
 // Goal: a table's keys and values survive exports, queries and imports, or a warning says that they may not.
 // Method: seeded tables, including empty ones, go through the encoders and readers of the commands.
+
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { presenter } from '../../../../node/cli/job/sql-output.ts';
+import { hashingRows, isRestorable, readingsOf } from '../../../../node/cli/table/backup.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
 import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { storedRowsFile } from '../../../../node/client/engines/sql/stored-rows.ts';
@@ -182,11 +184,11 @@ async function presented(
 }
 
 test.each([
-  ['t.json', '7b22'],
-  ['t.xlsx', '7b22'],
-  ['t.GZ', '1f8b'],
-  ['t.jsonl.zst', '28b5'],
-])('%s is an exact copy, under any name', async (name, magic) => {
+  ['t.json', '7b22', 1],
+  ['t.xlsx', '7b22', 1],
+  ['t.GZ', '1f8b', 0],
+  ['t.jsonl.zst', '28b5', 0],
+])('%s is an exact copy, under any name', async (name, magic, warningCount) => {
   const law = fc.asyncProperty(
     tables,
     fc.constantFrom(name, 'old.csv', 'old.parquet', 'old.gz', 'old.zst'),
@@ -194,8 +196,8 @@ test.each([
       const { bytes, warnings } = await exported(rows, name);
       if (rows.length > 0) expect(bytes.toString('hex', 0, 2)).toBe(magic);
       const file = memoryFile(renamed, bytes);
-      expect([warnings, (await imported(file)).rows]).toEqual([[], byKey(rows)]);
-      expect((await versionOfRows(exportedRows(file, signal))).root).toEqual(
+      expect([warnings.length, (await imported(file)).rows]).toEqual([warningCount, byKey(rows)]);
+      expect((await versionOfRows(exportedRows(file, { note() {} }))).root).toEqual(
         (await versionOfRows(rows)).root,
       );
     },
@@ -203,7 +205,52 @@ test.each([
   await fc.assert(law, { numRuns: 25, examples: [[[], name]] });
 });
 
-test.each(['t.csv', 't.tsv.gz', 't.parquet'])('%s keeps plain columns, and warns', async (name) => {
+async function restorable(rows: readonly TableRow[], file: InputFile): Promise<boolean> {
+  let digest = '';
+  await all(hashingRows(Readable.from(rows), (end) => (digest = end)));
+  return isRestorable(file, digest, signal);
+}
+
+test.each([
+  ['t.csv.tmp', 'JSON Lines, although its name says csv'],
+  ['t.csv.bz2', 'its name says bz2'],
+  ['t.xlsx.gz', 'JSON Lines in .gz, although its name says xlsx'],
+  ['t.jsonl.gzip', 'its name says gzip'],
+  ...['csv', 'a.csv/t', 't.db.ndjson', 't.2026.bak', 't.json.csv.zst'].map((name) => [name, '']),
+])('the name %s has the warning "%s"', async (name, warning) => {
+  const { warnings } = await exported([], name!);
+  expect(warnings).toEqual(warning ? [expect.stringContaining(warning)] : []);
+});
+
+test.each([
+  [
+    true,
+    [
+      { n: 1, s: null },
+      { n: 2, s: 'x' },
+    ],
+  ],
+  [true, [{ legs: [{ to: 'a', n: 1 }] }, { n: 5, key: '=x' }, {}]],
+  [true, [1, 2]],
+  [false, [{ n: 1, s: null }, { s: 'x' }]],
+  [true, [{ v: 'x' }, { v: 7 }]],
+  [true, [{ v: '007' }, { v: '42' }, { v: '' }]],
+  [false, [{ v: '7' }, { v: 7 }]],
+])('restore gets back the rows of a CSV export: %s for %j', async (expected, values) => {
+  const rows = values.map((value, at) => ({ key: `k${at}`, value }));
+  const { file } = await exported(rows, 't.csv');
+  expect(await restorable(rows, file)).toBe(expected);
+  const readings = await readingsOf(file, { note() {} });
+  const read = await Promise.all(readings.map(async (open) => byKey(await all(open())).join()));
+  expect(read.includes(byKey(rows).join())).toBe(expected);
+});
+
+test('an import rejects an annotated export', async () => {
+  const file = memoryFile('f', utf8('{"key":"a","value":1,"note":2}'));
+  await expect(imported(file)).rejects.toThrow('line 1 of f is not of the form');
+});
+
+test.each(['t.csv', 't.tsv.gz', 't.parquet'])('%s keeps plain columns', async (name) => {
   const word = fc.constantFrom(...words);
   const value = fc.record({
     b: fc.boolean(),
@@ -217,7 +264,8 @@ test.each(['t.csv', 't.tsv.gz', 't.parquet'])('%s keeps plain columns, and warns
   );
   const law = fc.asyncProperty(plain, async (rows) => {
     const { file, warnings } = await exported(rows, name);
-    expect(warnings).toEqual([expect.stringContaining('restore')]);
+    expect(warnings).toEqual([]);
+    expect(await restorable(rows, file)).toBe(true);
     expect((await imported(file)).rows).toEqual(byKey(rows));
   });
   await fc.assert(law, { numRuns: 25, examples: [[[]]] });
@@ -334,13 +382,12 @@ test('a verifier recognizes results with a byte order mark', async () => {
 
 test.each([
   ['{"key":"a"}', 'line 1 of f is not of the form'],
-  ['{"key":"a","value":1,"note":2}', 'line 1 of f is not of the form'],
   ['{"key":"","value":1}', 'line 1: the key is empty'],
   ['{"key":"a","value":1}\n{"key":"a","value":2}', 'lines 1 and 2 have the same key'],
 ])('an import and a verifier both reject %s', async (text, reason) => {
   const file = memoryFile('f', utf8(text));
   await expect(checkRows(await rowsIn(file, { note() {} }))).rejects.toThrow(reason);
-  await expect(versionOfRows(exportedRows(file, signal))).rejects.toThrow(reason);
+  await expect(versionOfRows(exportedRows(file, { note() {} }))).rejects.toThrow(reason);
 });
 
 test.each(['# May', '// May', '```json', '#value,key', '# May\n'.repeat(999)])(
