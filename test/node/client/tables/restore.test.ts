@@ -42,7 +42,8 @@ async function restore(current: TableRow[], given: TableRow[], isListLost = fals
 
 test.each([5, 1_500])('restores %i rows from joined exports', async (count) => {
   const current = await exportOf(1, count, 1);
-  const [larger, smaller] = [await exportOf(0, count + 2, 0), await exportOf(0, count - 2, 0)];
+  const larger = await exportOf(0, count + 2, 0);
+  const smaller = await exportOf(0, count - 2, 0);
   for (const given of [
     current.toReversed(),
     current.flatMap((row) => [row, row]),
@@ -57,7 +58,8 @@ test.each([5, 1_500])('restores %i rows from joined exports', async (count) => {
 });
 
 test('restores a lost list from any of several joined exports', async () => {
-  const [current, old] = [await exportOf(0, 5, 1), await exportOf(0, 5, 0)];
+  const current = await exportOf(0, 5, 1);
+  const old = await exportOf(0, 5, 0);
   await restore(current, [...old, ...current], true);
   await restore(current, [...old, ...current, ...old], true);
   await expect(restore(current, [...old, ...old], true)).rejects.toThrow('list of pages is lost');
