@@ -23,6 +23,8 @@ const startingMs = 60_000;
 /** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
 const oldMs = 10_000;
 const syncingPollsMax = 3_600;
+/** A write waits if the last block of a stalled network is older than this many milliseconds. */
+const stalledMsMax = 60_000;
 
 type PolledNode = Pick<Client, 'status'>;
 
@@ -59,6 +61,8 @@ type ChainTimeBasis = {
   readonly status: Status;
   /** Whether an earlier submission was lost. Only then does a development network wait. */
   readonly isResubmission?: boolean | undefined;
+  /** A job is sent to a stalled network, and renewed if it expires. A write would run with an old date. */
+  readonly isWrite?: boolean | undefined;
 };
 
 /**
@@ -67,26 +71,36 @@ type ChainTimeBasis = {
  */
 export async function awaitChainTime(
   node: PolledNode,
-  { genesis, status: first, isResubmission }: ChainTimeBasis,
+  { genesis, status: first, isResubmission, isWrite = false }: ChainTimeBasis,
   retrier: Retrier,
 ): Promise<Status> {
-  if (first.catchUp === undefined) return first;
+  // A stalled node reports no `catchUp`, so the age of its block is measured here.
+  const ageMs = Date.now() - first.final.timeMs;
+  const isLongStalled = isWrite && first.sync === 'stalled' && ageMs > stalledMsMax;
+  if (first.catchUp === undefined && !isLongStalled) return first;
   // A development network is often resumed after days, and its dates prove nothing.
   const isDev = isDevGenesis(genesis);
   if (isDev && !isResubmission) return first;
-  let best = { behindMs: first.catchUp.behindMs, poll: 0 };
+  let best = { behindMs: first.catchUp?.behindMs ?? ageMs, poll: 0 };
+  let isStalled = isLongStalled;
   let reported = { poll: -reportPolls, hasEstimate: false };
   return untilCaughtUp(node, first, retrier, (status, poll) => {
     if (status.catchUp === undefined && status.sync !== 'stalled') return false;
     const { behindMs = best.behindMs, remainingMs = null } = status.catchUp ?? {};
     const hasEstimate = remainingMs !== null;
     if (isDev && poll >= devPollsMax[hasEstimate ? 'closing' : 'otherwise']) return false;
-    if (status.reason?.code === 'NETWORK_NO_QUORUM') throw noQuorum(status);
-    if (behindMs < best.behindMs) best = { behindMs, poll };
-    if (poll - best.poll >= stuckPollsMax) throw new TimeBehindError(behindMs);
+    const hasResumed = isStalled && status.sync !== 'stalled';
+    if (hasResumed || behindMs < best.behindMs) best = { behindMs, poll };
+    isStalled &&= !hasResumed;
+    const isStuck = poll - best.poll >= stuckPollsMax;
+    const lacksQuorum = status.reason?.code === 'NETWORK_NO_QUORUM';
+    // A write that finds no quorum gives it a minute to return.
+    if (lacksQuorum && (isStuck || !isStalled)) throw noQuorum(status);
+    if (isStuck) throw new TimeBehindError(behindMs);
     if (poll - reported.poll >= reportPolls || (hasEstimate && !reported.hasEstimate)) {
       reported = { poll, hasEstimate };
-      retrier.catchingUp?.(`waiting to submit: ${catchUpText({ behindMs, remainingMs })}`);
+      const cause = lacksQuorum ? noQuorum(status).message : catchUpText({ behindMs, remainingMs });
+      retrier.catchingUp?.(`waiting to submit: ${cause}`);
     }
     return true;
   });
@@ -106,20 +120,19 @@ export function earliestCurrentMs(trust: Trust): number {
   return trust.kind === 'dev' || isDevGenesis(trust) ? 0 : Date.now() - readerSlackMs;
 }
 
+type Attendance = Pick<Status, 'quorum' | 'seats'> & { readonly heard: readonly number[] };
+
+export function missingSeats({ heard, seats }: Attendance): readonly number[] {
+  return Array.from({ length: seats }, (_, seat) => seat).filter((seat) => !heard.includes(seat));
+}
+
 /** The error that lists the missing seats. */
-export function noQuorum({
-  heard,
-  quorum,
-  seats,
-}: Pick<Status, 'quorum' | 'seats'> & { readonly heard: readonly number[] }): ClientError {
-  const missing = Array.from({ length: seats }, (_, seat) => seat).filter(
-    (seat) => !heard.includes(seat),
-  );
+export function noQuorum(status: Attendance): ClientError {
   return new ClientError({
     code: 'NETWORK_NO_QUORUM',
-    heard: heard.length,
-    needed: quorum,
-    missing,
+    heard: status.heard.length,
+    needed: status.quorum,
+    missing: missingSeats(status),
   });
 }
 

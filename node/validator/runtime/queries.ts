@@ -62,7 +62,9 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
   const seatNow = (): number | null => driver.state().rules.seat;
   const meter = createLagMeter(driver.state().final.header.timeMs, genesis.parameters.heartbeatMs);
   listeners.add((event) => {
-    if (event.kind === 'final') meter.note(event.chain.header.timeMs);
+    if (event.kind !== 'final') return;
+    const { header, map } = event.chain;
+    meter.note(header.timeMs, () => new StateCursor(map).open().length > 0);
   });
   return {
     get rules() {

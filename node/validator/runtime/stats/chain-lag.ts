@@ -15,13 +15,13 @@ export type ChainLag = {
   readonly behindMs: number;
   /** The time left at the current pace; null if the lag is not known to shrink. */
   readonly remainingMs: number | null;
-  /** Blocks have become final for a while without closing the gap. */
+  /** Blocks without open jobs have become final for a while, and have not closed the gap. */
   readonly isConstant: boolean;
 };
 
 export type LagMeter = {
-  /** Records the chain time of a block that has just become final. */
-  readonly note: (timeMs: number) => void;
+  /** Records the chain time of a block that has just become final. Open jobs slow chain time down. */
+  readonly note: (timeMs: number, hasOpenJobs?: () => boolean) => void;
   /** Null if chain time is current. */
   readonly lag: () => ChainLag | null;
 };
@@ -38,11 +38,13 @@ export function createLagMeter(
   let last = { atMs: now(), timeMs: storedMs };
   let samples: (typeof last)[] = [];
   let isBehind = false;
+  let busyAtMs = -Infinity;
   const behindMs = (): number => now() - last.timeMs;
   return {
-    note: (timeMs) => {
+    note: (timeMs, hasOpenJobs) => {
       last = { atMs: now(), timeMs };
       isBehind = behindMs() > (isBehind ? endLagMs : beginLagMs);
+      if (isBehind && hasOpenJobs?.()) busyAtMs = last.atMs;
       // Samples from the future remain if the clock was set back.
       samples = samples.filter(({ atMs }) => atMs <= last.atMs && atMs >= last.atMs - windowMs);
       if (samples.length === 0 || last.atMs - samples.at(-1)!.atMs >= sampleMs) samples.push(last);
@@ -55,7 +57,8 @@ export function createLagMeter(
       return {
         behindMs: behindMs(),
         remainingMs: gain < gainMin ? null : Math.round(behindMs() / gain),
-        isConstant: gain < gainMin && elapsedMs >= conclusiveMs,
+        isConstant:
+          gain < gainMin && Math.min(elapsedMs, Math.abs(last.atMs - busyAtMs)) >= conclusiveMs,
       };
     },
   };

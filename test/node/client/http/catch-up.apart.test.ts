@@ -22,12 +22,18 @@ function statusWith(lag: ChainLag | null, setup: Partial<NodeSetup> = {}): Statu
 }
 
 /** The lag after some blocks, which each take `eachMs` and advance chain time by `stepMs`. */
-function lagAfter(behindMs: number, blocks: number, eachMs: number, stepMs = 4_000) {
+function lagAfter(
+  behindMs: number,
+  blocks: number,
+  eachMs: number,
+  stepMs = 4_000,
+  busyBlocks = 0,
+) {
   let nowMs = behindMs;
   const meter = createLagMeter(0, 2_000, () => nowMs);
   for (let block = 1; block <= blocks; block++) {
     nowMs += eachMs;
-    meter.note(Math.min(block * stepMs, nowMs));
+    meter.note(Math.min(block * stepMs, nowMs), () => block <= busyBlocks);
   }
   return meter.lag();
 }
@@ -45,6 +51,11 @@ describe('a node', () => {
       remainingMs: null,
     });
     expect(statusWith(lagAfter(50_000, 2, 100))).not.toHaveProperty('catchUp');
+  });
+
+  test('keeps reporting a lag that was constant only because jobs were open', () => {
+    expect(statusWith(lagAfter(hourMs, 10, 2_000, 2_000, 9)).catchUp).toBeDefined();
+    expect(statusWith(lagAfter(hourMs, 20, 2_000, 2_000, 9)).catchUp).toBeUndefined();
   });
 
   test('does not mistake its own fast clock or a stalled network for catching up', () => {
@@ -68,13 +79,13 @@ describe('a client', () => {
     catchUp: { behindMs, remainingMs: 5_000 },
   });
 
-  async function submit(statusAt: (poll: number) => Status, genesis = real) {
+  async function submit(statusAt: (poll: number) => Status, genesis = real, isWrite = false) {
     vi.useFakeTimers({ now: new Date('2099-01-01') });
     let polls = 0;
     const notes: string[] = [];
     const waiting = awaitChainTime(
       { status: async () => statusAt(++polls) },
-      { genesis, status: statusAt(0) },
+      { genesis, status: statusAt(0), isWrite },
       { signal: new AbortController().signal, catchingUp: (text) => notes.push(text) },
     ).catch(({ code }) => code);
     await vi.runAllTimersAsync();
@@ -93,6 +104,20 @@ describe('a client', () => {
     expect(await submit(() => current)).toMatchObject({ polls: 0 });
     expect(await submit(() => stalled)).toMatchObject({ polls: 0, end: stalled });
     expect(await submit(() => behind(hourMs), idle.genesis)).toMatchObject({ polls: 0 });
+  });
+
+  test('holds a write back while the last block is old, even without a quorum', async () => {
+    const resumed = await submit(
+      (poll) => (poll < 50 ? stalled : poll < 150 ? behind(2 * hourMs - poll) : current),
+      real,
+      true,
+    );
+    expect([resumed.end, resumed.polls]).toEqual([current, 150]);
+    expect(resumed.notes[0]).toMatch(/waiting to submit: .*a quorum/);
+    expect(await submit(() => stalled, real, true)).toMatchObject({ end: 'NETWORK_NO_QUORUM' });
+    const timeMs = Date.parse('2099-01-01') - 30_000;
+    const brief = { ...stalled, final: { ...stalled.final, timeMs } };
+    expect(await submit(() => brief, real, true)).toMatchObject({ polls: 0 });
   });
 
   test('fails if the gap stays, or the network loses its quorum', async () => {
