@@ -1,4 +1,5 @@
 /** Queries several nodes for their chain and a job, verifies each response, and reports faulty nodes. */
+
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
@@ -13,6 +14,7 @@ import { threadExecutor } from '../sandbox/executor/thread.ts';
 import type { Client } from './http/http.ts';
 import type { RunOptions } from './jobs/generator.ts';
 import { fetchProgram } from './jobs/named-program.ts';
+import { checkOptions, networkFields } from './options.ts';
 
 /**
  * Timeout for a state proof. It is below the allowed lag, so that one late response cannot make all the
@@ -70,6 +72,7 @@ export async function compareNodes(
   nodes: readonly Client[],
   options: CompareOptions,
 ): Promise<NodeComparison> {
+  checkOptions('compareNodes', options, { ...networkFields, trust: true, job: true, lagMs: true });
   const { trust, job: id, lagMs = stallMs, signal = new AbortController().signal } = options;
   const faults = new Map<number, Pick<NodeVerdict, 'verdict' | 'reason'>>();
   const blame = (at: number, verdict: NodeVerdict['verdict'], reason: string): null => {

@@ -9,6 +9,7 @@
  * - `feed/` follows a table, and verifies each version by running it again.
  * - `machines/` creates machines and sends them messages.
  * - `accounts/` signs and follows transactions.
+ * - `options.ts` makes sure that no call ignores an option in silence.
  * - `verify.ts` verifies any receipt or proof, without a network.
  *
  * The command line and the web pages use the same code, and only add their input and output.
@@ -100,6 +101,7 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
+export type { WriteDeadline } from './tables/write-deadline.ts';
 export type { WriteError } from './tables/write-error.ts';
 export type { TableWriter, WriteOutcome } from './tables/writer.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

@@ -187,8 +187,8 @@ test('a receipt from before the window proves nothing about a new transaction', 
   const clock = vi.spyOn(Date, 'now').mockReturnValue(later);
   onTestFinished(() => clock.mockRestore());
   const status = async () => {
-    const now = await node.status();
-    return { ...now, final: { ...now.final, timeMs: later } };
+    const { catchUp: _, ...now } = await node.status();
+    return { ...now, sync: 'synced' as const, final: { ...now.final, timeMs: later } };
   };
   const repeat = (await replacing({ status })).apply('bank', {
     id: 'wrong',
@@ -288,13 +288,11 @@ test('a command leaves the ticket of a running one alone, and takes an id', asyn
   await waiting(1);
   const second = await command('apply bank pay.jsonl --receipt other.receipt --json');
   expect(second.document.errors).toMatchObject([{ code: 'TABLE_BATCH_UNDER_WAY' }]);
-  const marked = command('apply bank pay.jsonl --expect 999 --json');
+  const marked = await command('apply bank pay.jsonl --expect 999 --json');
+  expect(marked.document.errors).toMatchObject([{ code: 'TABLE_BATCH_UNDER_WAY' }]);
   const named = command('apply bank pay.jsonl --id equal');
-  await waiting(3);
+  await waiting(2);
   await release();
-  expect((await marked).document.errors).toMatchObject([
-    { code: 'TABLE_VERSION', mayBeApplied: false },
-  ]);
   expect([(await first).exitCode, (await named).exitCode]).toEqual([0, 0]);
   const repeat = await command('apply bank pay.jsonl --id equal --first-sent 2020-01-01T00:00:00Z');
   expect(repeat.err).toContain('already applied');

@@ -105,6 +105,7 @@ export const accountShow = defineCommand({
 
 export const accountSend = defineCommand({
   name: 'account send',
+  writes: true,
   summary: 'Send tokens to an account, and wait until the transfer is final.',
   examples: [
     ['anwansi account send --to dev1 --tokens 1000', 'From dev0, on a development network.'],

@@ -53,7 +53,13 @@ export async function openClient(
   const { protocol, hostname } = new URL(client.url);
   if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
     context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
-  return client;
+  return {
+    ...client,
+    submitTransaction: (...request) => {
+      context.output.writing(true);
+      return client.submitTransaction(...request);
+    },
+  };
 }
 
 /** The address of the node on this computer, according to its settings. */
@@ -111,7 +117,7 @@ export async function toCliError(error: unknown): Promise<unknown> {
     status === 401
       ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE. If you did, it is wrong or revoked: ask the operator for a new one.'
       : null;
-  return new CliError(
+  const converted = new CliError(
     {
       code,
       message: `the node refused the request: ${error.message}`,
@@ -120,6 +126,13 @@ export async function toCliError(error: unknown): Promise<unknown> {
     },
     { cause: error },
   );
+  return withFateOf(error, converted);
+}
+
+/** Passes on what an error says about its write to the error that replaces it. */
+export function withFateOf(original: object, replacement: CliError): CliError {
+  const mayBeApplied: unknown = Reflect.get(original, 'mayBeApplied');
+  return mayBeApplied === undefined ? replacement : Object.assign(replacement, { mayBeApplied });
 }
 
 function byStatus(status: number): ExitCode {

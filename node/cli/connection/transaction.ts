@@ -7,7 +7,7 @@ import type { TransactionOutcome } from '../../client/accounts/transaction.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { shortened, waitNotes } from './connect.ts';
+import { shortened, waitNotes, withFateOf } from './connect.ts';
 
 type OrderOptions = {
   readonly priceLimit?: bigint | undefined;
@@ -55,17 +55,19 @@ export async function orderActions(
       return outcome;
     }
     if (reason === null) throw catalogued('TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
-    throw catalogued(reason, `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`);
+    const gone = catalogued(reason, `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`);
+    throw Object.assign(gone, { mayBeApplied: false });
   } catch (error) {
     if (!(error instanceof ProtocolError) || error.code !== 'TRANSACTION_TOKENS') throw error;
     const { key, tokens } = await client.account(keys.publicKey, { signal });
     const needed = actions.reduce((sum, action) => sum + spentBy(action), price);
     if (BigInt(tokens) >= needed) throw error;
-    throw catalogued(
+    const explained = catalogued(
       error.code,
       `account ${key} has ${tokens} tokens and needs ${needed}, including a transaction fee of ${price}`,
       `Send it tokens from another account: anwansi account send --to ${key} --tokens ${needed - BigInt(tokens) + spareTokens(price)} --key-file FILE\nThen run this command again.${otherwise && `\n${otherwise}`}`,
     );
+    throw withFateOf(error, explained);
   }
 }
 

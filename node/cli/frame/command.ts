@@ -124,6 +124,11 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
   readonly stopMsMax?: number;
   /** It only prints that it is ready, and keeps running if its output is closed or full. */
   readonly isServer?: true;
+  /**
+   * Set if the command sends transactions, so that each of its errors says whether they may have been
+   * applied. A function finds out whether an earlier run may have applied the same write.
+   */
+  readonly writes?: true | ((context: Context, values: Values<A, O>) => Promise<boolean>);
   /** Returns the exit code, 0 by default; throws a CliError or ProtocolError when it fails. */
   readonly run: (context: Context, values: Values<A, O>) => CommandEnd;
 };
@@ -136,6 +141,7 @@ export type CommandEnd = Promise<number | void>;
 export type Command = {
   readonly name: string;
   readonly summary: string;
+  readonly writes?: boolean;
   /** Adds the command to a program. `invoke` is called if the command is selected. */
   readonly register: (
     program: CommanderCommand,
@@ -208,9 +214,12 @@ export function defineCommand<const A extends Arguments, const O extends Options
       ];
       invoke({
         run: async (context) => {
+          if (spec.writes !== undefined) context.output.writing(false);
           const ignored = spec.ignoresSaved?.(values as Values<A, O>) ?? [];
           const saved = await savedOptions(spec.options ?? {}, values, ignored, context);
           for (const { name, value } of saved) values[name] = value;
+          if (typeof spec.writes === 'function')
+            context.output.writing(await spec.writes(context, values as Values<A, O>));
           return explainingSaved(saved, context, async () =>
             spec.run(context, (await settleFiles(specs, values, context)) as Values<A, O>),
           );
@@ -220,7 +229,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
       });
     });
   };
-  return { name: spec.name, summary: spec.summary, register };
+  return { name: spec.name, summary: spec.summary, writes: spec.writes !== undefined, register };
 }
 
 /** Shows the saved options with -v, and before an error, which may be about a flag that nobody typed. */

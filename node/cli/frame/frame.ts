@@ -108,7 +108,7 @@ export async function runCommandLine(
       { from: 'user' },
     );
   } catch (error) {
-    return afterParsing(error, words, commander, surroundings);
+    return afterParsing(error, words, program, commander, surroundings);
   }
   const options = commander.opts();
   const output = openOutput({ ...surroundings, ...globals(options) });
@@ -332,6 +332,7 @@ function withHelpOption(words: readonly string[], commander: CommanderCommand): 
 function afterParsing(
   error: unknown,
   words: readonly string[],
+  { commands }: CommandLine,
   commander: CommanderCommand,
   surroundings: ProcessInterface,
 ): number {
@@ -342,9 +343,11 @@ function afterParsing(
     return error.exitCode === 0 ? exitCodes.done : exitCodes.usage;
   const json = words.includes('--json');
   const output = openOutput({ ...surroundings, ...globals(commander.opts()), json });
+  const called = commandWords(words, commander);
+  if (commands.some(({ name, writes }) => writes && `${name} ` === called)) output.writing(false);
   if (!(error instanceof CommanderError)) return report(output, error, false);
   const [message = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
-  const help = `See: anwansi ${commandWords(words, commander)}--help`;
+  const help = `See: anwansi ${called}--help`;
   const hint = [...rest, help].join('\n');
   return report(output, usageError(message, hint), false);
 }

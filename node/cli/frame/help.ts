@@ -18,7 +18,7 @@ const sharedOptions = ['json', 'quiet', 'verbose'];
 const advancedOptions = new Set(
   `abi adversary bom budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
   fault faulty fee-max first-sent fuel fuel-combine fuel-fold fuel-render head header-line key-file memory name nodes null ok-status quote
-  next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time token-file unchecked upload verify:key`.split(
+  next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time timeout token-file unchecked upload verify:key`.split(
     /\s+/,
   ),
 );

@@ -43,6 +43,8 @@ export type Output = {
   readonly typed: (command: string) => string;
   /** Replaces a path in all messages with the name that the user gave. */
   readonly rename: (path: string, name: string) => void;
+  /** Makes any later error say whether the command's write may have been applied, unless it knows better. */
+  readonly writing: (mayBeApplied: boolean) => void;
   /** Whether the result is one JSON document. */
   readonly json: boolean;
   /** Whether `-v` is set. */
@@ -57,7 +59,7 @@ export type OutputError = Partial<Blame> & {
   readonly message: string;
   readonly hint: string;
   readonly retryable: boolean;
-  /** Set for a write to a table. */
+  /** Set for a command that writes to the network. */
   readonly mayBeApplied?: boolean;
 };
 
@@ -93,6 +95,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
   let answered = false;
   let display: Progress | null = null;
   let streams = false;
+  let writeFate: Pick<OutputError, 'mayBeApplied'> = {};
   const names = new Map<string, string>();
   const named = (text: string): string =>
     [...names].reduce((renamed, [path, name]) => renamed.replaceAll(path, () => name), text);
@@ -113,6 +116,9 @@ export function openOutput(options: OutputOptions): OutputFrame {
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,
+    writing: (mayBeApplied) => {
+      writeFate = { mayBeApplied };
+    },
     result: (value, shown, isVerbatim = false) => {
       answered = true;
       display?.clear();
@@ -143,10 +149,17 @@ export function openOutput(options: OutputOptions): OutputFrame {
       display = startProgress(quiet ? null : stderr, terminal);
       return display;
     },
-    end: (error, success) => {
+    end: (given, success) => {
+      const error = given && { ...given, ...(given.mayBeApplied === undefined && writeFate) };
       display?.end();
       if (error !== null) {
         line(`${style('red', `error ${error.code}`)} ${harmless(error.message)}`);
+        if (error.mayBeApplied !== undefined)
+          line(
+            error.mayBeApplied
+              ? 'The write may have been applied, or may still be.'
+              : 'The write was not applied.',
+          );
         if (error.program) line(`program     ${harmless(error.program)}`);
         if (error.links !== undefined && error.links.length > 0) {
           const makers = error.links.map(({ maker }) => maker.slice(0, 12));

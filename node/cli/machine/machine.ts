@@ -146,6 +146,7 @@ const unknownFate =
 
 const create = defineCommand({
   name: 'machine create',
+  writes: true,
   summary: 'Create a machine, and keep the capabilities to use and to administer it.',
   examples: [['anwansi machine create counter', 'Keeps counter and counter.admin.']],
   arguments: { program },
@@ -193,6 +194,7 @@ async function askOptions(client: Client, trusted: string | undefined, context: 
 
 const send = defineCommand({
   name: 'machine send',
+  writes: true,
   summary: 'Send a message, and print the answer once it is final.',
   examples: [
     ['anwansi machine send counter add 5', 'Prints the new count.'],
@@ -372,6 +374,7 @@ const log = defineCommand({
 
 const remove = defineCommand({
   name: 'machine delete',
+  writes: true,
   summary:
     'Permanently delete a machine, and reclaim its tokens, deposits and uncopyable capabilities.',
   examples: [['anwansi machine delete counter', 'Requires counter.admin and protocol version 4.']],
@@ -414,6 +417,7 @@ async function writeInvitation(file: string): Promise<Uint8Array> {
 
 const give = defineCommand({
   name: 'machine give',
+  writes: true,
   summary: 'Give another account a capability, or a narrower copy that you can revoke.',
   examples: [
     [
@@ -461,6 +465,7 @@ const give = defineCommand({
 
 const accept = defineCommand({
   name: 'machine accept',
+  writes: true,
   summary: 'Accept capabilities that were given or returned to you.',
   examples: [
     ['anwansi machine accept counter --from dev0', 'What that account gave you under this name.'],
@@ -513,6 +518,7 @@ const accept = defineCommand({
 
 const revoke = defineCommand({
   name: 'machine revoke',
+  writes: true,
   summary: 'Revoke a capability that you gave, and all its copies.',
   examples: [
     ['anwansi machine revoke counter --from dev1', 'Queued messages that use it also fail.'],
@@ -529,6 +535,7 @@ const revoke = defineCommand({
 
 const upgrade = defineCommand({
   name: 'machine upgrade',
+  writes: true,
   summary: 'Replace the program of a machine. If its trial turn fails, the old one stays.',
   examples: [['anwansi machine upgrade counter counter', 'After you have built the folder again.']],
   arguments: { name, program },
@@ -545,6 +552,7 @@ const upgrade = defineCommand({
 
 const fund = defineCommand({
   name: 'machine fund',
+  writes: true,
   summary: 'Give a machine tokens for the deposits of its entries.',
   examples: [['anwansi machine fund counter --tokens 5000', 'No step is run.']],
   arguments: { name },

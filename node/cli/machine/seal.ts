@@ -8,6 +8,7 @@ import { acting, parseValue } from './machine.ts';
 
 export const machineSeal = defineCommand({
   name: 'machine seal',
+  writes: true,
   summary: 'Create a capability to your endpoint, with a context that only your adapter can read.',
   examples: [
     [

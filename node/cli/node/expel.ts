@@ -26,6 +26,7 @@ type Expulsion = { readonly data: object; readonly text: string; readonly keys: 
 
 export const nodeExpel = defineCommand({
   name: 'node expel',
+  writes: true,
   summary: 'Vote to expel a validator, or refuse an admitted key that has no seat.',
   examples: [
     [

@@ -26,6 +26,7 @@ export function checkVoter({ motions, seats }: EpochView, owner: string): void {
 
 export const nodeRequireAdmission = defineCommand({
   name: 'node require-admission',
+  writes: true,
   summary: 'Vote to require admission for all new validators. This cannot be undone.',
   examples: [
     ['anwansi node require-admission --key-file owner.key', 'For all seats of this owner.'],

@@ -183,6 +183,7 @@ export const nodeOffer = defineCommand({
 
 export const nodeJoin = defineCommand({
   name: 'node join',
+  writes: true,
   summary: 'Stake a bond to make this node a validator. It may replace a silent validator.',
   examples: [
     ['anwansi node join --bond 1000 --key-file owner.key', 'Run this on the node.'],
@@ -267,6 +268,7 @@ function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: 
 
 export const nodeAdmit = defineCommand({
   name: 'node admit',
+  writes: true,
   summary: 'Approve a new validator, on a network that requires admission.',
   examples: [
     ['anwansi node admit 2f… --key-file owner.key', 'For all seats of this owner.'],
@@ -315,6 +317,7 @@ async function newcomerKey(named: string, { context, genesis }: SeatState): Prom
 
 export const nodeAccuse = defineCommand({
   name: 'node accuse',
+  writes: true,
   summary: 'Report validators that signed a receipt or proof for a future epoch.',
   examples: [
     [
@@ -339,6 +342,7 @@ export const nodeAccuse = defineCommand({
 
 export const nodeLeave = defineCommand({
   name: 'node leave',
+  writes: true,
   summary: 'Give up a seat, and show how long its node must keep running.',
   examples: [
     [
@@ -375,6 +379,7 @@ export const nodeLeave = defineCommand({
 
 export const nodeRekey = defineCommand({
   name: 'node rekey',
+  writes: true,
   summary: 'Replace the lost keys of a seat that you own.',
   examples: [
     ['anwansi node rekey --key-file owner.key', 'On the new computer: the one seat of this owner.'],
@@ -414,6 +419,7 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
 
 export const nodeEntrust = defineCommand({
   name: 'node entrust',
+  writes: true,
   summary: 'Transfer ownership of a seat to another account.',
   examples: [
     [

@@ -6,18 +6,21 @@ import { total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { plainText, withoutControls } from '../../base/text.ts';
+import { plainText, shellWord, withoutControls } from '../../base/text.ts';
 import type { AppliedBatch } from '../../client/tables/apply.ts';
 import type { BatchCost } from '../../client/tables/batch-cost.ts';
 import type { DryRunResult } from '../../client/tables/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
 import { tallyText, versionText } from '../../client/tables/text.ts';
+import { timeoutMsMax } from '../../client/tables/write-deadline.ts';
 import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { batchIn } from '../../verifier/tables/rows-file.ts';
 import { parseTokens, priceLimit } from '../account/keys.ts';
+import { withFateOf } from '../connection/connect.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
+import type { Context } from '../frame/command.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
@@ -90,6 +93,20 @@ async function writeRefusals(
   await writeTarget(file, utf8(lines.join('')));
 }
 
+/** An edit with one of these codes has been counted as an approval, which is its outcome. */
+const approvalCodes: readonly unknown[] = ['TABLE_APPROVAL_PENDING', 'TABLE_ALREADY_DECIDED'];
+
+async function ticketsOf(context: Context, dataDir: string | undefined) {
+  const { ticketFolder } = await import('./tickets.ts');
+  return ticketFolder(dataDirectory(context, dataDir), context.output.warn);
+}
+
+/** Adds the path of the ticket that is in the way. */
+function blockedError(error: TableError, path = 'its ticket'): Error {
+  const hint = `To finish the interrupted write, run its command again unchanged. To send this request as a further write, first delete ${shellWord(path)}`;
+  return withFateOf(error, catalogued(error.code, error.message, hint));
+}
+
 export const tableApply = defineCommand({
   name: 'table apply',
   summary: 'Apply a batch of messages to a table atomically.',
@@ -133,11 +150,17 @@ export const tableApply = defineCommand({
     },
     id: textOption(
       'ID',
-      'Idempotency key: repeats within five minutes apply the batch once. For longer, keep a row for each id, as the ledger example does.',
+      'Idempotency key: repeats within five minutes apply the batch once, and so does any retry of an interrupted command on this computer.',
     ),
     firstSent: textOption(
       'TIME',
       'When this --id was first used, such as 2026-12-31T09:00:00Z. A late repeat then fails instead of applying again.',
+    ),
+    timeout: countOption(
+      'SECONDS',
+      'Stop waiting for the outcome after this time. Default: minutes.',
+      1,
+      Math.floor(timeoutMsMax / 1_000),
     ),
     program: textOption(
       'PROGRAM',
@@ -161,6 +184,9 @@ export const tableApply = defineCommand({
       roundCountMax,
     ),
   },
+  // Until the batch has been read and the node has answered, any ticket may be that of this batch.
+  writes: async (context, { id, dryRun, dataDir }) =>
+    !dryRun && (id !== undefined || !(await (await ticketsOf(context, dataDir)).isEmpty())),
   run: (context, values) => {
     const { output } = context;
     const { receipt: receiptFile, refusals: refusalsFile } = values;
@@ -181,6 +207,7 @@ export const tableApply = defineCommand({
       firstSentMs:
         values.firstSent === undefined ? undefined : parseTime('--first-sent', values.firstSent),
       expected: values.expect,
+      timeoutMs: values.timeout === undefined ? undefined : values.timeout * 1_000,
       rounds: values.rounds,
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
       budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
@@ -226,48 +253,47 @@ export const tableApply = defineCommand({
           ...changedRowLines(tried.changed),
         ]);
       }
-      const { ticketFolder } = await import('./tickets.ts');
-      const tickets = await ticketFolder(dataDirectory(context, values.dataDir), values.expect);
-      let isReported = false;
+      const tickets = await ticketsOf(context, values.dataDir);
+      let isBlocked = false;
       context.onExit(tickets.unlock);
       context.onExit(() => {
-        if (isReported || tickets.file() === '') return;
+        if (tickets.file() === '' || isBlocked) return;
         output.warn(
           `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, the batch cannot be applied twice`,
         );
       });
-      const finish = async (receipt: Uint8Array, print: () => void): Promise<void> => {
+      const saveReceipt = async (receipt: Uint8Array): Promise<void> => {
         if (receiptFile !== undefined) await writeTarget(receiptFile, receipt);
-        print();
-        await tickets.forget();
-        isReported = true;
+      };
+      const fail = async (error: unknown): Promise<never> => {
+        const detail = error instanceof TableError ? error.detail : undefined;
+        if (detail?.ticket !== undefined) {
+          isBlocked = true;
+          throw blockedError(error as TableError, tickets.pathOf(detail.ticket));
+        }
+        const hadNoEffect = Reflect.get(Object(error), 'mayBeApplied') === false;
+        if (hadNoEffect) output.writing(false);
+        if (detail?.receipt !== undefined) {
+          const { transition, receipt, key, line, cost = null } = detail;
+          await saveReceipt(receipt);
+          if (output.json) output.result({ key, line, transition, cost }, '');
+          else output.note(costLine(cost));
+        }
+        if (hadNoEffect || approvalCodes.includes(detail?.code)) await tickets.forget();
+        throw error;
       };
       const display = batchProgress(context, 'applying the batch');
       const applied = await tables
         .apply(table, {
           ...requested,
           program,
-          ...(values.id === undefined && { tickets }),
+          tickets,
           messages: messages ?? undefined,
           onProgress: display.report,
         })
         .finally(display.end)
-        .catch(async (error: unknown) => {
-          if (
-            error instanceof TableError &&
-            /^TABLE_(APPROVAL_PENDING|ALREADY_DECIDED)$/.test(error.code)
-          ) {
-            await tickets.forget();
-            isReported = true;
-          }
-          if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
-          const { transition, receipt, key, line, cost = null } = error.detail;
-          await finish(receipt, () => {
-            if (output.json) output.result({ key, line, transition, cost }, '');
-            else output.note(costLine(cost));
-          });
-          throw error;
-        });
+        .catch(fail);
+      output.writing(true);
       const { receipt, ...outcome } = applied;
       if (outcome.resumed)
         output.warn(
@@ -278,12 +304,12 @@ export const tableApply = defineCommand({
       if (outcome.refusals === null)
         output.warn('the batch was applied, but its refused messages could not be fetched');
       else await writeRefusals(refusalsFile, outcome.refusals);
-      await finish(receipt, () =>
-        printResult(context, outcome, [
-          ...appliedLines(applied, refusalsFile),
-          costLine(applied.cost),
-        ]),
-      );
+      await saveReceipt(receipt);
+      printResult(context, outcome, [
+        ...appliedLines(applied, refusalsFile),
+        costLine(applied.cost),
+      ]);
+      await tickets.forget();
     });
   },
 });

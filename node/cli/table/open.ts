@@ -11,7 +11,7 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { checkNetwork } from '../connection/check-network.ts';
-import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
+import { askNode, nodeOptions, shortened, waitNotes, withFateOf } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -89,11 +89,12 @@ export function withTables(
     await work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
       if (!isUnknown || !isOwn) throw error;
-      throw catalogued(
+      const explained = catalogued(
         error.code,
         `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
         'Use OWNER/NAME for another account’s table. To list all tables: anwansi table list --all',
       );
+      throw withFateOf(error, explained);
     });
   });
 }

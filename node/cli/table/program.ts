@@ -1,3 +1,4 @@
+/** Loads the program that an option of a `table` command names. */
 import { loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Context } from '../frame/command.ts';

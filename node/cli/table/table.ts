@@ -86,6 +86,7 @@ async function writersOf(
 
 const create = defineCommand({
   name: 'table create',
+  writes: true,
   summary: 'Create a table, empty or with the rows of a CSV, JSON, Parquet or Excel file.',
   examples: [
     ['anwansi table create bank --from accounts.csv --key id', 'With the program bank.'],
@@ -157,6 +158,7 @@ function hasCode(error: unknown, code: string): error is ProtocolError {
 
 const configure = defineCommand({
   name: 'table configure',
+  writes: true,
   summary: 'Change your table’s program, writers or owners, or seal it.',
   examples: [
     ['anwansi table configure bank --program bank', 'After you have built the folder again.'],
@@ -197,6 +199,7 @@ const configure = defineCommand({
 
 const cancel = defineCommand({
   name: 'table cancel',
+  writes: true,
   summary: 'Cancel a queued or running batch, as its sender or the table’s owner.',
   examples: [['anwansi table cancel bank 4711', 'By the tag that `table status` shows.']],
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
@@ -225,6 +228,7 @@ const cancel = defineCommand({
 
 const remove = defineCommand({
   name: 'table delete',
+  writes: true,
   summary: 'Delete your table with all its rows, and reclaim its deposit.',
   examples: [['anwansi table delete bank', 'Its name can be used again.']],
   arguments: { table },

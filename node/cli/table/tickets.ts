@@ -1,5 +1,10 @@
-/** Stores batch tickets in the data directory, so that an interrupted command can be safely rerun. */
-import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+/**
+ * Stores batch tickets in the data directory, so that an interrupted command can be safely rerun.
+ *
+ * A ticket is the file NAME.json. Release 0.5 used NAME-VERSION.json with `--expect`. A running command
+ * holds NAME.lock, which tells its ticket from one that was abandoned.
+ */
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type FileLock, tryLockFile } from '../../base/file-lock.ts';
@@ -7,9 +12,11 @@ import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import type { TicketKeeper } from '../../client/tables/apply.ts';
+import type { BatchTicket } from '../../client/tables/follow.ts';
+import type { TicketKeeper } from '../../client/tables/tickets.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 
+const term = z.string().nullable().exactOptional();
 const ticketSchema = z.object({
   network: z.string().optional(),
   table: z.string().regex(/^[0-9a-f]{64}$/),
@@ -17,81 +24,154 @@ const ticketSchema = z.object({
   since: z.number().int().min(0),
   latestMs: z.number().int(),
   earliestMs: z.number().int().optional(),
-  /** Missing in the tickets of 0.4, whose names do not show it. */
+  batch: z.string().optional(),
+  firstSentMs: z.number().int().optional(),
+  terms: z
+    .object({ id: term, expected: term, program: term, fuel: term, rounds: term, budget: term })
+    .optional(),
+  /** The only term that release 0.5 recorded. */
   expected: z.number().nullable().optional(),
 });
 
 type TicketFolder = TicketKeeper & {
   /** Call this once the user has been told the outcome of the batch. */
   readonly forget: () => Promise<void>;
-  /** The ticket's path, or '' if there is none. */
+  /** The path of this command's ticket, or '' if there is none. */
   readonly file: () => string;
+  /** The path from which a ticket was read. */
+  readonly pathOf: (ticket: BatchTicket) => string | undefined;
+  /** Whether the folder has no ticket of any command. */
+  readonly isEmpty: () => Promise<boolean>;
   /** Lets another process take the ticket over, as the end of this process does. */
   readonly unlock: () => Promise<void>;
 };
 
-/** @param expected - A request for another version is a different request, even with the same batch. */
+const isOfId = (name: string): boolean => name.startsWith('id-');
+
+/** Makes a handler that ignores these errors of the operating system. */
+const ignoring =
+  (...codes: readonly unknown[]) =>
+  (error: unknown): undefined => {
+    if (!codes.includes(systemCode(error))) throw error;
+  };
+const unwritableCodes = ['ENOENT', 'ENOTDIR', 'EEXIST', 'EACCES', 'EPERM', 'EROFS', 'ENOSPC'];
+
+/** @param warn - Called if an id gets no ticket. The id still protects its write for five minutes. */
 export async function ticketFolder(
   directory: string | null,
-  expected?: number,
+  warn: (text: string) => void = () => {},
 ): Promise<TicketFolder> {
   const folder = join((await operatorPaths(directory)).data, 'table-batches');
-  const pathOf = (name: string, extension: string): string =>
-    join(folder, `${name}${expected === undefined ? '' : `-${expected}`}.${extension}`);
-  let file = '';
-  let lock: FileLock | undefined;
+  const paths = new WeakMap<BatchTicket, string>();
+  let own = { name: '', file: '' };
+  let lock: FileLock | null = null;
+  let hasWarned = false;
+
+  const pathOf = (name: string, extension: string): string => join(folder, `${name}.${extension}`);
+  const names = async (): Promise<readonly string[]> => {
+    const files = (await readdir(folder).catch(ignoring('ENOENT', 'ENOTDIR', 'EACCES'))) ?? [];
+    return files
+      .filter((file) => file.endsWith('.json'))
+      .map((file) => file.replace(/\.json$/, ''));
+  };
+  const namesOfBatch = async (batch: string): Promise<readonly string[]> =>
+    (await names()).filter((name) => name === batch || name.startsWith(`${batch}-`));
+  const read = async (name: string): Promise<BatchTicket | undefined> => {
+    const ticket = await readTicket(pathOf(name, 'json'));
+    if (ticket !== undefined) paths.set(ticket, pathOf(name, 'json'));
+    return ticket;
+  };
+  const isRunningElsewhere = async (name: string): Promise<boolean> => {
+    if (name === own.name) return false;
+    const trial = await tryLockTicket(pathOf(name, 'lock'));
+    await trial?.release();
+    return trial === null;
+  };
+  /** A write with an id also works from a read-only container. */
+  const optionalForId = (name: string, work: () => Promise<void>): Promise<void> =>
+    work().catch((error: unknown) => {
+      ignoring(...(isOfId(name) ? unwritableCodes : []))(error);
+      if (!hasWarned)
+        warn(`${folder} cannot be written, so a retry of this id is safe for only five minutes`);
+      hasWarned = true;
+    });
   return {
-    file: () => file,
+    file: () => own.file,
+    pathOf: (ticket) => paths.get(ticket),
+    isEmpty: async () => (await names()).length === 0,
     unlock: async () => {
       await lock?.release();
-      lock = undefined;
+      lock = null;
     },
     get: async (name) => {
-      await makeFolder(folder, 0o700);
-      lock ??= await lockTicket(pathOf(name, 'lock'));
-      for (const path of new Set([pathOf(name, 'json'), join(folder, `${name}.json`)])) {
-        const bytes = await readFile(path).catch((error: unknown) => {
-          if (systemCode(error) !== 'ENOENT') throw error;
-        });
-        if (bytes === undefined) continue;
-        const { data } = ticketSchema.safeParse(parseJson(bytes));
-        if (data?.expected === null && expected !== undefined) continue;
-        file = path;
-        if (data !== undefined) return data;
-        throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket of an earlier try is damaged');
+      await optionalForId(name, async () => {
+        await makeFolder(folder, 0o700);
+        lock ??= await tryLockTicket(pathOf(name, 'lock'));
+      });
+      // The ledger applies an id once, so its calls may run together.
+      if (lock === null && !isOfId(name))
+        throw new TableError(
+          'TABLE_BATCH_UNDER_WAY',
+          'another process is applying an equal batch, so this one was not sent',
+        );
+      const [stored] = await namesOfBatch(name);
+      own = { name, file: stored === undefined ? '' : pathOf(stored, 'json') };
+      return stored === undefined ? undefined : read(stored);
+    },
+    abandoned: async (batch) => {
+      const found: BatchTicket[] = [];
+      for (const name of await namesOfBatch(batch)) {
+        const ticket = (await isRunningElsewhere(name)) ? undefined : await read(name);
+        if (ticket !== undefined) found.push(ticket);
       }
-      return undefined;
+      // Ids are independent of each other, so only a write without one has to read them all.
+      for (const name of isOfId(own.name) ? [] : (await names()).filter(isOfId)) {
+        const ticket = await read(name);
+        if (ticket?.batch === batch && !(await isRunningElsewhere(name))) found.push(ticket);
+      }
+      return found;
     },
-    set: async (name, ticket) => {
-      const path = pathOf(name, 'json');
-      const text = JSON.stringify({ ...ticket, expected: expected ?? null });
-      await writeFile(`${path}.${ticket.tag}`, text, { flush: true });
-      await rename(`${path}.${ticket.tag}`, path);
-      if (file !== '' && file !== path) await rm(file, { force: true });
-      await flushFolder(folder);
-      file = path;
-    },
+    set: (name, ticket) =>
+      optionalForId(name, async () => {
+        const path = pathOf(name, 'json');
+        const draft = `${path}.${crypto.randomUUID()}`;
+        await writeFile(draft, JSON.stringify(ticket), { flush: true });
+        await rename(draft, path);
+        if (own.file !== '' && own.file !== path) await rm(own.file, { force: true });
+        await flushFolder(folder);
+        own = { name, file: path };
+      }),
     forget: async () => {
-      if (file !== '') await rm(file, { force: true });
+      if (own.file !== '') await rm(own.file, { force: true });
+      own = { ...own, file: '' };
     },
   };
 }
 
-/** The holder deletes the file at the end, so the lock counts only if its file is still the one at the path. */
-async function lockTicket(path: string): Promise<FileLock> {
+async function readTicket(path: string): Promise<BatchTicket | undefined> {
+  const bytes = await readFile(path).catch(ignoring('ENOENT'));
+  if (bytes === undefined) return undefined;
+  const { data } = ticketSchema.safeParse(parseJson(bytes));
+  if (data === undefined)
+    throw new TableError('TABLE_FATE_UNKNOWN', `the ticket ${path} of an earlier try is damaged`);
+  const { expected, ...ticket } = data;
+  if (expected === undefined) return ticket;
+  return { ...ticket, terms: { expected: expected?.toString() ?? null } };
+}
+
+/**
+ * Null if another process has the lock. The holder deletes the file at the end, so the lock counts only if
+ * its file is still the one at the path.
+ */
+async function tryLockTicket(path: string): Promise<FileLock | null> {
   const inode = async (): Promise<bigint | undefined> =>
     (await stat(path, { bigint: true }).catch(() => null))?.ino;
-  await writeFile(path, '', { flag: 'wx' }).catch((error: unknown) => {
-    if (systemCode(error) !== 'EEXIST') throw error;
-  });
+  await writeFile(path, '', { flag: 'wx' }).catch(ignoring('EEXIST'));
   const before = await inode();
   const lock = tryLockFile(path);
   if (lock === null || before !== (await inode())) {
     await lock?.release();
-    throw new TableError(
-      'TABLE_BATCH_UNDER_WAY',
-      'another process is applying an equal batch, so this one was not sent',
-    );
+    return null;
   }
   // Windows cannot delete an open file, which then simply stays.
   return {

@@ -1,4 +1,5 @@
 /** Publishes and looks up address records through an untrusted node. */
+
 import {
   type AddressRecord,
   addressFault,
@@ -18,6 +19,7 @@ import { malformed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { call } from '../http/json-request.ts';
 import { type Asking, transportOf } from '../http/transport.ts';
+import { checkOptions, type OptionNames } from '../options.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -61,6 +63,15 @@ function resourceOf(key: Uint8Array, metadata: Metadata): KeyResource {
 /** The earlier name of {@link AddressOptions}. */
 export type AddressWish = AddressOptions;
 
+const addressOptionNames: OptionNames<AddressOptions> = {
+  keys: true,
+  metadata: true,
+  places: true,
+  replicas: true,
+  forMs: true,
+  signal: true,
+};
+
 /** The address of a public key with metadata. */
 export function addressOfKey(key: Uint8Array, metadata: Metadata = {}): Uint8Array {
   return withinLimits(() => resourceAddress(resourceOf(key, metadata)));
@@ -69,8 +80,10 @@ export function addressOfKey(key: Uint8Array, metadata: Metadata = {}): Uint8Arr
 /** Replaces the record of an address. `peers` is the number of confirmations that the node reports. */
 export async function publishAddress(
   node: Client,
-  { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal }: AddressOptions,
+  options: AddressOptions,
 ): Promise<{ readonly address: Uint8Array; readonly expiresMs: number; readonly peers: number }> {
+  checkOptions('publishAddress', options, addressOptionNames, ['dryRun']);
+  const { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal } = options;
   const network = networkId(await node.genesis({ signal }));
   const resource = resourceOf(keys.publicKey, metadata);
   const seenMs = Date.now();

@@ -21,6 +21,7 @@ import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts'
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
+import { accountSafeguards, checkOptions, networkFields, type OptionNames } from '../options.ts';
 import { type FateSource, provedFailure, provedFate } from './fate.ts';
 import { checkActions } from './identifiers.ts';
 
@@ -49,6 +50,17 @@ export type TransactionRequest = BidTerms & {
   /** The earlier name of `retryPolicy`, which takes precedence. */
   readonly patience?: Omit<Retrier, 'signal'>;
 };
+
+/** The options of every call that signs with an account. */
+export const accountOptionNames: OptionNames<Omit<TransactionRequest, 'actions'>> = {
+  ...networkFields,
+  keys: true,
+  priceLimit: true,
+  sending: true,
+  retryPolicy: true,
+  patience: true,
+};
+const transactSafeguards = [...accountSafeguards, 'id', 'expected'] as const;
 
 /** The retry policy of a request, under either of its names. */
 export function retryPolicyOf(
@@ -92,6 +104,7 @@ export function outcomeText({ id, state, unproved }: TransactionOutcome): string
  *   signal's reason
  */
 export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
+  checkOptions('transact', request, { ...accountOptionNames, actions: true }, transactSafeguards);
   const { node, signal } = request;
   await checkActions(request.actions, { node, signal, own: request.keys?.publicKey });
   const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
@@ -132,7 +145,7 @@ export async function transactOn<Found = never>(
   const { genesis } = options;
   let { status } = options;
   for (let renewals = 0; ; renewals++) {
-    if (!isUrgent) status = await awaitChainTime(node, { genesis, status }, retrier);
+    if (!isUrgent) status = await awaitChainTime(node, { genesis, status, isWrite: true }, retrier);
     const bidder = createBidder(request, genesis, status);
     const end = await follow(bidder, request, { ...options, status }, retrier);
     if ('found' in end) return end.found;

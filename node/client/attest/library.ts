@@ -1,7 +1,9 @@
 /** The functions of `anwansi/client` for attestations. They load their code on demand. */
+
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { CallOptions } from '../jobs/library.ts';
 import { adversaryOf } from '../jobs/session.ts';
+import { checkOptions, networkFields } from '../options.ts';
 import { bytesOf, type VerifyOptions, verify } from '../verify.ts';
 import type { Attestation, AttestTerms } from './attestation.ts';
 import type { ContractSigners, SignersOptions } from './signers.ts';
@@ -53,8 +55,10 @@ export async function attest(file: FileBytes, options: AttestOptions): Promise<A
  */
 export async function openAttestation(
   file: FileBytes,
-  { executor, signal }: Pick<VerifyOptions, 'executor' | 'signal'> = {},
+  options: Pick<VerifyOptions, 'executor' | 'signal'> = {},
 ): Promise<Attestation> {
+  checkOptions('openAttestation', options, networkFields);
+  const { executor, signal } = options;
   const { loadAttestation } = await import('./attestation.ts');
   return loadAttestation(await bytesOf(file, null), (proof, trust) =>
     verify(proof, { trust, executor, signal }),
@@ -66,5 +70,6 @@ export async function openAttestation(
  * @throws AttestError; errors of the node
  */
 export async function attestSigners(options: SignersOptions): Promise<ContractSigners> {
+  checkOptions('attestSigners', options, { ...networkFields, epoch: true });
   return (await import('./signers.ts')).contractSigners(options);
 }

@@ -60,6 +60,7 @@ import {
 import { backgroundCid } from '../../base/background-hash.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
+import { checkOptions, type OptionNames } from '../options.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
 import { ApiError, type ApiErrorDetail, isNotFound, isTransient, malformed } from './error.ts';
 import {
@@ -264,6 +265,16 @@ export type Client = StoreEndpoints & {
   readonly dissent: (asking?: Asking & { readonly program?: string }) => Promise<DissentView>;
 };
 
+const clientOptionNames: OptionNames<ClientOptions> = {
+  url: true,
+  token: true,
+  fetch: true,
+  answerMs: true,
+  retries: true,
+  pauseMs: true,
+  onStale: true,
+};
+
 const proofBytesMax = 16 * 1024 * 1024;
 /** Long, because the node gathers a receipt from its peers before it responds. */
 const receiptAnswerMs = 120_000;
@@ -273,6 +284,7 @@ const receiptAnswerMs = 120_000;
  * @throws ClientError CLIENT_URL
  */
 export function createClient(options: ClientOptions): Client {
+  checkOptions('createClient', options, clientOptionNames);
   const transport = createTransport(options);
   const idleMs = options.answerMs ?? 60_000;
   const stores = storeEndpoints(transport);

@@ -10,6 +10,7 @@ import type { Emit } from './events.ts';
 import { openHost } from './page-host.ts';
 import {
   adversaryOf,
+  checkJobCall,
   type JobSettings,
   openJobSession,
   parametersOf,
@@ -101,6 +102,7 @@ export async function* runJob(
   request: JobRequest,
   options: RunOptions,
 ): AsyncGenerator<RunEvent, void, undefined> {
+  checkJobCall('runJob', request, options, ['program', 'input', 'params']);
   const { input } = request;
   // A copy, because the slices of a Node Buffer share its memory.
   const program = admittedProgram(new Uint8Array(request.program));

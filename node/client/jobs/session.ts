@@ -16,6 +16,7 @@ import { ClientError } from '../../program/error.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { type FiledExecutor, threadExecutor } from '../../sandbox/executor/thread.ts';
 import type { Client } from '../http/http.ts';
+import { checkOptions, networkFields, type OptionNames } from '../options.ts';
 import { type TrustOption, trustOf } from '../trust-option.ts';
 import { remoteGateway } from './gateway.ts';
 import type { JobSession } from './plan.ts';
@@ -113,4 +114,31 @@ export function adversaryOf(share: JobSettings['adversary'], seats: number): Adv
 export function parametersOf(params: string | object | undefined): string {
   if (params === undefined) return '';
   return typeof params === 'string' ? params : JSON.stringify(params);
+}
+
+/**
+ * Checks the arguments of `runJob` or `runSql`. A name in the wrong one of the two is ignored too.
+ * @param ownNames - What the request has in addition to {@link JobSettings}.
+ */
+export function checkJobCall(
+  call: string,
+  request: JobSettings,
+  options: RunOptions,
+  ownNames: readonly string[],
+): void {
+  const settings: OptionNames<JobSettings> = {
+    loss: true,
+    adversary: true,
+    feeMax: true,
+    name: true,
+  };
+  const own = Object.fromEntries(ownNames.map((name) => [name, true] as const));
+  const running: OptionNames<RunOptions> = { ...networkFields, keys: true, trust: true };
+  const refused = ['dryRun', 'id'] as const;
+  if (request === options)
+    checkOptions(call, request, { ...settings, ...own, ...running }, refused);
+  else {
+    checkOptions(`the request of ${call}`, request, { ...settings, ...own }, refused);
+    checkOptions(call, options, running, refused);
+  }
 }

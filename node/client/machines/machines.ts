@@ -13,9 +13,12 @@
  * - `capabilities.ts` gives and revokes capabilities, with `invitation.ts` and `sealed-context.ts`.
  */
 import { emptyUpdate } from '../../../protocol/machine/value.ts';
+import { accountOptionNames } from '../accounts/transaction.ts';
+import { accountSafeguards, checkOptions } from '../options.ts';
 import { endpointMethods, givingMethods, redeemMethod } from './capabilities.ts';
 import type { AskOptions, GiveOptions, MachineAccount, SendOptions } from './machine-account.ts';
 import { machineMethods } from './messages.ts';
+import { withCheckedOptions } from './option-names.ts';
 import { type AccountRequest, openSession } from './session.ts';
 
 export type { AskOptions, GiveOptions, MachineAccount, SendOptions };
@@ -25,9 +28,10 @@ export type { AskOptions, GiveOptions, MachineAccount, SendOptions };
  * @throws MachineError MACHINES_UNSUPPORTED
  */
 export async function openAccount(request: AccountRequest): Promise<MachineAccount> {
+  checkOptions('openAccount', request, accountOptionNames, [...accountSafeguards, 'budget']);
   const session = await openSession(request);
   const { address, outbox, entry, accept, update } = session;
-  return {
+  return withCheckedOptions({
     address,
     entry,
     accept,
@@ -39,5 +43,5 @@ export async function openAccount(request: AccountRequest): Promise<MachineAccou
     sweep: async () => {
       while (outbox.read.length > 0) await update(emptyUpdate);
     },
-  };
+  });
 }

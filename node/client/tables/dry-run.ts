@@ -18,11 +18,8 @@ import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';
 
-/** The options for trying a batch without changing the table. */
-export type DryRunOptions = Omit<
-  TransitionOptions,
-  'budget' | 'tickets' | 'id' | 'firstSentMs' | 'onProgress'
->;
+/** Those of `apply`. A dry run pays nothing and is no attempt, so a budget, id or ticket has no effect. */
+export type DryRunOptions = TransitionOptions;
 
 /** The version that a batch would make if it were applied now. */
 export type DryRunResult = Omit<

@@ -42,7 +42,17 @@ export type BatchTicket = {
   readonly latestMs: number;
   /** Set only for an order: the chain time before which its transaction could not be ordered. */
   readonly earliestMs?: number | undefined;
+  /** A hash of the batch, its table and its writer. Like the next two, it is missing before release 0.6. */
+  readonly batch?: string | undefined;
+  readonly terms?: Partial<TicketTerms> | undefined;
+  /** Set with an id: when its first call began, by that computer's clock. */
+  readonly firstSentMs?: number | undefined;
 };
+
+/** The options that make a request differ from another with an equal batch. Null means not given. */
+export type TicketTerms = Readonly<
+  Record<'id' | 'expected' | 'program' | 'fuel' | 'rounds' | 'budget', string | null>
+>;
 
 export type TransitionProgress =
   | { readonly stage: 'sent' }

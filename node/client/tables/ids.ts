@@ -4,13 +4,17 @@
  * The ledger refuses a second order with the same tag, so the tags are derived from the id. A failure
  * uses up a tag, so an id has numbered *attempts*, and every call walks through them in the same way.
  *
+ * The ledger remembers a tag for ten minutes after its order has ended. Each attempt therefore has a
+ * *start*, before which it cannot have ended, and is signed only in the ten minutes after that time.
+ *
  * @see spec/protocol/orders.md Z74 to Z76
  */
-import { mark } from '../../../protocol/assert.ts';
+import { assert, mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { keptOutcomes } from '../../../protocol/ledger/tables/order-outcomes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import {
   notSmallCode,
@@ -19,12 +23,12 @@ import {
 } from '../../../protocol/table/order-formats.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
-import { followOrder } from './follow.ts';
+import { awaitChainTime } from '../http/catch-up.ts';
+import { findOrder, followOrder } from './follow.ts';
 import {
   failureCodeOf,
   fitsOrder,
   isWorthResending,
-  type OrderAttempt,
   type OrderRequest,
   resendCountMax,
   type SentOrder,
@@ -33,11 +37,11 @@ import {
 import type { TableSession } from './session.ts';
 
 const idBytesMax = 200;
-/** How long before a call its order can have ended, by chain time. */
+/** Chain time can lag, so an order can end this many milliseconds before the clock time of its call. */
 const startMarginMs = 90_000;
 /** How much earlier the first call may have been, if the caller does not say. */
 const idWindowMs = 300_000;
-/** Bounds the fees if a node claims that each of our failed attempts was somebody else's. */
+/** A node could claim that other calls sent our failed attempts, so that we keep paying for new ones. */
 const attemptCountMax = 256;
 
 /** The failures that lead to the next attempt. All clients must agree on them. */
@@ -56,7 +60,10 @@ const advancingCodes: ReadonlySet<string | null> = new Set([
 
 export type IdRequest = OrderRequest & {
   readonly id: string;
+  /** The time of the first call on any computer, if the caller knows it. */
   readonly firstSentMs?: number | undefined;
+  /** The time of the first call on this computer, if that call has left a ticket. */
+  readonly ticketMs?: number | undefined;
 };
 
 export function attemptTag(id: string, attempt: number): bigint {
@@ -72,36 +79,41 @@ export async function sendWithId(
   const { id, batch, firstSentMs = 0 } = request;
   if (!Number.isSafeInteger(firstSentMs) || firstSentMs > Date.now() + startMarginMs)
     throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
-  // That this call's transactions are gone says nothing about those of other calls.
+  // Another call with this id may still succeed, so the expiry of our transactions settles nothing.
   const order = { ...request, settled: () => undefined };
   const own: SentOrder[] = [];
-  let sent = await sendOrder(session, { ...order, attempt: firstAttempt(session, request) });
-  if (sent === null)
-    throw new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5');
+  let sent = await sendFirst(session, order);
   for (let next = 1; ; next++) {
     const { record } = sent.proved;
+    assert(record.batch !== null, 'the record of an order names its lines');
     const code = failureCodeOf(sent.proved);
-    // After its entry is removed, an old receipt says nothing about what this call has signed.
-    const isCurrent = sent.latestMs < record.timeMs + keptOutcomes.ms;
-    if (!sameBytes(record.batch!.cid, blobCid(batch.bytes))) {
-      if (isCurrent) request.settled();
+    // Otherwise the ledger may forget the tag in time to accept a transaction that this call has signed.
+    const blocksOwnTransactions = sent.latestMs < record.timeMs + keptOutcomes.ms;
+    if (!sameBytes(record.batch.cid, blobCid(batch.bytes))) {
+      if (blocksOwnTransactions) request.settled();
       throw new TableError('TABLE_ID_REUSED', `the id ${quoted(id)} was used for other messages`);
     }
     if (!sent.isRepeated) own.push(sent);
-    if (!advancingCodes.has(code)) {
-      if (code !== null && isCurrent) request.settled();
+    const isOutcomeOfId = !advancingCodes.has(code);
+    if (isOutcomeOfId) {
+      if (code !== null && blocksOwnTransactions) request.settled();
       break;
     }
     const mayResend = isWorthResending(code, request) && own.length <= resendCountMax;
-    if (!(sent.isRepeated || mayResend) || next === attemptCountMax) break;
+    const triesNext = (sent.isRepeated || mayResend) && next < attemptCountMax;
+    if (!triesNext) break;
     mark('Z75');
-    sent = await sendLater(session, order, attemptTag(id, next), record.timeMs);
+    const { timeMs } = (await session.node.status({ signal: session.signal })).final;
+    const startMs = record.timeMs;
+    const renewMs = timeMs - startMs > idWindowMs ? timeMs : null;
+    sent = await sendAttempt(session, order, { number: next, fromMs: 0, startMs, renewMs });
   }
+  assert(sent.isRepeated || own.at(-1) === sent, 'the last attempt is the one that is reported');
   return sent.isRepeated ? [sent] : own;
 }
 
 /** Rejects what no call can have applied. @param batch - Null unless the write has only messages. */
-export function checkIdFits(id: string, batch: TableBatch | null): void {
+export function checkIdFits(id: unknown, batch: TableBatch | null): void {
   if (typeof id !== 'string' || id === '' || !id.isWellFormed() || utf8(id).length > idBytesMax)
     throw new TableError('TABLE_MALFORMED', `an id is a string of 1 to ${idBytesMax} bytes`);
   if (batch === null)
@@ -116,38 +128,67 @@ export function checkIdFits(id: string, batch: TableBatch | null): void {
     );
 }
 
-function firstAttempt({ genesis }: TableSession, { id, firstSentMs }: IdRequest): OrderAttempt {
+async function sendFirst(session: TableSession, request: IdRequest): Promise<SentOrder> {
   mark('Z76');
-  const nowMs = Date.now();
-  return {
-    tag: attemptTag(id, 0),
-    // A development network is often resumed after days, and takes long to catch up.
-    fromMs: isDevGenesis(genesis) ? 0 : (firstSentMs ?? nowMs) - startMarginMs,
-    untilMs: (firstSentMs ?? nowMs - idWindowMs) - startMarginMs + keptOutcomes.ms,
-  };
+  const { node, genesis, signal } = session;
+  const { firstSentMs, ticketMs = Infinity } = request;
+  const beganMs = Date.now();
+  const startMs = Math.min(firstSentMs ?? beganMs - idWindowMs, ticketMs) - startMarginMs;
+  // A development network is often resumed after days, and takes long to catch up.
+  const fromMs = isDevGenesis(genesis) ? 0 : (firstSentMs ?? beganMs) - startMarginMs;
+  const isTooLateToSign = (atMs: number): boolean =>
+    atMs + jobLifeMsMax >= startMs + keptOutcomes.ms;
+  const attempt = { number: 0, fromMs, startMs, renewMs: null };
+  // A caller that names a first call that old wants only its outcome.
+  if (firstSentMs !== undefined && isTooLateToSign(beganMs))
+    return sendAttempt(session, request, attempt);
+  const status = await node.status({ signal });
+  // An outcome that exists needs no wait for the network.
+  const isDelayed = status.sync === 'stalled' || status.catchUp !== undefined;
+  const proved =
+    isDelayed && (await findOrder(session, request.table, `${attemptTag(request.id, 0)}`));
+  if (proved) return repeatOf(proved);
+  const basis = { genesis, status, isWrite: true };
+  const { final } = await awaitChainTime(node, basis, { ...session.retryPolicy, signal });
+  const renewMs = isTooLateToSign(Date.now()) && final.timeMs > startMs ? final.timeMs : null;
+  return sendAttempt(session, request, { ...attempt, renewMs });
 }
 
-/** @param failedMs - A chain time before the previous attempt ended. */
-async function sendLater(
+function repeatOf(proved: SentOrder['proved']): SentOrder {
+  return { proved, price: null, isRepeated: true, latestMs: 0 };
+}
+
+type IdAttempt = {
+  readonly number: number;
+  /** No transaction is signed that could be ordered before this chain time. */
+  readonly fromMs: number;
+  readonly startMs: number;
+  /** The present chain time, if too little of the attempt's ten minutes is left. */
+  readonly renewMs: number | null;
+};
+
+async function sendAttempt(
   session: TableSession,
-  request: OrderRequest,
-  tag: bigint,
-  failedMs: number,
+  request: IdRequest,
+  { number, fromMs, startMs, renewMs }: IdAttempt,
 ): Promise<SentOrder> {
-  const { timeMs } = (await session.node.status({ signal: session.signal })).final;
-  const isOld = timeMs - failedMs > idWindowMs;
-  if (isOld) {
-    // A proof that the attempt has never been made gives it a new start.
+  const tag = attemptTag(request.id, number);
+  // A proof that the attempt has not been made until some time moves its start to that time.
+  const provedStartMs = renewMs === null ? startMs : renewMs - 1;
+  if (renewMs !== null) {
     const ticket = { table: hex(request.table), tag: `${tag}`, since: 0 };
     const proved = await followOrder(session, {
       ...ticket,
-      earliestMs: failedMs,
-      latestMs: timeMs - 1,
+      earliestMs: startMs,
+      latestMs: provedStartMs,
     });
-    if (proved !== null) return { proved, price: null, isRepeated: true, latestMs: 0 };
+    if (proved !== null) return repeatOf(proved);
   }
-  const attempt = { tag, fromMs: 0, untilMs: (isOld ? timeMs - 1 : failedMs) + keptOutcomes.ms };
+  assert(provedStartMs >= startMs, 'a start only moves forward');
+  const attempt = { tag, fromMs, untilMs: provedStartMs + keptOutcomes.ms };
   const sent = await sendOrder(session, { ...request, attempt });
   if (sent !== null) return sent;
-  throw new TableError('TABLE_ANSWER_WRONG', 'the node denies that the network has orders');
+  throw number === 0
+    ? new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5')
+    : new TableError('TABLE_ANSWER_WRONG', 'the node denies that the network has orders');
 }

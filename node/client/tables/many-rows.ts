@@ -125,6 +125,21 @@ export async function proveRows<Value>(
   return { rows, version, root: cidView(proved.root), proof, proved };
 }
 
+/** One row of a given version, in the form in which `get` returns that of the latest. */
+export async function earlierRow<Value>(
+  session: TableSession,
+  table: Uint8Array,
+  key: string,
+  at: number | 'before',
+) {
+  checkKeys([key]);
+  const opened = await provableVersion(session, table, at);
+  const { rows, proved, ...version } = await proveRows<Value>(session, opened, [key]);
+  const { blockTimeMs, staleWarning } = opened;
+  const loss = `1e-${proved.entry.lossExponent}`;
+  return { value: rows[0]!.value, ...version, loss, blockTimeMs, staleWarning };
+}
+
 export async function* rowsOfPages<Value>(version: PageSource): AsyncGenerator<TableRow<Value>> {
   for await (const page of pagesOf(version))
     for (const line of linesOfBytes(page)) {

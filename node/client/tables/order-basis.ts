@@ -2,6 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import { abortable } from '../../base/async.ts';
 import { rulesOf } from '../http/catch-up.ts';
 import { type AuditedOrder, latestHead } from './read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from './session.ts';
@@ -18,17 +19,15 @@ export async function basisFor(
   table: Uint8Array,
   needsFresh: boolean,
 ): Promise<{ readonly basis: OrderBasis | null; readonly isFresh: boolean }> {
-  const { basisReads } = session;
+  const { basisReads, signal } = session;
   const name = hex(table);
   const known = needsFresh ? null : (recentBasis(session, table) ?? basisReads.get(name));
-  if (known) return { basis: await known, isFresh: false };
-  const read = readBasis(session, table);
-  basisReads.set(name, read);
-  try {
-    return { basis: await read, isFresh: true };
-  } finally {
+  if (known) return { basis: await abortable(Promise.resolve(known), signal), isFresh: false };
+  const read = readBasis(session.parent ?? session, table).finally(() => {
     if (basisReads.get(name) === read) basisReads.delete(name);
-  }
+  });
+  basisReads.set(name, read);
+  return { basis: await abortable(read, signal), isFresh: true };
 }
 
 async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {

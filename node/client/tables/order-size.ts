@@ -2,50 +2,70 @@
  * Learns how many of a writer's messages fit into one order.
  *
  * An order is limited in the messages of all its rounds, and in fuel. Both depend on the program. A
- * receipt shows how many messages each one became. The limit from fuel shows only in failures.
+ * receipt shows how many messages each one became. The limit from fuel shows only in failures, and each
+ * failure is paid for. So the writer has only one *trial* under way: an order that is larger than any that
+ * has fitted. The first trial is as large as possible. After a failure, trials double from two messages.
  */
+import { assert } from '../../../protocol/assert.ts';
 import { orderMessageCountMax } from '../../../protocol/table/order-formats.ts';
 
 /** The number of recent orders among which the highest fan-out counts. */
 const rememberedCount = 32;
-/** The number of full orders after which a larger one is tried. It doubles with each failure. */
-const probeCounts = { first: 16, most: 16_384 };
+/** Until the first receipt, assume a transfer, which becomes two messages. */
+const assumedFanOut = 2;
+/** The number of full orders after which a size that has failed is tried again. It doubles each time. */
+const retryCounts = { first: 32, most: 16_384 };
 
 export type OrderSize = {
-  readonly count: () => number;
+  /** The number of messages that is known to fit. */
+  readonly proven: () => number;
+  /** The number of messages that is worth sending. If it is above `proven`, that order is a trial. */
+  readonly target: () => number;
   /** Notes that `count` messages succeeded, and became `messages` over all rounds. */
   readonly succeeded: (count: number, messages: number) => void;
-  /** Notes that `count` messages were too many, although both halves succeeded with these `messages`. */
-  readonly exceeded: (count: number, messages: number) => void;
+  /** Notes that `count` messages were too many. */
+  readonly exceeded: (count: number) => void;
 };
 
 export function orderSize(): OrderSize {
   const fanOuts: number[] = [];
-  let fuelLimit = orderMessageCountMax;
-  let probeCount = probeCounts.first;
+  /** The largest count that has fitted, and the smallest that has failed. One message is always sent. */
+  let fitting = 1;
+  let failing = Infinity;
+  let hasFailed = false;
+  let retryCount = retryCounts.first;
   let fullCount = 0;
-  const remember = (fanOut: number): void => {
-    if (fanOuts.push(fanOut) > rememberedCount) fanOuts.shift();
+
+  const withinFanOut = (count: number): number => {
+    const fanOut = fanOuts.length === 0 ? assumedFanOut : Math.max(...fanOuts);
+    return Math.max(1, Math.min(count, Math.floor(orderMessageCountMax / fanOut)));
+  };
+  const nextTrial = (): number => {
+    assert(fitting >= 1 && fitting < failing, 'what fits is smaller than what fails');
+    if (!hasFailed) return Infinity;
+    if (fullCount >= retryCount) return failing;
+    return Math.min(2 * fitting, Math.floor((fitting + failing) / 2));
   };
   return {
-    count: () => {
-      // Until the first receipt, assume a transfer, which becomes two messages.
-      const fanOut = fanOuts.length === 0 ? 2 : Math.max(...fanOuts);
-      return Math.max(1, Math.min(fuelLimit, Math.floor(orderMessageCountMax / fanOut)));
-    },
+    proven: () => withinFanOut(fitting),
+    target: () => withinFanOut(nextTrial()),
     succeeded: (count, messages) => {
-      remember(messages / count);
-      if (count !== fuelLimit || ++fullCount < probeCount) return;
-      fuelLimit += 1;
-      fullCount = 0;
+      fanOuts.push(messages / count);
+      if (fanOuts.length > rememberedCount) fanOuts.shift();
+      if (count === failing - 1) fullCount += 1;
+      // An order from before the last failure says nothing about the present messages.
+      if (count <= fitting || count > nextTrial()) return;
+      fitting = count;
+      if (count < failing) return;
+      [failing, fullCount, retryCount] = [Infinity, 0, retryCounts.first];
     },
-    exceeded: (count, messages) => {
-      if (messages > orderMessageCountMax) remember(messages / count);
-      else if (count <= fuelLimit) {
-        fuelLimit = Math.ceil(count / 2);
-        probeCount = Math.min(2 * probeCount, probeCounts.most);
-        fullCount = 0;
-      }
+    exceeded: (count) => {
+      assert(count > 1, 'a single message goes as a bulk batch if it must');
+      if (count === failing && fullCount >= retryCount)
+        retryCount = Math.min(2 * retryCount, retryCounts.most);
+      // The messages have become more expensive, so the search starts again.
+      if (count <= fitting) fitting = 1;
+      [failing, hasFailed, fullCount] = [Math.min(failing, count), true, 0];
     },
   };
 }

@@ -19,7 +19,8 @@ import {
 } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
-import type { TableEndpoints } from './endpoints.ts';
+import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
+import { asWriteError } from './write-error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
 export type OrderBasis = {
@@ -44,7 +45,16 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
   readonly executor: () => Promise<FiledExecutor>;
   readonly onLowBalance?: ((warning: string) => void) | undefined;
+  /** Set if `signal` belongs to one call. Work that calls share must not end with that call. */
+  readonly parent?: TableSession | undefined;
 };
+
+/** The session of a call that has its own signal. */
+export function withSignal(session: TableSession, own: AbortSignal): TableSession {
+  const signal = AbortSignal.any([session.signal, own]);
+  const ask = tableEndpoints(session.node, { signal });
+  return { ...session, signal, ask, parent: session.parent ?? session };
+}
 
 /** Reads the tokens of the session's account, and warns if they are running out. */
 export async function ownTokens(session: TableSession): Promise<bigint> {
@@ -76,7 +86,8 @@ export async function orderAction(
     { genesis, status: await node.status({ signal }), beforeSend },
   );
   if (outcome.state === 'ordered') return outcome.price;
-  throw new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
+  const error = new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
+  throw asWriteError(error, outcome.state !== 'gone');
 }
 
 /** Converts the node's 404 into the ledger's error for an unknown table. */

@@ -10,13 +10,16 @@ export type WriteError = Error & {
 };
 
 /** The messages of these errors already say that the outcome is open. */
-const openCodes = /^TABLE_(FATE_UNKNOWN|APPROVAL_PENDING|BATCH_UNDER_WAY|ALREADY_DECIDED)$/;
+const openCodes =
+  /^TABLE_(FATE_UNKNOWN|APPROVAL_PENDING|BATCH_UNDER_WAY|BATCH_UNFINISHED|ALREADY_DECIDED)$/;
 
 /** Returns the same error, whose class and code a caller may rely on. */
 export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
   if (typeof error !== 'object' || error === null) return error;
-  // The reason of an abort is shared by all the calls that it ends.
-  if (Reflect.get(error, 'mayBeApplied') === true) return error;
+  const decided: unknown = Reflect.get(error, 'mayBeApplied');
+  // The reason of an abort is shared by all the calls that it ends, so doubt is never taken back.
+  const isAboutEarlierWrite = error instanceof TableError && error.detail.ticket !== undefined;
+  if (decided === true || (decided === false && isAboutEarlierWrite)) return error;
   Reflect.set(error, 'mayBeApplied', mayBeApplied);
   if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code)) {
     const doubt =

@@ -1,18 +1,25 @@
 /**
  * Packs the messages of concurrent callers into orders, and gives each caller its own outcome.
  *
- * An order costs about the same with one message as with many. A full order is sent at once. Only a few
- * orders that are not full are under way together, so the others fill while they wait. A failed order has
- * no effect, so after a proof of the failure its halves are sent again, until the cause is alone.
+ * An order costs about the same with one message as with many, so messages travel in *packs*. A full pack is
+ * sent at once. Only a few packs that are not full are under way together, so the others fill while they wait.
+ *
+ * A failed order has no effect, so its messages are sent again after a proof of the failure. If the pack was
+ * too large, they return to the queue, and `order-size.ts` chooses a smaller size. Otherwise its halves are
+ * sent, until the message that caused the failure is alone.
  */
+import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
 import { notSmallCode, orderBytesMax } from '../../../protocol/table/order-formats.ts';
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { wait } from '../../base/async.ts';
+import { Deque } from '../../base/deque.ts';
 import { checkedKey, checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from './apply.ts';
+import { checkCall } from './options.ts';
 import { orderSize } from './order-size.ts';
+import { checkDeadline, type WriteDeadline, watchDeadline } from './write-deadline.ts';
 import { asWriteError } from './write-error.ts';
 
 /** The orders that one writer has under way: in all, and of those that are not full. */
@@ -23,6 +30,8 @@ const queuedCountMax = 4_096;
 /** How often, and after how many milliseconds, missing refusals are requested again. */
 const refusalRetries = { count: 10, ms: 1_000 };
 
+/** The failures that a smaller order avoids. */
+const tooLargeCodes: readonly string[] = [notSmallCode, 'TABLE_BUDGET'];
 /** The failures that every part of an order would have too. */
 const tableWideCodes = /^TABLE_(NOT_WRITER|NO_PROGRAM|OTHER_PROGRAM|DELETED|CANCELLED|NOT_STORED)$/;
 
@@ -38,8 +47,14 @@ export type WriteOutcome = {
 
 /** Sends the messages of any number of concurrent callers to one table. */
 export type TableWriter = {
-  /** Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order. */
-  readonly send: (message: Pick<TableMessage, 'key' | 'message'>) => Promise<WriteOutcome>;
+  /**
+   * Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order.
+   * @param options - Default: those of the writer.
+   */
+  readonly send: (
+    message: Pick<TableMessage, 'key' | 'message'>,
+    options?: WriteDeadline,
+  ) => Promise<WriteOutcome>;
   /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
   readonly ready: () => Promise<void>;
   /** Refuses further messages, and resolves when all earlier ones have their outcome. */
@@ -48,70 +63,86 @@ export type TableWriter = {
 
 export type WriterParts = {
   /** A batch of several messages must go as an order. Errors say whether it may have been applied. */
-  readonly apply: (bytes: Uint8Array, count: number) => Promise<AppliedBatch>;
+  readonly apply: (bytes: Uint8Array, count: number, signal?: AbortSignal) => Promise<AppliedBatch>;
   /** Fetches the refusals of a batch again. */
   readonly refusalsOf: (applied: AppliedBatch) => Promise<AppliedBatch['refusals']>;
+  /** Makes the error for a message whose deadline has passed. */
+  readonly explain: (reason: unknown) => Promise<unknown>;
   readonly signal: AbortSignal;
+  /** For each message that has none of its own. */
+  readonly deadline?: WriteDeadline;
 };
 
 type QueuedMessage = {
   readonly line: Uint8Array;
+  readonly hasDeadline: boolean;
   readonly resolve: (outcome: WriteOutcome) => void;
   readonly reject: (error: unknown) => void;
-  next: QueuedMessage | null;
+  /** Set once its caller has stopped waiting. The message is then never sent again. */
+  isAbandoned: boolean;
+  /** Set while the message is in an order. Call it after abandoning the message. */
+  leaveOrder: (() => void) | null;
 };
+type WriterPack = readonly QueuedMessage[];
 
 export function openWriter(parts: WriterParts): TableWriter {
   const size = orderSize();
-  const running = { all: 0, partial: 0 };
-  const queue = {
-    first: null as QueuedMessage | null,
-    last: null as QueuedMessage | null,
-    count: 0,
-  };
+  const queue = new Deque<QueuedMessage>();
+  const running = { all: 0, partial: 0, trials: 0 };
   const waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
   let isScheduled = false;
   let isClosed = false;
 
-  /** Returns the number of messages in all rounds, or null unless the pack succeeded as one order. */
-  const deliver = async (pack: readonly QueuedMessage[]): Promise<number | null> => {
+  const deliver = async (given: WriterPack): Promise<void> => {
+    const pack = given.filter(({ isAbandoned }) => !isAbandoned);
+    if (pack.length === 0) return;
     try {
-      const applied = await parts.apply(joinBytes(pack.map(({ line }) => line)), pack.length);
+      const applied = await sendPack(parts, pack);
       size.succeeded(pack.length, applied.messages);
       await report(parts, pack, applied);
-      return applied.messages;
     } catch (error) {
       if (pack.length === 1 || !isWorthSplitting(error)) {
         for (const { reject } of pack) reject(error);
-        return null;
+        return;
+      }
+      for (const message of pack) message.leaveOrder = null;
+      if (tooLargeCodes.includes(error.code)) {
+        size.exceeded(pack.length);
+        queue.unshift(pack);
+        return;
       }
       const half = Math.ceil(pack.length / 2);
-      const [one, other] = await Promise.all([pack.slice(0, half), pack.slice(half)].map(deliver));
-      if (one && other && [notSmallCode, 'TABLE_BUDGET'].includes(error.code))
-        size.exceeded(pack.length, one + other);
-      return null;
+      await Promise.all([pack.slice(0, half), pack.slice(half)].map(deliver));
     }
   };
 
   const pump = (): void => {
     isScheduled = false;
-    while (queue.first !== null && running.all < writerOrderCountMax) {
-      const countMax = size.count();
-      const pack = nextPack(queue.first, countMax);
-      const partial = Number(pack.length < countMax && pack.length === queue.count);
-      if (running.partial + partial > partialCountMax) break;
-      queue.first = pack.at(-1)!.next;
-      queue.count -= pack.length;
-      pack.at(-1)!.next = null;
-      running.all += 1;
-      running.partial += partial;
+    while (queue.length > 0 && running.all < writerOrderCountMax) {
+      const target = size.target();
+      const proven = size.proven();
+      const { pack, isOutOfBytes } = takePack(queue, running.trials === 0 ? target : proven);
+      if (pack.length === 0) break;
+      const isTrial = pack.length > proven;
+      const isPartial = pack.length < target && !isOutOfBytes;
+      if (isPartial && running.partial >= partialCountMax) {
+        queue.unshift(pack);
+        break;
+      }
+      const count = (change: 1 | -1): void => {
+        running.all += change;
+        if (isPartial) running.partial += change;
+        if (isTrial) running.trials += change;
+      };
+      count(1);
+      assert(running.trials <= 1, 'only one order of an unproven size is under way');
       void deliver(pack).then(() => {
-        running.all -= 1;
-        running.partial -= partial;
+        count(-1);
         schedule();
       });
     }
-    if (queue.count < queuedCountMax) for (const wake of waiting.ready.splice(0)) wake();
+    assert(queue.length === 0 || running.all > 0, 'a waiting message has an order to wait for');
+    if (queue.length < queuedCountMax) for (const wake of waiting.ready.splice(0)) wake();
     if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
   };
   /** Calls that are made together go into one order. */
@@ -120,17 +151,19 @@ export function openWriter(parts: WriterParts): TableWriter {
     isScheduled = true;
   };
 
-  const enqueue = ({ key, message }: TableMessage): Promise<WriteOutcome> => {
+  const enqueue: TableWriter['send'] = (given, options) => {
     if (isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
+    checkCall('a line of a batch', given);
+    checkCall('writer.send', options);
+    const { key, message } = given;
     const line = bytesOfLines([`[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`]);
-    return new Promise((resolve, reject) => {
-      const queued = { line, resolve, reject, next: null };
-      if (queue.first === null) queue.first = queued;
-      else queue.last!.next = queued;
-      queue.last = queued;
-      queue.count += 1;
-      schedule();
-    });
+    const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
+      options ?? {};
+    checkDeadline({ timeoutMs });
+    const { queued, outcome } = queuedMessage(parts, line, { timeoutMs, signal });
+    queue.push(queued);
+    schedule();
+    return outcome;
   };
   const waitFor = (event: keyof typeof waiting): Promise<void> =>
     new Promise((resolve) => {
@@ -138,14 +171,14 @@ export function openWriter(parts: WriterParts): TableWriter {
       schedule();
     });
   return {
-    send: (message) => {
+    send: (message, options) => {
       try {
-        return enqueue(message);
+        return enqueue(message, options);
       } catch (error) {
         return Promise.reject(asWriteError(error, false));
       }
     },
-    ready: async () => (queue.count < queuedCountMax ? undefined : waitFor('ready')),
+    ready: async () => (queue.length < queuedCountMax ? undefined : waitFor('ready')),
     close: () => {
       isClosed = true;
       return waitFor('close');
@@ -153,19 +186,65 @@ export function openWriter(parts: WriterParts): TableWriter {
   };
 }
 
-/** A message that is too long for an order is alone, and goes as a bulk batch. */
-function nextPack(first: QueuedMessage, countMax: number): readonly QueuedMessage[] {
-  const pack = [first];
-  let bytes = first.line.length;
-  for (let one = first.next; one !== null && pack.length < countMax; one = one.next) {
-    bytes += one.line.length;
-    if (bytes > orderBytesMax) break;
-    pack.push(one);
-  }
-  return pack;
+function queuedMessage(
+  { explain }: WriterParts,
+  line: Uint8Array,
+  deadline: WriteDeadline,
+): { readonly queued: QueuedMessage; readonly outcome: Promise<WriteOutcome> } {
+  const { promise, resolve, reject } = Promise.withResolvers<WriteOutcome>();
+  const hasDeadline = (deadline.timeoutMs ?? deadline.signal) !== undefined;
+  const queued: QueuedMessage = {
+    line,
+    hasDeadline,
+    resolve,
+    reject: (error) => {
+      if (!queued.isAbandoned) reject(error);
+    },
+    isAbandoned: false,
+    leaveOrder: null,
+  };
+  if (!hasDeadline) return { queued, outcome: promise };
+  const unwatch = watchDeadline(deadline, (reason) => {
+    const isInOrder = queued.leaveOrder !== null;
+    queued.isAbandoned = true;
+    queued.leaveOrder?.();
+    void explain(reason).then((error) => reject(asWriteError(error, isInOrder)));
+  });
+  return { queued, outcome: promise.finally(unwatch) };
 }
 
-/** Only the error of a proved failure has a receipt. */
+/** A message that is too long for an order is alone, and goes as a bulk batch. */
+function takePack(
+  queue: Deque<QueuedMessage>,
+  countMax: number,
+): { readonly pack: WriterPack; readonly isOutOfBytes: boolean } {
+  const pack: QueuedMessage[] = [];
+  let bytes = 0;
+  while (pack.length < countMax) {
+    const next = queue.shift();
+    if (next === undefined) break;
+    if (next.isAbandoned) continue;
+    bytes += next.line.length;
+    if (bytes > orderBytesMax && pack.length > 0) {
+      queue.unshift([next]);
+      return { pack, isOutOfBytes: true };
+    }
+    pack.push(next);
+  }
+  return { pack, isOutOfBytes: false };
+}
+
+/** Stops waiting for the order once all of its callers have. */
+function sendPack({ apply }: WriterParts, pack: WriterPack): Promise<AppliedBatch> {
+  const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
+  const leaveOrder = (): void => {
+    if (pack.every(({ isAbandoned }) => isAbandoned)) stop?.abort();
+  };
+  for (const message of pack) message.leaveOrder = leaveOrder;
+  return apply(joinBytes(pack.map(({ line }) => line)), pack.length, stop?.signal);
+}
+
+/** Without a proof of the failure, which is its receipt, sending again could apply a message twice. */
 function isWorthSplitting(error: unknown): error is TableError {
   const isProved = error instanceof TableError && error.detail.receipt !== undefined;
   return isProved && !tableWideCodes.test(error.code);
@@ -173,7 +252,7 @@ function isWorthSplitting(error: unknown): error is TableError {
 
 async function report(
   { refusalsOf, signal }: WriterParts,
-  pack: readonly QueuedMessage[],
+  pack: WriterPack,
   applied: AppliedBatch,
 ): Promise<void> {
   const { version, receipt, refused } = applied;
@@ -188,7 +267,8 @@ async function report(
   const reasons = new Map(
     refusals?.map(({ line, reason }) => [pack.length === 1 ? 1 : line, reason]),
   );
-  if (refusals === null || [...reasons.keys()].some((line) => !line || line > pack.length))
+  const namesOwnLines = [...reasons.keys()].every((line) => line && line <= pack.length);
+  if (refusals === null || !namesOwnLines)
     throw asWriteError(
       new TableError(
         'TABLE_FATE_UNKNOWN',

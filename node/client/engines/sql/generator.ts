@@ -1,7 +1,11 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
 
 import { SqlError } from '../../../base/sql-error.ts';
-import { pickReadOptions, type ReadOptions } from '../../../engines/reader/options.ts';
+import {
+  pickReadOptions,
+  type ReadOptions,
+  readOptionNames,
+} from '../../../engines/reader/options.ts';
 import type { SqlSource } from '../../../engines/sql/job.ts';
 import type { SqlResult } from '../../../engines/sql/result.ts';
 import type { QueryChoices } from '../../../engines/sql/settings.ts';
@@ -12,6 +16,7 @@ import {
   type RunEvent,
   type RunOptions,
 } from '../../jobs/generator.ts';
+import { checkJobCall } from '../../jobs/session.ts';
 import type { QueryPreference } from './arrange.ts';
 
 /** The query, input and settings for {@link runSql}. */
@@ -49,6 +54,8 @@ export function runSql(
   request: SqlRequest,
   options: RunOptions,
 ): AsyncGenerator<SqlEvent, void, undefined> {
+  const names = ['query', 'tables', 'engine', 'dialect', 'params', 'sqlVersion'];
+  checkJobCall('runSql', request, options, [...names, ...readOptionNames]);
   return queryEvents(request, options, { prefersOneJob: true });
 }
 

@@ -1,4 +1,4 @@
-// Goal: a command finds the ticket of its own request, also one of release 0.4, and no other.
+// Goal: a command finds every abandoned ticket of its batch, also those of releases 0.4 and 0.5.
 // Method: open the ticket folder as several commands would.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,25 +8,71 @@ import { ticketFolder } from '../../../../node/cli/table/tickets.ts';
 
 const ticket = (tag: string) => ({ table: '0'.repeat(64), tag, since: 0, latestMs: 0 });
 
-test('a ticket is taken over only by the same request, after its process has ended', async () => {
+function newDirectory(): string {
   const directory = temporaryFolder('tickets');
   onTestFinished(() => removeTemporaryFolder(directory));
-  const tagFor = async (name: string, expected?: number) => {
-    const tickets = await ticketFolder(directory, expected);
-    return Promise.resolve(tickets.get(name))
-      .then(
-        (found) => found?.tag ?? null,
-        ({ code }) => code,
-      )
-      .finally(tickets.unlock);
+  return directory;
+}
+
+/** The tag of the command's own ticket, and those of the abandoned tickets of its batch. */
+async function seenBy(directory: string, name: string, batch = name) {
+  const tickets = await ticketFolder(directory);
+  const look = async () => {
+    const own = await tickets.get(name);
+    return [own?.tag ?? null, (await tickets.abandoned!(batch)).map(({ tag }) => tag)];
   };
+  return look()
+    .catch(({ code }) => code)
+    .finally(tickets.unlock);
+}
+
+test('a ticket counts as abandoned only after its process has ended', async () => {
+  const directory = newDirectory();
   const running = await ticketFolder(directory);
-  await running.get('new');
-  await running.set('new', ticket('1'));
-  expect([await tagFor('new'), await tagFor('new', 5)]).toEqual(['TABLE_BATCH_UNDER_WAY', null]);
+  await running.get('batch');
+  await running.set('batch', ticket('1'));
+  expect(await seenBy(directory, 'batch')).toBe('TABLE_BATCH_UNDER_WAY');
+  expect(await seenBy(directory, 'id-a', 'batch')).toEqual([null, []]);
   await running.unlock();
-  expect([await tagFor('new'), await tagFor('new', 5)]).toEqual(['1', null]);
-  mkdirSync(join(directory, 'table-batches'), { recursive: true });
-  writeFileSync(join(directory, 'table-batches/old.json'), JSON.stringify(ticket('2')));
-  expect([await tagFor('old'), await tagFor('old', 5)]).toEqual(['2', '2']);
+  expect(await seenBy(directory, 'batch')).toEqual(['1', ['1']]);
+  expect(await seenBy(directory, 'id-a', 'batch')).toEqual([null, ['1']]);
+  expect(await seenBy(directory, 'other')).toEqual([null, []]);
+});
+
+test('the ticket of an id is found by that id, and by an equal batch without one', async () => {
+  const directory = newDirectory();
+  const running = await ticketFolder(directory);
+  await running.get('id-a');
+  await running.set('id-a', { ...ticket('1'), batch: 'batch' });
+  expect(await seenBy(directory, 'id-a', 'batch')).toEqual(['1', []]);
+  expect(await seenBy(directory, 'batch')).toEqual([null, []]);
+  await running.unlock();
+  expect(await seenBy(directory, 'batch')).toEqual([null, ['1']]);
+  expect(await seenBy(directory, 'id-b', 'batch')).toEqual([null, []]);
+  expect(await seenBy(directory, 'other')).toEqual([null, []]);
+});
+
+test('reads the names and terms of earlier releases', async () => {
+  const directory = newDirectory();
+  mkdirSync(join(directory, 'table-batches'));
+  const files = { four: ticket('4'), 'five-7': { ...ticket('5'), expected: 7 } };
+  for (const [name, content] of Object.entries(files))
+    writeFileSync(join(directory, `table-batches/${name}.json`), JSON.stringify(content));
+  expect(await seenBy(directory, 'four')).toEqual(['4', ['4']]);
+  const tickets = await ticketFolder(directory);
+  onTestFinished(tickets.unlock);
+  expect(await tickets.get('five')).toEqual({ ...ticket('5'), terms: { expected: '7' } });
+  await tickets.set('five', ticket('6'));
+  expect(await tickets.abandoned!('five')).toEqual([ticket('6')]);
+});
+
+test('only a write with an id goes on without a usable folder', async () => {
+  const directory = newDirectory();
+  writeFileSync(join(directory, 'table-batches'), '');
+  const warnings: string[] = [];
+  const tickets = await ticketFolder(directory, (text) => warnings.push(text));
+  expect(await tickets.get('id-a')).toBeUndefined();
+  await tickets.set('id-a', ticket('1'));
+  expect(warnings).toEqual([expect.stringContaining('only five minutes')]);
+  await expect(tickets.get('batch')).rejects.toThrow();
 });

@@ -39,7 +39,12 @@ function modelTable(answer = immediate) {
     return { version, receipt, refusals, messages: sum('fanOut', 2) } as unknown as AppliedBatch;
   };
   const { signal } = new AbortController();
-  const writer = openWriter({ apply, refusalsOf: async () => null, signal });
+  const writer = openWriter({
+    apply,
+    refusalsOf: async () => null,
+    explain: async (reason) => reason,
+    signal,
+  });
   const sendAll = (messages: readonly Asked[]) =>
     Promise.all(
       messages.map((message, at) =>
@@ -110,8 +115,9 @@ test('sends at once when idle, fills orders while busy, holds a producer back, a
     while (sent < 20_000) await writer.ready().then(() => send(sent++));
   })();
   await immediate();
-  expect(seen.running).toBe(writerOrderCountMax);
-  expect(sent).toBeLessThan(4_097 + 16 * writerOrderCountMax);
+  // No size has been proved yet: one trial, and four orders that are not full.
+  expect(seen.running).toBe(5);
+  expect(sent).toBeLessThan(4_097 + 20);
   gate.resolve();
   await producing;
   await writer.close();
@@ -122,4 +128,49 @@ test('sends at once when idle, fills orders while busy, holds a producer back, a
     code: 'TABLE_WRITER_CLOSED',
     mayBeApplied: false,
   });
+});
+
+test.each([
+  [{ fuel: 60 }, 12, 2],
+  [{ fuel: 60 }, 30, 2],
+  [{ fuel: 60 }, 5_000, 9],
+  [{ fuel: 15 }, 5_000, 8],
+  [{ fanOut: 9 }, 5_000, 1],
+])(
+  '%j, sent %i times at once, makes at most %i orders fail',
+  async (message, count, failureCount) => {
+    const { sendAll, applied, seen } = modelTable();
+    await sendAll(new Array(count).fill(message));
+    expect(applied).toHaveLength(count);
+    expect(seen.failures).toBeLessThanOrEqual(failureCount);
+  },
+);
+
+test('returns to full orders once the messages are cheap again', async () => {
+  const { sendAll, seen } = modelTable();
+  await sendAll(new Array(12).fill({ fuel: 60 }));
+  await sendAll(new Array(2_000).fill({}));
+  const before = seen.orders;
+  await sendAll(new Array(1_600).fill({}));
+  expect(seen.orders - before).toBe(100);
+});
+
+test('an abandoned message says whether it was in an order, and is never sent afterward', async () => {
+  const gate = Promise.withResolvers<void>();
+  const { writer, applied } = modelTable(() => gate.promise);
+  const stops = Array.from({ length: 40 }, () => new AbortController());
+  const outcomes = stops.map(({ signal }, at) =>
+    writer.send({ key: `k${at}`, message: at === 1 ? { is: 'throwing' } : {} }, { signal }).then(
+      () => 'applied',
+      ({ mayBeApplied }) => mayBeApplied,
+    ),
+  );
+  await immediate();
+  for (const at of [0, 39]) stops[at]!.abort(new Error('late'));
+  expect(await Promise.all([outcomes[0], outcomes[39]])).toEqual([true, false]);
+  gate.resolve();
+  await writer.close();
+  expect(await outcomes[2]).toBe('applied');
+  expect(applied).toHaveLength(37);
+  expect(applied.filter((key) => ['k0', 'k1', 'k39'].includes(key))).toEqual([]);
 });
