@@ -96,7 +96,14 @@ export const tableSchema = z
     /** The number of all orders that wait for a group, if there are any. */
     waitingOrders: count.optional(),
     /** Set if versions are kept for less than a day: those replaced before `sinceMs` may be gone. */
-    retention: z.object({ sinceMs: count, limit: z.enum(['space', 'records']) }).optional(),
+    retention: z
+      .object({
+        sinceMs: count,
+        limit: z.enum(['space', 'records']),
+        /** Set if the space that ran out is memory: the node keeps at most this many replaced pages. */
+        pageCountMax: count.optional(),
+      })
+      .optional(),
     /** Height of the final block that this view is based on. */
     height: count,
     timeMs: count,
@@ -106,12 +113,16 @@ export const tableSchema = z
 export type TableView = z.infer<typeof tableSchema>;
 
 export function retentionText(
-  { sinceMs, limit }: NonNullable<TableView['retention']>,
+  { sinceMs, limit, pageCountMax }: NonNullable<TableView['retention']>,
   timeMs: number,
 ): string {
+  const spaceReason =
+    pageCountMax === undefined
+      ? "this node's space for replaced pages ran out (a quarter of blobs.quota_bytes)"
+      : `this node keeps at most ${pageCountMax} replaced pages of all tables, to limit its memory`;
   const reason =
     limit === 'space'
-      ? "this node's space for replaced pages ran out (a quarter of blobs.quota_bytes)"
+      ? spaceReason
       : `the network keeps only the table's last ${transitionCountMax} transitions`;
   return `earlier versions go back ${spanText(timeMs - sinceMs)} instead of a day, because ${reason}`;
 }

@@ -352,7 +352,7 @@ test('the error for a lost version says why it was not kept for a day', async ()
   expect((await command('status', bank)).out).not.toContain('history');
   const mocks = [
     vi.spyOn(store, 'read').mockResolvedValue(null),
-    vi.spyOn(store, 'evictedMs').mockReturnValue(network.genesis.timeMs),
+    vi.spyOn(store, 'eviction').mockReturnValue({ timeMs: network.genesis.timeMs }),
   ];
   for (const mock of mocks) onTestFinished(() => mock.mockRestore());
   const { version } = await tables.status(bank);

@@ -71,6 +71,8 @@ export function folderStore(
           const store = await openLevelStore({
             directory,
             network: hash('collection', 'store', 1),
+            // Processes take turns, and open the store far too often to verify its files each time.
+            checkedBytesMax: 0,
           });
           held = { store, records: recordsOn(store), path, sinceMs: performance.now() };
           return held.records;

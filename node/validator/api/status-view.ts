@@ -233,10 +233,10 @@ export function rulesWarning(node: AnwansiNode): Reason | null {
 
 /** The damage that the node has found on its disk since it started; null if there is none. */
 export function damageWarning(node: AnwansiNode): Reason | null {
-  const { repaired, unrepaired, blobs, pages } = node.damage();
+  const { repaired, unrepaired, blobs, pages, folders } = node.damage();
   const records = repaired + unrepaired;
-  if (records + blobs + pages === 0) return null;
-  const meaning = `Damaged data was found on this node’s disk. Chain records: ${records} (${repaired} repaired); blobs: ${blobs}; table pages: ${pages}.`;
+  if (records + blobs + pages + folders.length === 0) return null;
+  const meaning = `Damaged data was found on this node’s disk. Chain records: ${records} (${repaired} repaired); blobs: ${blobs}; table pages: ${pages}${folders.map((folder) => `; discarded files in ${folder}`).join('')}.`;
   return { ...reasonOf('NODE_DATA_DAMAGED'), meaning };
 }
 

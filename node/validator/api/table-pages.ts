@@ -18,7 +18,7 @@ import {
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
-import { retiredMs } from '../storage/page-store.ts';
+import { type Eviction, retiredMs } from '../storage/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { resumableWork } from './resumable.ts';
@@ -43,13 +43,16 @@ export function retentionOf(
   store: TableStore,
   table: Uint8Array,
   timeMs: number,
-  evictedMs: number,
+  eviction: Eviction | null,
 ): TableView['retention'] {
   const oldest = oldestRecord(store.head(table).get()!);
   const recordMs = oldest === 0 ? 0 : store.transition(table, oldest).get()!.timeMs;
+  const evictedMs = eviction?.timeMs ?? 0;
   const sinceMs = Math.max(recordMs, evictedMs);
   if (sinceMs <= Math.max(0, timeMs - retiredMs)) return undefined;
-  return { sinceMs, limit: evictedMs > recordMs ? 'space' : 'records' };
+  if (evictedMs <= recordMs) return { sinceMs, limit: 'records' };
+  const pageCountMax = eviction?.pageCountMax;
+  return { sinceMs, limit: 'space', ...(pageCountMax !== undefined && { pageCountMax }) };
 }
 
 /** Returns null for a version that the table never had, or whose records are no longer kept. */

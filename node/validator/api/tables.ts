@@ -76,7 +76,7 @@ function tableAt(node: ApiParts['node'], address: string) {
   const store = tableStore(cursor);
   const table = unhex(address)!;
   const head = store.head(table).get() ?? unknown(`no table at ${address}`);
-  const retention = () => retentionOf(store, table, header.timeMs, node.tables.evictedMs(table));
+  const retention = () => retentionOf(store, table, header.timeMs, node.tables.eviction(table));
   const work = () => workView(cursor, table, node.tables.ownParts);
   return { header, cursor, store, table, head, retention, work };
 }

@@ -45,12 +45,7 @@ export async function membershipOf(
   const trust = await readNodeTrust(paths.trust, genesis);
   const isOurs = trust.kind === 'checkpoint' && sameBytes(trust.network, network);
   const trusted = isOurs ? trust.renewed?.changes.at(-1) : undefined;
-  const saved = await readFile(paths.refused, 'utf8').catch((error: unknown) =>
-    isMissing(error) ? '' : Promise.reject(error),
-  );
-  const successions = [...saved.matchAll(/(\w{64}) (\w{64})/g)].map(
-    ([, before, after]) => [before!, after!] as const,
-  );
+  const successions = await readSuccessions(paths.refused);
   let saving = Promise.resolve();
   const saveSuccessions = (all: readonly KeySuccession[]): void => {
     saving = saving
@@ -60,6 +55,20 @@ export async function membershipOf(
       );
   };
   return createMembership({ keys, genesis, ...lists, trusted, successions, saveSuccessions });
+}
+
+/** @throws OperatorError CONFIG_UNREADABLE, because skipping a damaged line could admit a refused seat */
+async function readSuccessions(file: string): Promise<readonly KeySuccession[]> {
+  const saved = await readFile(file, 'utf8').catch((error: unknown) =>
+    isMissing(error) ? '' : Promise.reject(error),
+  );
+  const pair = /(\w{64}) (\w{64})/g;
+  if (saved.replace(pair, '').trim() !== '') {
+    const reason =
+      'it is damaged; replace it with your backup, or delete it and add the current keys of refused seats to network.refuse';
+    throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
+  }
+  return [...saved.matchAll(pair)].map(([, before, after]) => [before!, after!]);
 }
 
 const unusable = (key: string, reason: string): OperatorError =>

@@ -53,7 +53,7 @@ const messages = {
   GENESIS_NOT_FOUND: (detail: { file: string; given: boolean }) =>
     detail.given
       ? `there is no genesis file ${detail.file}`
-      : 'no network is chosen yet; name its genesis: anwansi node start --genesis FILE',
+      : `no network is chosen yet, because there is no ${detail.file}; name its genesis: anwansi node start --genesis FILE`,
   GENESIS_MALFORMED: (detail: { file: string; reason: string }) =>
     `${detail.file} is not a valid genesis file: ${detail.reason}`,
   GENESIS_VERSION: (detail: { file: string; found: number; expected: number }) =>
@@ -67,6 +67,9 @@ const messages = {
   GENESIS_ACCOUNT: (detail: { account: string; reason: string }) =>
     `account ${detail.account}: ${detail.reason}`,
   GENESIS_PARAMETERS: (detail: { reason: string }) => detail.reason,
+  TRUST_MALFORMED: (detail: { file: string; reason: string }) =>
+    `${detail.file} cannot be used: ${detail.reason}; replace it with your backup or a recent ` +
+    'trust file of this network. If you delete it instead, the node trusts the genesis alone',
   DEV_SEAT_ENDED: (detail: { seat: number; exitCode: number; reason: string }) =>
     `the validator of seat ${detail.seat} did not start: ${detail.reason}`,
   DEV_OTHER_NETWORK: (detail: { file: string; found: number; wanted: number }) => {

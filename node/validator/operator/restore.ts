@@ -90,7 +90,7 @@ export async function beginRestore(
 /** @throws StorageError if the database is in use, or belongs to another network */
 async function hasVotesOrDamage(directory: string, network: Uint8Array): Promise<boolean> {
   try {
-    const store = await openLevelStore({ directory, network });
+    const store = await openLevelStore({ directory, network, checkedBytesMax: Infinity });
     await readKept(store, directory, null).finally(store.close);
     return false;
   } catch (error) {

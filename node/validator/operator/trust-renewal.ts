@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
+import { TrustError } from '../../../protocol/receipt/error.ts';
 import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
 import {
   confirmTrust,
@@ -21,15 +22,17 @@ import { writeWhole } from '../../base/files.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { isMissing } from '../../base/system-error.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { OperatorError } from './error.ts';
 import type { Log } from './log.ts';
 
-/** The trust file of a data directory; without one, trust in the genesis alone. @throws TrustError */
+/** The trust file of a data directory; without one, trust in the genesis alone. @throws OperatorError */
 export async function readNodeTrust(file: string, genesis: Genesis): Promise<Trust> {
   try {
     return parseTrust(savedText(await readFile(file)) ?? '');
   } catch (error) {
     if (isMissing(error)) return checkpointOf(genesis, devPolicy);
-    throw error;
+    if (!(error instanceof TrustError) || error.code !== 'TRUST_MALFORMED') throw error;
+    throw new OperatorError({ code: 'TRUST_MALFORMED', file, reason: error.message }, error);
   }
 }
 

@@ -31,6 +31,8 @@ export type DamageCounts = {
   /** Blob files and table pages. They are removed, and fetched again. */
   readonly blobs: number;
   readonly pages: number;
+  /** The directories in which a damaged database or journal entry was discarded. */
+  readonly folders: readonly string[];
 };
 
 /** The store must have every block from `first` up to the final one. */
@@ -40,6 +42,7 @@ export type DamageWatch = {
   /** The store that all parts must read from. */
   readonly store: Store;
   readonly noteBlob: () => void;
+  readonly noteFolder: (directory: string) => void;
   readonly counts: () => Omit<DamageCounts, 'pages'>;
   readonly start: (kept: () => KeptBlocks) => void;
   readonly stop: () => Promise<void>;
@@ -58,6 +61,7 @@ export function watchDamage(parts: RepairParts, pauseMs: number = roundPauseMs):
   const { signal } = stopping;
   const pending = new Map<string, DamagedRow>();
   const counts = { repaired: 0, blobs: 0 };
+  const folders = new Set<string>();
   let kept: (() => KeptBlocks) | undefined;
   let running: Promise<unknown> | undefined;
 
@@ -108,7 +112,8 @@ export function watchDamage(parts: RepairParts, pauseMs: number = roundPauseMs):
   return {
     store,
     noteBlob: () => void counts.blobs++,
-    counts: () => ({ ...counts, unrepaired: pending.size }),
+    noteFolder: (directory) => void folders.add(directory),
+    counts: () => ({ ...counts, unrepaired: pending.size, folders: [...folders] }),
     start: (blocks) => {
       kept = blocks;
       running = run();

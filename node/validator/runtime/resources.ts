@@ -227,6 +227,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
       bytesMax: quotaBytes * journalShare,
       batchMs: options.blobKeepMs,
     },
+    noteFolder: damage.noteFolder,
     requireDifferences: database.requireDifferences,
     scrubIntervalMs: options.scrubIntervalMs,
     peerProof: options.peerProof,

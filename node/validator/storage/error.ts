@@ -15,7 +15,13 @@ export type StorageErrorDetail = Readonly<
       key?: string;
     }
   | { code: 'STORE_NO_SPACE'; directory: string }
-  | { code: 'STORE_FAILED'; directory: string; action: 'open' | 'read' | 'write' | 'close' }
+  | {
+      code: 'STORE_FAILED';
+      directory: string;
+      action: 'open' | 'read' | 'write' | 'close';
+      /** Set if the node can do without the directory, or fetch its data again. */
+      isDisposable?: boolean;
+    }
   | {
       code: 'STORE_OTHER_SEAT';
       directory: string;
@@ -80,8 +86,12 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
     }
     case 'STORE_NO_SPACE':
       return `no space left for ${detail.directory}; free some disk space and start again`;
-    case 'STORE_FAILED':
-      return `could not ${detail.action} ${detail.directory}${causeText}; check the disk and its permissions`;
+    case 'STORE_FAILED': {
+      const otherwise = detail.isDisposable
+        ? '. If the folder stays unreadable, stop the node and move the folder away; other nodes have its data'
+        : '';
+      return `could not ${detail.action} ${detail.directory}${causeText}; check the disk and its permissions${otherwise}`;
+    }
     case 'STORE_OTHER_SEAT': {
       const { found, expected } = detail.keys ?? detail;
       const what = detail.keys === undefined ? 'seat' : 'key';
@@ -114,6 +124,27 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
     case 'BLOB_FAILED':
       return `could not ${detail.action} ${detail.path}${causeText}; check the disk and its permissions`;
   }
+}
+
+/** The error for a failed operation on a directory that the node can do without. */
+export function disposableFailure(
+  directory: string,
+  action: 'open' | 'read' | 'write',
+  cause: unknown,
+): StorageError {
+  return isFull(cause)
+    ? new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause })
+    : new StorageError({ code: 'STORE_FAILED', directory, action, isDisposable: true }, { cause });
+}
+
+/** Whether an error, or its cause, means that a database has wrong bytes or lacks a file. */
+export function isCorrupt(error: unknown): boolean {
+  const code = systemCode(error);
+  if (code !== 'LEVEL_IO_ERROR') return code === 'LEVEL_CORRUPTION' || code === 'STORE_CORRUPT';
+  // LevelDB reports a truncated table and a missing file as I/O errors, with only the system's message.
+  for (let at: unknown = error; at instanceof Error; at = at.cause)
+    if (/(\.ldb: Invalid argument|: No such file or directory)$/.test(at.message)) return true;
+  return false;
 }
 
 /** Whether an error, or its cause, means that the disk or the user's quota is full. */

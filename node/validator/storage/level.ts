@@ -28,8 +28,9 @@ import { makeFolder } from '../../base/folders.ts';
 import { type Bucket, buckets, type Store, type StoreChange } from '../../base/interfaces.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { commonMark, ownMarkBytes, type Seal, sealWith } from './checksum.ts';
-import { isFull, StorageError } from './error.ts';
+import { isCorrupt, isFull, StorageError } from './error.ts';
 import { mayEndLog, withoutCache } from './level-log.ts';
+import { withVerifiedTables } from './level-tables.ts';
 
 /** Schema version of the buckets; other versions are refused. */
 export const storeSchema = 3;
@@ -42,11 +43,18 @@ const differencesSchema = 4;
 const bareSchema = 2;
 /** File next to the database that contains the id of the process that has it open. */
 const ownerFile = 'owner.pid';
+/**
+ * File with the number of the last flushed batch, written when the store is closed. Without it, a log
+ * that has lost votes at its end would look like one after a power failure.
+ */
+const flushedFile = 'flushed';
 
 /** Bytes of a range that LevelDB's thread reads before returning them. The default is 16 KiB. */
 const highWaterMarkBytes = 1024 * 1024;
 /** LevelDB's default. */
 const writeBufferSize = 4 * 1024 * 1024;
+/** A long chain has many gigabytes of tables, so a start verifies only the newest. */
+const defaultCheckedBytes = 128 * 1024 * 1024;
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 
@@ -55,6 +63,8 @@ export type LevelStoreOptions = {
   readonly directory: string;
   /** The 32-byte network id to which the database is bound. */
   readonly network: Uint8Array;
+  /** How much of the database's files is verified before it is opened. */
+  readonly checkedBytesMax?: number;
 };
 
 /**
@@ -66,12 +76,15 @@ export type LevelStoreOptions = {
  * @throws {@link StorageError} `STORE_LOCKED`, `STORE_OTHER_NETWORK`, `STORE_OTHER_SCHEMA`,
  * `STORE_CORRUPT`, `STORE_NO_SPACE`, `STORE_FAILED`.
  */
-export async function openLevelStore({ directory, network }: LevelStoreOptions): Promise<Store> {
+export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
+  const { directory, network, checkedBytesMax = defaultCheckedBytes } = options;
   assert(network.length === digestBytes, 'a network id has 32 bytes');
-  const database = await openDatabase(directory);
+  const database = await openDatabase(directory, checkedBytesMax);
   let found: OpenedStore;
   try {
     found = await bind(database, directory, network);
+    if (found.batches < (await flushedBatch(directory)))
+      throw new StorageError({ code: 'STORE_CORRUPT', directory });
     await writeFile(join(directory, ownerFile), `${process.pid}\n`);
   } catch (error) {
     await database.close();
@@ -166,7 +179,10 @@ function store(database: Database, directory: string, found: OpenedStore): Store
     close: async () => {
       if (!open) return;
       open = false;
-      await write.end();
+      const flushed = await write.end();
+      // Any earlier number, or none, is a valid lower bound too.
+      if (flushed > 0)
+        await writeFile(join(directory, flushedFile), `${flushed}\n`).catch(() => {});
       try {
         await database.close();
       } catch (error) {
@@ -186,6 +202,7 @@ type QueuedBatch = {
 /** Writes one batch at a time, in the order of the calls; waiting ones are combined. */
 function writer(database: Database, directory: string, { batches, seal }: OpenedStore) {
   let number = batches;
+  let flushed = 0;
   let waiting: QueuedBatch[] = [];
   let running: Promise<void> | null = null;
   // After a failed write, the log on disk may end with a partial record, and everything after that
@@ -212,6 +229,7 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
         const sizes = operations.map((one) => one.key.length + (one.value?.length ?? 0));
         const isDurable = compactions > 0 || group.some(({ durable }) => durable);
         await batch.write({ sync: isDurable || mayEndLog(database, writeBufferSize, sizes) });
+        if (isDurable) flushed = number;
         for (const { done } of group) done();
       } catch (error) {
         broken ??= failure('write', directory, error);
@@ -235,8 +253,10 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
       waiting.push({ changes: copies, durable, done, failed });
       running ??= run();
     });
-  const end = async (): Promise<void> => {
+  /** Returns the number of the last durable batch; 0 if there was none. */
+  const end = async (): Promise<number> => {
     await running;
+    return flushed;
   };
   /** Other work on the database can start a new log at any moment, so every batch is flushed meanwhile. */
   const compacting = async (compact: () => Promise<void>): Promise<void> => {
@@ -302,20 +322,22 @@ function unusedKeyAfter(key: Uint8Array): Uint8Array {
   return concatBytes(key, new Uint8Array(storeKeyBytesMax + 1));
 }
 
-async function openDatabase(directory: string): Promise<Database> {
+/** @see spec/protocol/storage.md B41 */
+async function openDatabase(directory: string, bytesMax: number): Promise<Database> {
   try {
     await makeFolder(directory, 0o700);
-  } catch (error) {
-    throw failure('open', directory, error);
-  }
-  const database: Database = new ClassicLevel(directory, {
-    keyEncoding: 'view',
-    valueEncoding: 'view',
-    writeBufferSize,
-    ...withoutCache,
-  });
-  try {
-    await database.open();
+    mark('B41');
+    const check = { toleratesRows: true, needsLog: true, bytesMax };
+    return await withVerifiedTables(directory, check, async () => {
+      const database: Database = new ClassicLevel(directory, {
+        keyEncoding: 'view',
+        valueEncoding: 'view',
+        writeBufferSize,
+        ...withoutCache,
+      });
+      await database.open();
+      return database;
+    });
   } catch (error) {
     if (systemCode(error) === 'LEVEL_LOCKED') {
       const processId = await ownerOf(directory);
@@ -323,7 +345,11 @@ async function openDatabase(directory: string): Promise<Database> {
     }
     throw failure('open', directory, error);
   }
-  return database;
+}
+
+async function flushedBatch(directory: string): Promise<number> {
+  const text = await readFile(join(directory, flushedFile), 'utf8').catch(() => '');
+  return /^\d+\n$/.test(text) ? Number(text) : 0;
 }
 
 async function ownerOf(directory: string): Promise<number | null> {
@@ -407,8 +433,7 @@ function failure(
   cause: unknown,
 ): StorageError {
   if (isFull(cause)) return new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause });
-  if (systemCode(cause) === 'LEVEL_CORRUPTION')
-    return new StorageError({ code: 'STORE_CORRUPT', directory }, { cause });
+  if (isCorrupt(cause)) return new StorageError({ code: 'STORE_CORRUPT', directory }, { cause });
   return new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
 }
 

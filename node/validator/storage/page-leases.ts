@@ -1,18 +1,16 @@
 /** The leases of table pages and blobs, in memory and in LevelDB: why each is kept, and where. */
 
-import { existsSync } from 'node:fs';
-import { ClassicLevel } from 'classic-level';
 import { type Hex, unhex } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import { bool, nullable, struct, uint } from '../../../protocol/codec/schema.ts';
 import { isCid } from '../../../protocol/merkle/blob.ts';
 import { cidBytes, digestBytes } from '../../../protocol/params.ts';
-import { makeFolder } from '../../base/folders.ts';
 import type { Blobs } from './blobs.ts';
+import { DisposableDatabase } from './disposable-database.ts';
 import { mayEndLog, withoutCache } from './level-log.ts';
 import type { PageExtent } from './page-files.ts';
 
-/** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
+/** Minimum size charged for a lease. */
 const countedBytesMin = 4_096;
 /** Milliseconds for which a base outlasts its lease, so that most of its differences expire first. */
 export const baseGraceMs = 3_600_000;
@@ -170,7 +168,11 @@ type TableLeases = {
 
 const isActive = ({ isHeld, runMs }: Lease): boolean => isHeld || runMs !== null;
 
-type LeaseDatabase = ClassicLevel<Uint8Array, Uint8Array>;
+/** Limits on the leases that are only kept until an expiry time. */
+export type RetiredLimits = { readonly bytesMax: number; readonly countMax: number };
+
+/** A lease that has expired, or that must go early because of a limit. */
+type EndedLease = { readonly lease: Lease; readonly limit: keyof RetiredLimits | null };
 
 /** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
 export class PageLeases {
@@ -180,36 +182,40 @@ export class PageLeases {
   /** The leases that are not active, roughly in order of expiry, with the bytes that each counts as. */
   readonly #retired = new Map<Lease, number>();
   #retiredBytes = 0;
-  readonly #directory: string;
+  /** The number of those that count as more than 0 bytes. */
+  #retiredCount = 0;
   readonly #blobs: Pick<Blobs, 'claim' | 'release'>;
-  #database: LeaseDatabase | null = null;
+  readonly #database: DisposableDatabase<Uint8Array>;
   #isDirty = true;
+  /** Whether the database was discarded, so that the next write must contain all leases. */
+  #isStale = false;
 
-  constructor(directory: string, blobs: Pick<Blobs, 'claim' | 'release'>) {
-    this.#directory = directory;
+  /** @param discarded - Called if the database was damaged. Only the leases in memory survive that. */
+  constructor(directory: string, blobs: Pick<Blobs, 'claim' | 'release'>, discarded?: () => void) {
     this.#blobs = blobs;
-  }
-
-  async #open(): Promise<LeaseDatabase> {
-    if (this.#database !== null) return this.#database;
-    await makeFolder(this.#directory, 0o700);
-    const database: LeaseDatabase = new ClassicLevel(this.#directory, {
-      keyEncoding: 'view',
-      valueEncoding: 'view',
-      compression: false,
-      writeBufferSize,
-      ...withoutCache,
+    this.#database = new DisposableDatabase({
+      directory,
+      level: {
+        keyEncoding: 'view',
+        valueEncoding: 'view',
+        compression: false,
+        writeBufferSize,
+        ...withoutCache,
+      },
+      discarded: async () => {
+        discarded?.();
+        this.#isStale = true;
+      },
     });
-    await database.open();
-    this.#database = database;
-    return database;
   }
 
   async load(): Promise<void> {
-    if (!existsSync(this.#directory)) return;
-    const database = await this.#open();
-    const rows = await database.iterator({ lt: Uint8Array.of(prefixes.legacyPage) }).all();
-    const found = rows.flatMap(([key, value]) => decodeLease(key, value) ?? []);
+    const found = await this.#database.repairing(async () => {
+      const database = await this.#database.openExisting();
+      const range = { lt: Uint8Array.of(prefixes.legacyPage) };
+      const rows = (await database?.iterator(range).all()) ?? [];
+      return rows.flatMap(([key, value]) => decodeLease(key, value) ?? []);
+    });
     for (const lease of found.sort((a, b) => a.untilMs - b.untilMs)) this.#list(lease);
   }
 
@@ -238,8 +244,14 @@ export class PageLeases {
   #count(lease: Lease): void {
     const isNeeded = this.tables.get(lease.table)!.bases.get(lease.name)?.activeCount;
     const bytes = isNeeded ? 0 : Math.max(lease.bytes, countedBytesMin);
-    this.#retiredBytes += bytes - (this.#retired.get(lease) ?? 0);
+    this.#recount(lease, bytes);
     this.#retired.set(lease, bytes);
+  }
+
+  #recount(lease: Lease, bytes: number): void {
+    const before = this.#retired.get(lease) ?? 0;
+    this.#retiredBytes += bytes - before;
+    this.#retiredCount += Math.sign(bytes) - Math.sign(before);
   }
 
   /** Adds a difference to those of its base, or removes it. */
@@ -260,7 +272,7 @@ export class PageLeases {
     this.#link(lease, -1);
     own.all.delete(lease.name);
     own.active.delete(lease);
-    this.#retiredBytes -= this.#retired.get(lease) ?? 0;
+    this.#recount(lease, 0);
     this.#retired.delete(lease);
     if (own.all.size === 0) this.tables.delete(lease.table);
     if (lease.isPage) this.#leaveFile(lease);
@@ -304,24 +316,35 @@ export class PageLeases {
     isDurable: boolean,
   ): Promise<void> {
     if (leases.length + removed.length === 0 && !(isDurable && this.#isDirty)) return;
-    const database = await this.#open();
+    await this.#database.repairing(() => this.#writeBatch(leases, removed, isDurable));
+  }
+
+  async #writeBatch(
+    leases: readonly Lease[],
+    removed: readonly Uint8Array[],
+    isDurable: boolean,
+  ): Promise<void> {
+    const database = await this.#database.open();
     const batch = database.batch();
+    if (this.#isStale)
+      for (const { all } of this.tables.values())
+        for (const lease of all.values()) batch.put(leaseKey(lease), encodeLease(lease));
     for (const lease of leases) batch.put(leaseKey(lease), encodeLease(lease));
     for (const key of removed) batch.del(key);
     // An empty batch would flush nothing.
     if (batch.length === 0) batch.del(Uint8Array.of(prefixes.legacyPage));
     const sizes = new Array<number>(batch.length).fill(leaseBytesMax);
-    const sync = isDurable || mayEndLog(database, writeBufferSize, sizes);
+    const sync = isDurable || this.#isStale || mayEndLog(database, writeBufferSize, sizes);
     this.#isDirty = true;
     try {
       await batch.write({ sync });
     } catch (error) {
       // LevelDB's log may now end in a partial record that hides later ones. Reopening starts a new log.
       await this.close().catch(() => {});
-      this.#database = null;
       throw error;
     }
     this.#isDirty = !sync;
+    this.#isStale = false;
   }
 
   /** Updates memory only after the disk, so that a page is never listed before it is written. */
@@ -354,36 +377,43 @@ export class PageLeases {
     }
   }
 
-  /** The retired leases that have expired, and the oldest ones beyond the size limit, except bases. */
-  expired(timeMs: number, retiredBytesMax: number): readonly Lease[] {
-    const ended: Lease[] = [];
-    let left = this.#retiredBytes;
+  /** The retired leases that have expired, and the oldest ones beyond the limits, except bases. */
+  expired(timeMs: number, { bytesMax, countMax }: RetiredLimits): readonly EndedLease[] {
+    const ended: EndedLease[] = [];
+    let leftBytes = this.#retiredBytes;
+    let leftCount = this.#retiredCount;
     let baseCount = 0;
     for (const [lease, bytes] of this.#retired) {
-      if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
+      const isExpired = lease.untilMs <= timeMs;
+      if (!isExpired && leftBytes <= bytesMax && leftCount <= countMax) break;
       const isBase = this.tables.get(lease.table)!.bases.has(lease.name);
       const isDue = lease.untilMs + baseGraceMs <= timeMs;
       if (isBase && !(isDue && baseCount++ < expiredBaseCountMax)) continue;
-      ended.push(lease);
-      left -= bytes;
+      const limit = leftBytes > bytesMax ? 'bytesMax' : 'countMax';
+      ended.push({ lease, limit: isExpired ? null : limit });
+      leftBytes -= bytes;
+      leftCount -= Math.sign(bytes);
     }
     return ended;
   }
 
   /** Reads pages that an older release stored in the database. */
   async readLegacy(leases: readonly Lease[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return (await this.#open()).getMany(leases.map(legacyKey), { fillCache: false });
+    return this.#database.repairing(async () =>
+      (await this.#database.open()).getMany(leases.map(legacyKey), { fillCache: false }),
+    );
   }
 
   /** Frees the disk space of the migrated pages up to a lease's key, or of all of them. */
   async compactLegacy(last?: Lease): Promise<void> {
     const start = Uint8Array.of(prefixes.legacyPage, 0);
     const end = last ? legacyKey(last) : Uint8Array.of(prefixes.legacyPage + 1);
-    if (last || (await this.#database?.approximateSize(start, end)))
-      await this.#database!.compactRange(start, end);
+    const database = this.#database.current;
+    if (last || (await database?.approximateSize(start, end)))
+      await database!.compactRange(start, end);
   }
 
   async close(): Promise<void> {
-    await this.#database?.close();
+    await this.#database.close();
   }
 }

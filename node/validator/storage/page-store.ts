@@ -15,7 +15,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { type Hex, unhex } from '../../../protocol/bytes.ts';
 import { turns } from '../../base/async.ts';
 import type { Blobs } from './blobs.ts';
-import { isFull, StorageError } from './error.ts';
+import { disposableFailure, StorageError } from './error.ts';
 import { type PageDisk, readLeasedPages, removeLeases, storedForms } from './page-differences.ts';
 import { PageFiles } from './page-files.ts';
 import { type Lease, leaseName, newLease, PageLeases } from './page-leases.ts';
@@ -23,6 +23,8 @@ import { collectFile, migratePages, recoverPages } from './page-upkeep.ts';
 
 /** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
 export const retiredMs = 24 * 3_600_000;
+/** The number of replaced pages that are kept. Each has a lease of up to 600 bytes in memory. */
+export const retiredCountMax = 150_000;
 /** The size of a full page file. A start verifies one file, and a collection copies one at a time. */
 const pageFileBytes = 32 * 1024 * 1024;
 
@@ -48,6 +50,14 @@ export type TableNeeds = {
   readonly runMs: number;
   readonly epoch: number;
   readonly timeMs: number;
+};
+
+/** The newest data that a table has lost before its expiry time. */
+export type Eviction = {
+  /** When that data was retired. */
+  readonly timeMs: number;
+  /** Set if the cause was this limit on the number of leases, and not their size. */
+  readonly pageCountMax?: number;
 };
 
 export type TableShelf = {
@@ -84,10 +94,10 @@ export type TableShelf = {
   readonly release: (table: Uint8Array, names: readonly Hex[], timeMs: number) => Promise<void>;
   /** Removes all data of a table, except that of runs which began after this chain time. */
   readonly drop: (table: Uint8Array, timeMs?: number) => Promise<void>;
-  /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
+  /** Removes expired leases and the oldest retired ones beyond their limits, and frees disk space. */
   readonly expire: (timeMs: number) => Promise<void>;
-  /** When the newest data was retired that a table has lost to the size limit since the start; else 0. */
-  readonly evictedMs: (table: Uint8Array) => number;
+  /** Null if the table has lost nothing to the limits since the start. */
+  readonly eviction: (table: Uint8Array) => Eviction | null;
   /** The size of a table's held pages, and that size plus the stored bytes of its other pages. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
   readonly close: () => Promise<void>;
@@ -99,6 +109,10 @@ export type TableShelfOptions = {
   readonly blobs: Pick<Blobs, 'claim' | 'release'>;
   /** Size limit for all data that is only kept until an expiry time. */
   readonly retiredBytesMax: number;
+  /** Limit on the number of those pages and blobs. */
+  readonly retiredCountMax?: number;
+  /** Called if the database of the leases was damaged. At a start, that loses all pages. */
+  readonly discarded?: () => void;
   /** Called for each page that a table has lost. */
   readonly damaged: (table: Uint8Array) => void;
   /** Durably locks out the releases that would delete differences. Awaited before one is written. */
@@ -114,7 +128,11 @@ export async function openTableShelf(
   const { files, leases } = disk;
   const writer = pageWriter(disk, options);
   const leasesOf = (table: Uint8Array) => leases.tables.get(leaseName(table));
-  const evicted = new Map<Hex, number>();
+  const evicted = new Map<Hex, Eviction>();
+  const limits = {
+    bytesMax: options.retiredBytesMax,
+    countMax: options.retiredCountMax ?? retiredCountMax,
+  };
   return {
     has: (table, cid) => leasesOf(table)?.all.get(leaseName(cid))?.isPage === true,
     lacking: (table, pages) => {
@@ -199,13 +217,18 @@ export async function openTableShelf(
       }),
     expire: (timeMs) =>
       inTurn(() => {
-        const ended = leases.expired(timeMs, options.retiredBytesMax);
-        for (const { table, untilMs } of ended)
-          if (untilMs > timeMs)
-            evicted.set(table, Math.max(evicted.get(table) ?? 0, untilMs - retiredMs));
-        return remove(ended);
+        const ended = leases.expired(timeMs, limits);
+        for (const { lease, limit } of ended) {
+          const retiredAtMs = lease.untilMs - retiredMs;
+          if (limit === null || retiredAtMs < (evicted.get(lease.table)?.timeMs ?? 0)) continue;
+          evicted.set(lease.table, {
+            timeMs: retiredAtMs,
+            ...(limit === 'countMax' && { pageCountMax: limits.countMax }),
+          });
+        }
+        return remove(ended.map(({ lease }) => lease));
       }).finally(collect),
-    evictedMs: (table) => evicted.get(leaseName(table)) ?? 0,
+    eviction: (table) => evicted.get(leaseName(table)) ?? null,
     bytes: (table) => {
       const sums = { held: 0, all: 0 };
       for (const { isPage, isHeld, bytes, difference } of leasesOf(table)?.all.values() ?? []) {
@@ -220,16 +243,14 @@ export async function openTableShelf(
 
 function storeFailure({ directory }: TableShelfOptions, action: 'open' | 'read' | 'write') {
   return (cause: unknown): never => {
-    throw isFull(cause)
-      ? new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause })
-      : new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
+    throw disposableFailure(directory, action, cause);
   };
 }
 
 /** Opens the files and the leases, and serializes all changes to them. */
 async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
   const files = new PageFiles(join(options.directory, 'pages'), fileBytes);
-  const leases = new PageLeases(options.directory, options.blobs);
+  const leases = new PageLeases(options.directory, options.blobs, options.discarded);
   const disk: PageDisk = { files, leases, fileBytes };
   const { exclusive, settled } = turns();
   let isClosed = false;

@@ -62,7 +62,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     history: { start: () => 1, catchUp: null, answerSnapshot: async () => new Uint8Array(0) },
     isRestoring: false,
     uplink: async () => null,
-    damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0 }),
+    damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0, folders: [] }),
     blobs: {} as AnwansiNode['blobs'],
     outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
     seat,
@@ -73,7 +73,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     completeId: async () => [],
     tables: {
       ownParts: () => null,
-      evictedMs: () => 0,
+      eviction: () => null,
       journal: { receipt: async () => null, input: async () => null },
       offer: async () => 'lost',
       health: () => ({

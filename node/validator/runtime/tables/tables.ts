@@ -97,7 +97,7 @@ export type NodeTables = {
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
   /** Our seat's progress in the job of a round; null unless it is running parts of it. */
   readonly ownParts: (job: Uint8Array) => PartCount | null;
-  readonly evictedMs: TableShelf['evictedMs'];
+  readonly eviction: TableShelf['eviction'];
   readonly journal: Pick<TableJournal, 'receipt' | 'input'>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
@@ -125,7 +125,9 @@ export type TableKeeping = {
 export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
-  readonly journal: Omit<TableJournalOptions, 'blobs'>;
+  readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs'>;
+  /** Called with the directory of the pages or of the journal, if damaged files in it were discarded. */
+  readonly noteFolder: (directory: string) => void;
   readonly requireDifferences?: (() => Promise<void>) | undefined;
   readonly scrubIntervalMs?: number | undefined;
   /** The genesis rules. */
@@ -146,18 +148,25 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   let maintenance: PageMaintenance;
   const shelf = await openTableShelf({
     ...parts,
+    discarded: () => parts.noteFolder(parts.directory),
     damaged: (table) => {
       damaged++;
       holder.doubt(table);
     },
   });
-  const journal = await openTableJournal({ ...parts.journal, blobs: parts.blobs }).catch(
-    async (error: unknown) => {
-      await shelf.close();
-      throw error;
-    },
-  );
   let journalWriter: JournalWriter | undefined;
+  const journal = await openTableJournal({
+    ...parts.journal,
+    blobs: parts.blobs,
+    failed,
+    damaged: (table) => {
+      parts.noteFolder(parts.journal.directory);
+      if (table !== null) journalWriter?.fill(table);
+    },
+  }).catch(async (error: unknown) => {
+    await shelf.close();
+    throw error;
+  });
   const index = createTableIndex();
   let driver: Pick<Driver, 'state' | 'take'>;
   let final: FinalView;
@@ -220,7 +229,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       offer,
       health: () => ({ ...maintenance.report(), damaged }),
       ownParts: (job) => ownPartsOf(running, job),
-      evictedMs: shelf.evictedMs,
+      eviction: shelf.eviction,
       journal,
       bytes: shelf.bytes,
     },
@@ -244,6 +253,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
         readInput: (table, cid, bytesMax) => read(table, { cid, prefix: null, bytesMax }, signal),
       });
       restored.forEach(journalWriter.look);
+      restored.forEach(journalWriter.fill);
       restored = [];
       maintenance = startMaintenance(
         { ...shared, signal, ask: seats.asker(signal), released: holder.look },

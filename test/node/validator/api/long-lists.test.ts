@@ -33,7 +33,7 @@ test.each([
     };
   const node = {
     ...viewNode({ rules: tableWorld.rules, chain: tableWorld.tip }),
-    tables: { addresses: repeating(table), evictedMs: () => 0 },
+    tables: { addresses: repeating(table), eviction: () => null },
     machines: {
       store: () => world.store,
       timeMs: () => 0,

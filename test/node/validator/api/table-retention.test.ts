@@ -1,6 +1,7 @@
 // Goal: a node reports when a table's earlier versions last less than a day, and only then.
-// Method: exceed the space of a real page store, and stub a table whose ring of records has wrapped.
+// Method: exceed each limit of a real page store, and stub a table whose ring of records has wrapped.
 import { expect, onTestFinished, test } from 'vitest';
+import { retentionText } from '../../../../node/api-schema/table-views.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { retentionOf } from '../../../../node/validator/api/table-pages.ts';
 import { openTableShelf, retiredMs } from '../../../../node/validator/storage/page-store.ts';
@@ -9,22 +10,41 @@ import { blobCid } from '../../../../protocol/merkle/blob.ts';
 
 const table = new Uint8Array(32);
 
-test('the store notes pages that it removes early, but not those that expire', async () => {
-  const directory = temporaryFolder('retention');
-  const ignore = () => undefined;
-  const blobs = { claim: ignore, release: ignore };
-  const shelf = await openTableShelf({ directory, blobs, retiredBytesMax: 8_192, damaged: ignore });
-  onTestFinished(() => shelf.close().then(() => removeTemporaryFolder(directory)));
-  const noted: number[] = [];
-  for (const timeMs of [1, 2, 3, 4]) {
-    const bytes = Uint8Array.of(timeMs);
-    await shelf.put(table, [{ cid: blobCid(bytes), bytes }], { untilMs: timeMs + retiredMs });
-    await shelf.expire(timeMs);
-    noted.push(shelf.evictedMs(table));
-  }
-  await shelf.expire(2 * retiredMs);
-  expect([...noted, shelf.evictedMs(table)]).toEqual([0, 0, 1, 2, 2]);
-});
+const storeAfter = (overwrittenCount: number) =>
+  ({
+    head: () => ({ get: () => ({ transitions: transitionCountMax + overwrittenCount }) }),
+    transition: () => ({ get: () => ({ timeMs: 50 }) }),
+  }) as unknown as TableStore;
+
+test.each([
+  [{ retiredBytesMax: 8_192 }, undefined, 'quota_bytes'],
+  [{ retiredBytesMax: 2 ** 30, retiredCountMax: 2 }, 2, 'at most 2 replaced pages'],
+])(
+  'with %j, the store notes pages that it removes early, but not those that expire',
+  async (limits, pageCountMax, reason) => {
+    const directory = temporaryFolder('retention');
+    const ignore = () => undefined;
+    const blobs = { claim: ignore, release: ignore };
+    const shelf = await openTableShelf({ directory, blobs, ...limits, damaged: ignore });
+    onTestFinished(() => shelf.close().then(() => removeTemporaryFolder(directory)));
+    const held = { cid: blobCid(table), bytes: table };
+    await shelf.put(table, [held], { isHeld: true });
+    const noted: number[] = [];
+    for (const timeMs of [1, 2, 3, 4]) {
+      const bytes = Uint8Array.of(timeMs);
+      await shelf.put(table, [{ cid: blobCid(bytes), bytes }], { untilMs: timeMs + retiredMs });
+      await shelf.expire(timeMs);
+      noted.push(shelf.eviction(table)?.timeMs ?? 0);
+    }
+    const kept = [1, 2, 3, 4].filter((timeMs) => shelf.has(table, blobCid(Uint8Array.of(timeMs))));
+    expect([kept, shelf.has(table, held.cid)]).toEqual([[3, 4], true]);
+    await shelf.expire(2 * retiredMs);
+    expect([...noted, shelf.eviction(table)?.timeMs]).toEqual([0, 0, 1, 2, 2]);
+    const retention = retentionOf(storeAfter(0), table, 100, shelf.eviction(table));
+    expect(retention).toEqual({ sinceMs: 2, limit: 'space', pageCountMax });
+    expect(retentionText(retention!, 100)).toContain(reason);
+  },
+);
 
 test.each([
   [0, 0, 100, undefined],
@@ -33,9 +53,5 @@ test.each([
   [1, 70, 100, { sinceMs: 70, limit: 'space' }],
   [1, 70, 70 + retiredMs, undefined],
 ])('%i records overwritten, pages lost up to %i, at %i', (lost, evictedMs, timeMs, expected) => {
-  const store = {
-    head: () => ({ get: () => ({ transitions: transitionCountMax + lost }) }),
-    transition: () => ({ get: () => ({ timeMs: 50 }) }),
-  } as unknown as TableStore;
-  expect(retentionOf(store, table, timeMs, evictedMs)).toEqual(expected);
+  expect(retentionOf(storeAfter(lost), table, timeMs, { timeMs: evictedMs })).toEqual(expected);
 });

@@ -53,6 +53,7 @@ reachEveryLine('storage', {
   B37: 'test/node/validator/storage/page-store.whole.test.ts',
   B38: 'test/node/validator/storage/page-store.whole.test.ts',
   B39: 'test/node/validator/storage/table-journal.test.ts',
+  B40: 'test/node/validator/storage/damaged-databases.test.ts',
   B29: 'test/node/validator/storage/page-store.whole.test.ts',
 });
 

@@ -122,3 +122,32 @@ test('replaced programs count toward the limit, and a deletion releases the last
   await journal.noteDeletion(quiet);
   expect(claims.get(hex(program))).toBe(0);
 });
+
+test.each([true, false])(
+  'a hole is filled once, also after a restart; upload: %s',
+  async (isUpload) => {
+    const site = await newJournal();
+    for (const number of [0, 1])
+      await site.journal.add(quiet, { ...entry(number, isUpload), input: 'missing' });
+    await site.reopen();
+    const { journal } = site;
+    expect([await journal.nextHole(quiet, 0), await journal.input(quiet, 0)]).toEqual([0, null]);
+    for (const input of [inputOf(0), inputOf(9)]) await journal.fill(quiet, 0, input);
+    expect([
+      await journal.nextHole(quiet, 0),
+      await journal.receipt(quiet, 0),
+      await journal.input(quiet, 0),
+      journal.next(quiet),
+    ]).toEqual([1, receipt, inputOf(0), 2]);
+    await journal.noteDeletion(quiet);
+    expect(await journal.input(quiet, 0)).toEqual(isUpload ? null : inputOf(0));
+  },
+);
+
+test.each(['deletion', 'retention'])('after %s, a late batch is not stored', async (cause) => {
+  const { journal, hasOnDisk } = await newJournal(1_000);
+  await journal.add(quiet, { ...entry(0, true), input: 'missing' });
+  await (cause === 'deletion' ? journal.noteDeletion(quiet) : journal.expire(1_002));
+  await journal.fill(quiet, 0, inputOf(0));
+  expect([await journal.nextHole(quiet, 0), hasOnDisk(inputOf(0))]).toEqual([null, false]);
+});

@@ -1,0 +1,68 @@
+/** A LevelDB database that a node can do without. If it is damaged, it is replaced by an empty one. */
+import { existsSync } from 'node:fs';
+import { ClassicLevel, type DatabaseOptions } from 'classic-level';
+import { mark } from '../../../protocol/assert.ts';
+import { makeFolder } from '../../base/folders.ts';
+import { isCorrupt } from './error.ts';
+import { withVerifiedTables } from './level-tables.ts';
+
+export type DisposableOptions<Bytes> = {
+  /** Created at the first `open`. Its subfolders are never touched. */
+  readonly directory: string;
+  readonly level: DatabaseOptions<Bytes, Bytes>;
+  /** Called after the database was deleted, to make the owner's other data agree with it. */
+  readonly discarded: () => Promise<void>;
+};
+
+/** The caller runs `open`, `repairing` and `close` one at a time, and holds the lock of `store/`. */
+export class DisposableDatabase<Bytes extends Uint8Array> {
+  /** Null unless the database is open. A read that overlaps a repair fails. */
+  current: ClassicLevel<Bytes, Bytes> | null = null;
+  readonly #options: DisposableOptions<Bytes>;
+
+  constructor(options: DisposableOptions<Bytes>) {
+    this.#options = options;
+  }
+
+  /** Opens the database unless its folder does not exist. */
+  async openExisting(): Promise<ClassicLevel<Bytes, Bytes> | null> {
+    return existsSync(this.#options.directory) ? this.open() : null;
+  }
+
+  async open(): Promise<ClassicLevel<Bytes, Bytes>> {
+    if (this.current !== null) return this.current;
+    const { directory, level } = this.#options;
+    await makeFolder(directory, 0o700);
+    const check = { toleratesRows: false, needsLog: false, bytesMax: Infinity };
+    this.current = await withVerifiedTables(directory, check, async () => {
+      const database = new ClassicLevel<Bytes, Bytes>(directory, level);
+      await database.open();
+      return database;
+    });
+    return this.current;
+  }
+
+  /**
+   * Runs `work`. If it finds damage, discards the database and runs it once more. Any other failure,
+   * such as a full disk, deletes nothing.
+   * @see spec/protocol/storage.md B40
+   */
+  async repairing<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!isCorrupt(error)) throw error;
+    }
+    mark('B40');
+    await this.close();
+    await ClassicLevel.destroy(this.#options.directory);
+    await this.#options.discarded();
+    return work();
+  }
+
+  async close(): Promise<void> {
+    const database = this.current;
+    this.current = null;
+    await database?.close();
+  }
+}
