@@ -178,9 +178,9 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       if (end !== '47') await page.getByRole('link', { name: 'Next' }).click();
     }
     expect(keys.size).toBe(47);
-    await page.getByLabel('Key of a row').fill('account/nobody');
+    await page.getByLabel('Key of a row').fill('account/\u0430ma');
     await page.keyboard.press('Enter');
-    await shows(/Verified.*has no row with this key/s);
+    await shows(/account\/\\u\{430\}ma.*Verified.*has no row with this key/s);
   });
 
   test('the search finds every kind of subject, and no text becomes markup', async () => {

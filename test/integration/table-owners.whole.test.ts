@@ -159,6 +159,12 @@ async function expectLines(lines: readonly (readonly [string, number, string])[]
   }
 }
 
+test('an export says if it is not a backup', async () => {
+  const values = ['7', 7].map((v, at) => ({ key: `k${at}`, value: { v } }));
+  await tables.create('mixed', { rows: values });
+  await expectLines([['table export mixed --out mixed.csv', 0, 'mixed.csv is not a backup']]);
+});
+
 test('owners replace a table, including a row that was added between their approvals', async () => {
   const owners = [0, 1].map((at) => devAccount(at).publicKey);
   const { root } = await tables.create('undo', { program, rows, owners, threshold: 2 });

@@ -53,6 +53,9 @@ test.each([
   ['job.receipt --max-age=1s', 5],
   ['job.receipt --submitter=Acme', 5],
   ['seat.proof --require=success', 5],
+  ['row.proof --table-name=bank', 0],
+  ['row.proof --table-name=other', 5],
+  ['row.proof --row-key=other', 5],
 ])('%s', async (line, exitCode) => {
   const paths = line
     .split(' ')
