@@ -97,7 +97,9 @@ export function checkOptions(
     const safeguard = safeguardByName.get(normalized(name));
     const isTurnedOff = value === false || value === null;
     if (safeguard === undefined || !refused.includes(safeguard) || isTurnedOff) {
-      warnOnce(`${fault}, so it is ignored. Its options are: ${Object.keys(known).join(', ')}`);
+      warnOnce(
+        `${fault}, so it is ignored. Its options: ${Object.keys(known).join(', ') || 'none'}`,
+      );
       continue;
     }
     const isMisspelled = Object.hasOwn(known, safeguard);

@@ -15,6 +15,7 @@ import { openTables, type TableAccount } from '../../node/client/tables/tables.t
 import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
+import { TableError } from '../../node/verifier/tables/error.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { until } from '../support/until.ts';
@@ -224,6 +225,48 @@ test('each error of a command that writes says whether the write may have been a
   expect(await fateOf(`table apply bank pay.jsonl --receipt ${receipt}`)).toBe(true);
   expect(await fateOf(`table apply bank pay.jsonl ${down}`)).toBe(true);
   expect((await payment.apply()).data).toMatchObject({ resumed: true });
+});
+
+test('the ticket stays if the outcome cannot be printed', async () => {
+  const payment = newPayment();
+  const { err } = await payment.run('table apply bank pay.jsonl', { isOutputFull: true });
+  expect(err).toContain('run the same command again');
+  const truncated = async function* () {
+    yield Buffer.from('{"key":"rich","message":{"to":');
+  };
+  const { error } = await payment.run('table apply bank -', { stdin: truncated });
+  expect(error).toMatchObject({ mayBeApplied: true });
+  expect((await payment.apply()).data).toMatchObject({ resumed: true });
+  expect([await payment.paid(), payment.ticketFiles()]).toEqual([1, []]);
+});
+
+test('an abort never passes for a proof, whatever its reason', async () => {
+  const { line } = newPayment();
+  const stop = new AbortController();
+  const reason = Object.assign(new TableError('TABLE_VERSION', 'of another write'), {
+    mayBeApplied: false,
+  });
+  const submitTransaction = async () => {
+    stop.abort(reason);
+    throw reason;
+  };
+  const aborting = await openTables({ node: { ...node, submitTransaction } });
+  const bulk = aborting.apply('bank', { messages: [line], isEdit: true, signal: stop.signal });
+  await expect(bulk).rejects.toMatchObject({ mayBeApplied: true });
+  const retry = { messages: [line], tickets: new Map(), signal: AbortSignal.abort(new Error()) };
+  await expect(tables.apply('bank', retry)).rejects.toMatchObject({ mayBeApplied: true });
+});
+
+test('a late retry of an id allows for a call before the one that left its ticket', async () => {
+  const { line } = newPayment();
+  const submitTransaction = vi.fn(node.submitTransaction);
+  const watched = await openTables({ node: { ...node, submitTransaction } });
+  const request = { id: 'repeat', messages: [line], tickets: new Map() };
+  await tables.apply('bank', request);
+  // Under the five-minute rule alone, it would sign again, and the first call may be eleven minutes ago.
+  for (const ticket of request.tickets.values()) ticket.firstSentMs -= 6 * 60_000;
+  expect(await watched.apply('bank', request)).toMatchObject({ repeated: true });
+  expect(submitTransaction).not.toHaveBeenCalled();
 });
 
 test('a write ends at its deadline, and names the validators that a quorum lacks', async () => {

@@ -14,4 +14,9 @@ export type Context = {
   readonly resolvePath: (path: string) => string;
   /** Registers a cleanup. Cleanups run however the command ends, in reverse order. */
   readonly onExit: (cleanUp: () => Promise<void> | void) => void;
+  /**
+   * Registers a last step, which runs after the result or error has been printed. `isDelivered` is false
+   * if the command was interrupted, or its standard output could not be written.
+   */
+  readonly afterReport: (step: (isDelivered: boolean) => Promise<void>) => void;
 };

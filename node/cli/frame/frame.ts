@@ -151,6 +151,8 @@ async function perform(
   const { environment, onInterruption, stdin = nothing } = surroundings;
   const abort = new AbortController();
   const cleanUps: (() => Promise<void> | void)[] = [];
+  const lastSteps: Parameters<Context['afterReport']>[0][] = [];
+  let hasEndedByItself = false;
   const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();
   /** Once output is lost, the command fails, even if it then ends in good order. */
   let lostOutput = null as Interruption | null;
@@ -173,6 +175,7 @@ async function perform(
     stdin,
     isTerminal: surroundings.stdout.isTTY === true,
     onExit: (cleanUp) => void cleanUps.push(cleanUp),
+    afterReport: (step) => void lastSteps.push(step),
   };
   const unsubscribe = onInterruption((what) => stop(what, what === 'EPIPE'));
   try {
@@ -189,6 +192,7 @@ async function perform(
     if (first instanceof CliError && first === lostOutput) reportedFailures.add(first.cause);
     if (typeof first === 'object' && 'error' in first && isAbortion(first.error, abort.signal))
       first = await interrupted;
+    hasEndedByItself = typeof first === 'object' && !(first instanceof Error);
     await cleanUp(cleanUps, output);
     if (typeof first === 'string') return stoppedBy(first, output);
     if (first instanceof Error) return report(output, first, verbose);
@@ -196,6 +200,15 @@ async function perform(
     output.end(null, first.code === exitCodes.done);
     return first.code;
   } finally {
+    if (lastSteps.length > 0) {
+      const { flush, failure } = surroundings.stdout;
+      await flush?.();
+      const isDelivered = hasEndedByItself && !failure?.();
+      await cleanUp(
+        lastSteps.map((step) => () => step(isDelivered)),
+        output,
+      );
+    }
     unsubscribe();
   }
 }
@@ -461,8 +474,8 @@ function onInterruption(callback: (what: Interruption) => void): () => void {
  * output could not be written, for example because the disk is full.
  */
 async function flushed(exitCode: number, stdout: StandardOutput): Promise<number> {
-  for (const stream of [process.stdout, process.stderr])
-    await new Promise<void>((resolve) => stream.write('', () => resolve()));
+  await stdout.flush?.();
+  await new Promise<void>((resolve) => process.stderr.write('', () => resolve()));
   const failure = stdout.failure?.() ?? null;
   const outputFailure = failure === null || failure.isClosed ? stderrFailure : failure.cause;
   if (outputFailure === null || reportedFailures.has(outputFailure)) return exitCode;

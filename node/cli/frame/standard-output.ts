@@ -11,6 +11,8 @@ export type OutputFailure = {
 export type StandardOutput = TextStream & {
   /** Why the first write failed; null if none has. It is set as soon as the system reports it. */
   readonly failure?: () => OutputFailure | null;
+  /** Resolves when all earlier writes have succeeded or failed. */
+  readonly flush?: () => Promise<void>;
 };
 
 /** Whether the error of a pipe or terminal means that it was closed. */
@@ -32,6 +34,13 @@ export function standardOutput(): StandardOutput {
       return stream.columns;
     },
     failure: () => failure,
+    flush: () =>
+      new Promise((resolve) =>
+        stream.write('', (error) => {
+          if (error) fail(error);
+          resolve();
+        }),
+      ),
     write: (chunk) => {
       if (failure !== null) return;
       try {

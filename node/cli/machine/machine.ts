@@ -575,6 +575,7 @@ const fund = defineCommand({
 
 const listen = defineCommand({
   name: 'machine listen',
+  writes: true,
   summary: 'Print or answer messages sent to one of your endpoints.',
   examples: [
     ['anwansi machine listen news', 'Create the capability news and print its messages.'],

@@ -38,6 +38,7 @@ import {
 } from './open.ts';
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
+import type { TicketFolder } from './tickets.ts';
 
 /** Limits how many refusals are printed. */
 const shownCountMax = 5;
@@ -99,6 +100,30 @@ const approvalCodes: readonly unknown[] = ['TABLE_APPROVAL_PENDING', 'TABLE_ALRE
 async function ticketsOf(context: Context, dataDir: string | undefined) {
   const { ticketFolder } = await import('./tickets.ts');
   return ticketFolder(dataDirectory(context, dataDir), context.output.warn);
+}
+
+/** Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on. */
+function superviseTicket(tickets: TicketFolder, { output, onExit, afterReport }: Context) {
+  const ticket = { state: 'open' as 'open' | 'decided' | 'blocked' };
+  let hasAdvised = false;
+  const advise = (): void => {
+    if (tickets.file() === '' || hasAdvised) return;
+    hasAdvised = true;
+    output.warn(
+      `the batch may have been applied; run the same command again to find out: while ${tickets.file()} exists, the batch cannot be applied twice`,
+    );
+  };
+  onExit(() => {
+    if (ticket.state === 'open') advise();
+  });
+  afterReport(async (isDelivered) => {
+    try {
+      if (ticket.state === 'decided') await (isDelivered ? tickets.forget() : advise());
+    } finally {
+      await tickets.unlock();
+    }
+  });
+  return ticket;
 }
 
 /** Adds the path of the ticket that is in the way. */
@@ -254,23 +279,18 @@ export const tableApply = defineCommand({
         ]);
       }
       const tickets = await ticketsOf(context, values.dataDir);
-      let isBlocked = false;
-      context.onExit(tickets.unlock);
-      context.onExit(() => {
-        if (tickets.file() === '' || isBlocked) return;
-        output.warn(
-          `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, the batch cannot be applied twice`,
-        );
-      });
+      const ticket = superviseTicket(tickets, context);
       const saveReceipt = async (receipt: Uint8Array): Promise<void> => {
         if (receiptFile !== undefined) await writeTarget(receiptFile, receipt);
       };
       const fail = async (error: unknown): Promise<never> => {
         const detail = error instanceof TableError ? error.detail : undefined;
         if (detail?.ticket !== undefined) {
-          isBlocked = true;
+          ticket.state = 'blocked';
           throw blockedError(error as TableError, tickets.pathOf(detail.ticket));
         }
+        // The command's own answer, from before it read any input, covers the tickets that it has not read.
+        if (!tickets.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
         const hadNoEffect = Reflect.get(Object(error), 'mayBeApplied') === false;
         if (hadNoEffect) output.writing(false);
         if (detail?.receipt !== undefined) {
@@ -279,7 +299,7 @@ export const tableApply = defineCommand({
           if (output.json) output.result({ key, line, transition, cost }, '');
           else output.note(costLine(cost));
         }
-        if (hadNoEffect || approvalCodes.includes(detail?.code)) await tickets.forget();
+        if (hadNoEffect || approvalCodes.includes(detail?.code)) ticket.state = 'decided';
         throw error;
       };
       const display = batchProgress(context, 'applying the batch');
@@ -309,7 +329,7 @@ export const tableApply = defineCommand({
         ...appliedLines(applied, refusalsFile),
         costLine(applied.cost),
       ]);
-      await tickets.forget();
+      ticket.state = 'decided';
     });
   },
 });

@@ -33,13 +33,15 @@ const ticketSchema = z.object({
   expected: z.number().nullable().optional(),
 });
 
-type TicketFolder = TicketKeeper & {
+export type TicketFolder = TicketKeeper & {
   /** Call this once the user has been told the outcome of the batch. */
   readonly forget: () => Promise<void>;
   /** The path of this command's ticket, or '' if there is none. */
   readonly file: () => string;
   /** The path from which a ticket was read. */
   readonly pathOf: (ticket: BatchTicket) => string | undefined;
+  /** Whether a write has got as far as looking for its ticket. */
+  readonly isOpened: () => boolean;
   /** Whether the folder has no ticket of any command. */
   readonly isEmpty: () => Promise<boolean>;
   /** Lets another process take the ticket over, as the end of this process does. */
@@ -65,6 +67,7 @@ export async function ticketFolder(
   const paths = new WeakMap<BatchTicket, string>();
   let own = { name: '', file: '' };
   let lock: FileLock | null = null;
+  let isOpened = false;
   let hasWarned = false;
 
   const pathOf = (name: string, extension: string): string => join(folder, `${name}.${extension}`);
@@ -98,12 +101,14 @@ export async function ticketFolder(
   return {
     file: () => own.file,
     pathOf: (ticket) => paths.get(ticket),
+    isOpened: () => isOpened,
     isEmpty: async () => (await names()).length === 0,
     unlock: async () => {
       await lock?.release();
       lock = null;
     },
     get: async (name) => {
+      isOpened = true;
       await optionalForId(name, async () => {
         await makeFolder(folder, 0o700);
         lock ??= await tryLockTicket(pathOf(name, 'lock'));

@@ -42,6 +42,18 @@ export function withCheckedOptions(account: MachineAccount): MachineAccount {
       checkOptions('account.invite', options, known, refused);
       return account.invite(name, options);
     },
+    upgrade: async (name, program, options?: unknown) => {
+      checkOptions('account.upgrade', options, {}, refused);
+      return account.upgrade(name, program);
+    },
+    delete: async (name, options?: unknown) => {
+      checkOptions('account.delete', options, {}, refused);
+      return account.delete(name);
+    },
+    revoke: async (name, from, options?: unknown) => {
+      checkOptions('account.revoke', options, {}, refused);
+      return account.revoke(name, from);
+    },
     listen: async (name, adapter, options) => {
       checkOptions('account.listen', options, listening);
       return account.listen(name, adapter, options);

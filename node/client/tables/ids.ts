@@ -133,7 +133,10 @@ async function sendFirst(session: TableSession, request: IdRequest): Promise<Sen
   const { node, genesis, signal } = session;
   const { firstSentMs, ticketMs = Infinity } = request;
   const beganMs = Date.now();
-  const startMs = Math.min(firstSentMs ?? beganMs - idWindowMs, ticketMs) - startMarginMs;
+  // The call that left the ticket may itself have been a repeat.
+  const isLateRetry = beganMs - ticketMs > idWindowMs;
+  const firstCallMs = firstSentMs ?? (isLateRetry ? ticketMs : beganMs) - idWindowMs;
+  const startMs = Math.min(firstCallMs, ticketMs) - startMarginMs;
   // A development network is often resumed after days, and takes long to catch up.
   const fromMs = isDevGenesis(genesis) ? 0 : (firstSentMs ?? beganMs) - startMarginMs;
   const isTooLateToSign = (atMs: number): boolean =>

@@ -13,7 +13,6 @@ import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { type BatchTicket, followBatch, type TicketTerms } from './follow.ts';
 import type { ProvedRecord } from './read.ts';
 import type { TableSession } from './session.ts';
-import { asWriteError } from './write-error.ts';
 
 declare module '../../verifier/tables/error.ts' {
   interface TableErrorDetail {
@@ -85,21 +84,27 @@ function differences(earlier: Partial<TicketTerms>, terms: TicketTerms): readonl
     .map((name) => `${name} was ${shown(earlier[name])}, and is now ${shown(terms[name])}`);
 }
 
-/**
- * @param own - The ticket under the name of this request.
- * @throws TableError TABLE_BATCH_UNFINISHED, TABLE_ID_REUSED
- */
+type TicketRequest = {
+  readonly batch: string;
+  readonly terms: TicketTerms;
+  /** The ticket under the name of this request. */
+  readonly own: BatchTicket | undefined;
+  /** Called if no call can have applied this write. */
+  readonly settled: () => void;
+};
+
+/** @throws TableError TABLE_BATCH_UNFINISHED, TABLE_ID_REUSED */
 export async function checkNoOtherRequest(
   session: TableSession,
   tickets: TicketKeeper,
-  { batch, terms }: { readonly batch: string; readonly terms: TicketTerms },
-  own: BatchTicket | undefined,
+  { batch, terms, own, settled }: TicketRequest,
 ): Promise<void> {
   const hasId = terms.id !== null;
   if (hasId && own?.batch !== undefined && own.batch !== batch) {
-    const { text } = await fateOf(session, own);
+    const { text, isApplied } = await fateOf(session, own);
     const message = `the id ${quoted(terms.id!)} was used for other messages, in an interrupted write that ${text}`;
-    throw asWriteError(new TableError('TABLE_ID_REUSED', message, { ticket: own }), false);
+    if (isApplied) settled();
+    throw new TableError('TABLE_ID_REUSED', message, { ticket: own });
   }
   const equal = (await tickets.abandoned?.(batch)) ?? [hasId ? await tickets.get(batch) : own];
   for (const ticket of equal) {
@@ -107,7 +112,10 @@ export async function checkNoOtherRequest(
     if (ticket === undefined || (hasId && ticket.terms?.id != null)) continue;
     const found = differences({ id: null, ...ticket.terms }, terms);
     const isOwn = found.length === 0 && ticket.tag === own?.tag;
-    if (!isOwn) throw unfinishedError(ticket, found, await fateOf(session, ticket));
+    if (isOwn) continue;
+    const { text, isApplied } = await fateOf(session, ticket);
+    if (isApplied === false && !hasId && equal.length === 1) settled();
+    throw unfinishedError(ticket, found, text);
   }
 }
 
@@ -120,18 +128,18 @@ export function checkSameVersion(
   const { version } = proved.record;
   if (expected === undefined || expected === version) return;
   const difference = `it began at version ${version}, and this request expects ${expected}`;
-  throw unfinishedError(ticket, [difference], provedFate(proved));
+  throw unfinishedError(ticket, [difference], provedFate(proved).text);
 }
 
-/** `text` continues a sentence about the earlier write. */
-type EarlierFate = { readonly text: string; readonly mayBeApplied: boolean };
+/** `isApplied` is null if that is unknown. `text` continues a sentence about the earlier write. */
+type EarlierFate = { readonly text: string; readonly isApplied: boolean | null };
 
 function provedFate(proved: ProvedRecord | null): EarlierFate {
-  if (proved === null) return { text: 'was never applied', mayBeApplied: false };
+  if (proved === null) return { text: 'was never applied', isApplied: false };
   const { outcome, version } = proved.record;
   return outcome.kind === 'done'
-    ? { text: `was applied in version ${version + 1}`, mayBeApplied: true }
-    : { text: `failed with ${outcome.failure.code}, and had no effect`, mayBeApplied: false };
+    ? { text: `was applied in version ${version + 1}`, isApplied: true }
+    : { text: `failed with ${outcome.failure.code}, and had no effect`, isApplied: false };
 }
 
 async function fateOf(session: TableSession, ticket: BatchTicket): Promise<EarlierFate> {
@@ -139,17 +147,17 @@ async function fateOf(session: TableSession, ticket: BatchTicket): Promise<Earli
     return provedFate(await followBatch(session, ticket));
   } catch (error) {
     if (!(error instanceof TableError)) throw error;
-    return { text: `has an unknown outcome (${error.message})`, mayBeApplied: true };
+    return { text: `has an unknown outcome (${error.message})`, isApplied: null };
   }
 }
 
 function unfinishedError(
   ticket: BatchTicket,
   differences: readonly string[],
-  { text, mayBeApplied }: EarlierFate,
-): unknown {
+  text: string,
+): TableError {
   const message =
     `an interrupted write of an equal batch ${text}. ` +
     `This request differs (${differences.join('; ') || 'it has another ticket'}), so it was not sent`;
-  return asWriteError(new TableError('TABLE_BATCH_UNFINISHED', message, { ticket }), mayBeApplied);
+  return new TableError('TABLE_BATCH_UNFINISHED', message, { ticket });
 }

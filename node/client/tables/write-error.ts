@@ -16,10 +16,8 @@ const openCodes =
 /** Returns the same error, whose class and code a caller may rely on. */
 export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
   if (typeof error !== 'object' || error === null) return error;
-  const decided: unknown = Reflect.get(error, 'mayBeApplied');
   // The reason of an abort is shared by all the calls that it ends, so doubt is never taken back.
-  const isAboutEarlierWrite = error instanceof TableError && error.detail.ticket !== undefined;
-  if (decided === true || (decided === false && isAboutEarlierWrite)) return error;
+  if (Reflect.get(error, 'mayBeApplied') === true) return error;
   Reflect.set(error, 'mayBeApplied', mayBeApplied);
   if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code)) {
     const doubt =

@@ -121,7 +121,8 @@ export async function prove(
     readonly onEvent?: (event: RunEvent) => void;
   },
 ): Promise<Proved> {
-  const { node, sequencer, onEvent } = options;
+  const { sequencer, onEvent, ...running } = options;
+  const { node } = running;
   const { program } = request;
   const params = paramsOf(request);
   const trust = trustOf(options.trust) ?? parseTrust(await node.trust());
@@ -133,7 +134,7 @@ export async function prove(
   })();
   let receipt: Uint8Array = new Uint8Array();
   const job = { ...request, params: jobParams(program, params, values), input };
-  for await (const event of runJob(job, { ...options, trust })) {
+  for await (const event of runJob(job, { ...running, trust })) {
     onEvent?.(event);
     if (event.kind !== 'ended') continue;
     if (event.result === null) throw notProved(`the job is ${event.state}: ${event.reason}`);

@@ -44,6 +44,7 @@ const calls = {
   openTables: (more: object) => library.openTables({ node, ...more }),
   openAccount: (more: object) => library.openAccount({ node, ...more }),
   message: async (more: object) => (await account()).send('m', 'pay', null, more),
+  deletion: async (more: object) => Reflect.apply((await account()).delete, null, ['m', more]),
   transact: (more: object) => library.transact({ node: failing, actions: [], ...more }),
   runJob: (more: object) => library.runJob({ program: new Uint8Array(), ...more }, { node }).next(),
   createClient: async (more: object) => library.createClient({ url: failing.url, ...more }),
@@ -73,6 +74,7 @@ test.each([
   ['openTables', { keyFile: 'a.key' }, 'write `keys`'],
   ['openAccount', { dryRun: true }, 'only tables'],
   ['message', { amount: 5n }, 'write `tokens`'],
+  ['deletion', { dryRun: true }, 'only tables'],
   ['transact', { idempotencyKey: 'a' }, 'tables.apply'],
   ['runJob', { dryRun: true }, 'only tables'],
 ] as const)('%s refuses %o', async (call, options, advice) => {

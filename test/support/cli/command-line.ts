@@ -14,6 +14,8 @@ export type World = {
    * Receives a function that interrupts the command, as soon as the command listens for interruptions.
    */
   readonly interrupt?: (give: (what: Interruption) => void) => void;
+  /** Standard output reports a failure, as on a full disk. */
+  readonly isOutputFull?: boolean;
   /** Receives each chunk as it is written to standard output. */
   readonly heard?: (text: string) => void;
 };
@@ -32,10 +34,13 @@ export async function runWords(commands: readonly Command[], words: string[], wo
     words,
     { version: '1.2.3', summary: 'A test.', commands },
     {
-      stdout: stream((text) => {
-        out += text;
-        world.heard?.(text);
-      }),
+      stdout: {
+        ...stream((text) => {
+          out += text;
+          world.heard?.(text);
+        }),
+        failure: () => (world.isOutputFull ? { cause: new Error('full'), isClosed: false } : null),
+      },
       stderr: stream((text) => {
         err += text;
       }),
