@@ -160,10 +160,8 @@ export function openWriter(parts: WriterParts): TableWriter {
     const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
       options ?? {};
     checkDeadline({ timeoutMs });
-    const { queued, outcome } = queuedMessage(parts, line, { timeoutMs, signal });
-    queue.push(queued);
     schedule();
-    return outcome;
+    return queueMessage(parts, queue, line, { timeoutMs, signal });
   };
   const waitFor = (event: keyof typeof waiting): Promise<void> =>
     new Promise((resolve) => {
@@ -186,31 +184,36 @@ export function openWriter(parts: WriterParts): TableWriter {
   };
 }
 
-function queuedMessage(
+/** Puts a message into the queue, and returns its outcome. */
+function queueMessage(
   { explain }: WriterParts,
+  queue: Deque<QueuedMessage>,
   line: Uint8Array,
   deadline: WriteDeadline,
-): { readonly queued: QueuedMessage; readonly outcome: Promise<WriteOutcome> } {
-  const { promise, resolve, reject } = Promise.withResolvers<WriteOutcome>();
+): Promise<WriteOutcome> {
   const hasDeadline = (deadline.timeoutMs ?? deadline.signal) !== undefined;
-  const queued: QueuedMessage = {
-    line,
-    hasDeadline,
-    resolve,
-    reject: (error) => {
-      if (!queued.isAbandoned) reject(error);
-    },
-    isAbandoned: false,
-    leaveOrder: null,
-  };
-  if (!hasDeadline) return { queued, outcome: promise };
-  const unwatch = watchDeadline(deadline, (reason) => {
-    const isInOrder = queued.leaveOrder !== null;
-    queued.isAbandoned = true;
-    queued.leaveOrder?.();
-    void explain(reason).then((error) => reject(asWriteError(error, isInOrder)));
+  let unwatch = (): void => {};
+  const outcome = new Promise<WriteOutcome>((resolve, reject) => {
+    const queued: QueuedMessage = {
+      line,
+      hasDeadline,
+      resolve,
+      reject: (error) => {
+        if (!queued.isAbandoned) reject(error);
+      },
+      isAbandoned: false,
+      leaveOrder: null,
+    };
+    queue.push(queued);
+    if (!hasDeadline) return;
+    unwatch = watchDeadline(deadline, (reason) => {
+      const isInOrder = queued.leaveOrder !== null;
+      queued.isAbandoned = true;
+      queued.leaveOrder?.();
+      void explain(reason).then((error) => reject(asWriteError(error, isInOrder)));
+    });
   });
-  return { queued, outcome: promise.finally(unwatch) };
+  return hasDeadline ? outcome.finally(unwatch) : outcome;
 }
 
 /** A message that is too long for an order is alone, and goes as a bulk batch. */
