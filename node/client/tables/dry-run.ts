@@ -18,7 +18,7 @@ import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';
 
-/** Those of `apply`. A dry run pays nothing and is no attempt, so a budget, id or ticket has no effect. */
+/** Those of `apply`. A dry run pays nothing and is not an attempt, so a budget, id or ticket has no effect. */
 export type DryRunOptions = TransitionOptions;
 
 /** The version that a batch would make if it were applied now. */

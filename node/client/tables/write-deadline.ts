@@ -35,7 +35,7 @@ export function checkDeadline({ timeoutMs }: WriteDeadline): void {
 }
 
 /**
- * Calls `stop` with a reason when the deadline passes or the caller aborts, also if it already has.
+ * Calls `stop` with a reason when the deadline passes or the caller aborts, even if that has already happened.
  * @returns A function that ends the watch.
  */
 export function watchDeadline(
