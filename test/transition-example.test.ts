@@ -83,7 +83,8 @@ test('the lanes have the stated sizes', () => {
   );
   const plan = (seats: number) =>
     drawPlan({ seats, adversary: defaultAdversary(seats), lossExponent, skippedViews: 0 });
-  const [small, large] = [plan(7), plan(1_000)];
+  const small = plan(7);
+  const large = plan(1_000);
   expect([small.certain, large.certain]).toEqual([true, false]);
   expect(page).toContain(`at most K = ${small.adversarial}`);
   expect(page).toContain(`${small.lanesMax} lanes of ${small.perLane} seats`);
