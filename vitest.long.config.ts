@@ -15,6 +15,7 @@ const patterns = {
   large: '**/{lake,replacement,large-network,collectors}',
   internet: 'integration/internet',
   hostile: 'integration/hostile-peers',
+  endurance: 'integration/{outage,large-table,rolling-upgrade}',
   windows: 'integration/windows',
   tpch: 'integration/tpch',
   tpcds: 'integration/tpcds',
@@ -39,7 +40,7 @@ const havocs = [1, 2, 4, 5].map((rules) => ({
 }));
 
 /** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
-const exclusive = ['large', 'internet', 'hostile', ...havocs.map(({ name }) => name)];
+const exclusive = ['large', 'internet', 'hostile', 'endurance', ...havocs.map(({ name }) => name)];
 
 const taken = new Set([...campaigns, stages, havoc]);
 const parts = Object.entries(patterns).map(([name, pattern]) => {

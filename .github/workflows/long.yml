@@ -21,6 +21,7 @@ jobs:
           - large
           - internet
           - hostile
+          - endurance
           - windows
           - tpch
           - tpcds

@@ -6,19 +6,33 @@ import { expect } from 'vitest';
 import { commandsFor } from '../../../node/cli/commands.ts';
 import { createClient } from '../../../node/client/http/http.ts';
 import { freePort } from '../../../node/validator/operator/dev-network.ts';
-import { newPlace, type Started, startAnwansi } from '../cli/anwansi-process.ts';
+import {
+  script as currentScript,
+  newPlace,
+  type Started,
+  startAnwansi,
+} from '../cli/anwansi-process.ts';
 import { runWords } from '../cli/command-line.ts';
 import { until } from '../until.ts';
 
 export const founders = ['a', 'b', 'c', 'd'];
 
-type Firm = { key: string; peerId: string; address: string; apiPort: number; process?: Started };
-type Start = {
+type Firm = {
+  key: string;
+  peerId: string;
+  address: string;
+  apiPort: number;
+  metricsPort: number;
+  process?: Started;
+};
+export type Start = {
   flags?: string[];
   peers?: string[];
   network?: object;
   blobs?: object;
   nodeOptions?: string[];
+  /** The command line of another release. */
+  script?: string;
 };
 
 export function newConsortium() {
@@ -57,6 +71,7 @@ export function newConsortium() {
       peerId,
       address: `127.0.0.1:${await freePort()}`,
       apiPort: await freePort(),
+      metricsPort: await freePort(),
     };
     return firms[name];
   };
@@ -72,8 +87,8 @@ export function newConsortium() {
       peers = founders,
       network,
       blobs = {},
-
       nodeOptions = [],
+      script = currentScript,
     }: Start = {},
   ) => {
     await stop(name);
@@ -82,7 +97,7 @@ export function newConsortium() {
     const settings = {
       network: { listen: [firm.address], peers: addresses, ...network },
       api: { port: firm.apiPort },
-      metrics: { port: 0 },
+      metrics: { port: firm.metricsPort },
       blobs,
     };
     writeFileSync(path(name, 'config.toml'), stringify(settings));
@@ -90,6 +105,7 @@ export function newConsortium() {
     const started = startAnwansi(['node', 'start', '--data-dir', name, ...genesis, ...flags], {
       place,
       nodeOptions,
+      script,
     });
     firm.process = started;
     await until(`${name} is ready`, async () => {
