@@ -341,7 +341,9 @@ describe('a receipt', () => {
     expect(out).toMatch(/^query +not shown: /m);
     expect(out).not.toContain('max(x)');
     const engine = { program: job.program, input: Buffer.from('1\n') };
-    await expect(runJob(engine, localNode(network)).next()).rejects.toThrow('anwansi sql');
+    await expect(runJob(engine, { node: localNode(network).node }).next()).rejects.toThrow(
+      'anwansi sql',
+    );
   });
 });
 

@@ -39,7 +39,7 @@ async function loadedBy(words: readonly string[]): Promise<string[]> {
 
 test.each([
   ['--version', ['frame']],
-  ['--help', ['attest', 'connection', 'frame', 'help', 'job', 'network', 'verify']],
+  ['--help', ['attest', 'connection', 'demo', 'frame', 'help', 'job', 'network', 'verify']],
   ['explain USAGE', ['frame', 'help']],
   ['account new --help', ['account', 'connection', 'frame']],
   ['fleet --help', ['connection', 'fleet', 'frame']],
