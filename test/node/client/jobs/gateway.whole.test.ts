@@ -118,6 +118,8 @@ describe('a gateway over HTTP', () => {
     await until('a block is final', () => nodes[0]!.state().final.header.height > 0);
     const anchor = await gateway().anchor(signal);
     expect(anchor.height).toBeGreaterThan(0);
+    // The node reports a final block before it has stored it.
+    await until('it is stored', async () => (await nodes[0]!.heightOf(anchor.hash)) !== null);
     expect(await nodes[0]!.heightOf(anchor.hash)).toBe(anchor.height);
     const pulse = await gateway().pulse(signal);
     expect(pulse).toMatchObject({ seats: 4, quorum: 3 });
