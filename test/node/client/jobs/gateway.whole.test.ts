@@ -49,8 +49,9 @@ import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { runWords, type World } from '../../../support/cli/command-line.ts';
 import { testApi } from '../../../support/nodes/api.ts';
-import { createMachines, type Machines, until } from '../../../support/nodes/in-process.ts';
+import { createMachines, type Machines } from '../../../support/nodes/in-process.ts';
 import { inputAt } from '../../../support/programs/inputs.ts';
+import { until } from '../../../support/until.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'anwansi-client-'));
 const files = folderFiles(join(scratch, 'remote'));
