@@ -17,7 +17,7 @@ import {
   type Message,
   plainMessage,
 } from '../protocol/machine/value.ts';
-import { emptyTableList } from '../protocol/table/page.ts';
+import { emptyTableList } from '../protocol/table/paged/page.ts';
 import { pageCountMax, roundBytesMax, tableBytesMax } from '../protocol/table/round-formats.ts';
 import { runTransition } from '../protocol/table/table.ts';
 import { builtIn, idle, logging, MachineWorld } from './support/machines/world.ts';
@@ -88,18 +88,25 @@ describe('tables', () => {
   test('the failures of rounds that are too large to provoke here keep their wording', () => {
     /** The details of a file's `TABLE_TOO_LARGE` failures, with `<name>` for an inserted limit. */
     const detailsIn = (path: string): string[] => {
-      const source = readFileSync(join(root, 'protocol', path), 'utf8');
+      const source = readFileSync(join(root, 'protocol/table', path), 'utf8');
       const found = source.matchAll(/(?:tooLarge\(|'TABLE_TOO_LARGE',)\s*['`](.*)['`]/g);
       return [...found].map(([, detail]) => detail!.replace(/\$\{(\w+)\}/g, '<$1>'));
     };
     expect(
-      ['table/gather-and-split.ts', 'table/step.ts', 'ledger/tables/run-lane.ts'].map(detailsIn),
+      ['paged/gather.ts', 'messages.ts', 'trie/gather.ts', 'part.ts', 'format.ts'].map(detailsIn),
     ).toEqual([
       [
         'a table has at most <tableBytesMax> bytes in <pageCountMax> pages',
         'a transition joins at most <roundBytesMax> bytes of pages',
+        'the messages of the batch are too long',
+      ],
+      [
         'a round sends and refuses at most <roundBytesMax> bytes',
         'the messages of the batch are too long',
+      ],
+      [
+        'a round changes too many rows',
+        'a table has at most <trieBytesMax> bytes',
         'the messages of the batch are too long',
       ],
       [

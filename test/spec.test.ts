@@ -24,6 +24,7 @@ const letters: Readonly<Record<string, string>> = {
   machine: 'U F',
   orders: 'Z',
   statements: 'Z',
+  trie: 'Z',
   'peer-limits': '',
   receipt: 'V F',
   sampling: 'S F',

@@ -7,10 +7,9 @@ import { defaultLossExponent } from '../node/base/defaults.ts';
 import { laneSubtasks } from '../protocol/job/split.ts';
 import { turnLossExponent } from '../protocol/ledger/tasks/task.ts';
 import { defaultAdversary, drawPlan } from '../protocol/sampling/plan.ts';
-import { gather } from '../protocol/table/gather-and-split.ts';
-import { emptyTableList, pageLimits } from '../protocol/table/page.ts';
-import { type GatherInput, steppedCodec } from '../protocol/table/round-formats.ts';
-import { stepPart } from '../protocol/table/step.ts';
+import { gather, stepParts } from '../protocol/table/format.ts';
+import { emptyTableList, pageLimits } from '../protocol/table/paged/page.ts';
+import type { GatherInput } from '../protocol/table/round-formats.ts';
 import { runTransition } from '../protocol/table/table.ts';
 import { type BatchLine, interpret, rootOf, TableHost } from './support/tables/model.ts';
 
@@ -42,10 +41,8 @@ function afterRound(
   arrange: (values: Uint8Array[]) => Uint8Array[],
 ) {
   const values = [0, 1].map((lane) => {
-    const stepped = laneSubtasks(parts.length, 2, lane).map(
-      (part) => host.run(stepPart(part, parts[part]!, { ...terms, round })).stepped,
-    );
-    return host.put(steppedCodec.encode(stepped));
+    const own = laneSubtasks(parts.length, 2, lane).map((part) => ({ part, cid: parts[part]! }));
+    return host.put(host.run(stepParts(own, { ...terms, round })).value);
   });
   return gathered({ root, batch: null, isEach: false, values: arrange(values) });
 }

@@ -2,8 +2,9 @@
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
 import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
-import { emptyTableList } from '../../protocol/table/page.ts';
+import { emptyTableList } from '../../protocol/table/paged/page.ts';
 import type { CallOutcome } from '../base/interfaces.ts';
+import { fillView, type LocalTries, type WitnessSource } from './local-tries.ts';
 import type { SandboxedProgram } from './program.ts';
 
 export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
@@ -41,6 +42,10 @@ export type MemoryTableHost = {
   readonly sandbox: TableSandbox | null;
   /** Called when a blob is missing, to load the requested blobs into `blobs`. */
   readonly fetch?: (wanted: TableRead) => Promise<void>;
+  /** For tables of format 2. It must have the version that the work starts from, at least as a stub. */
+  readonly tries?: LocalTries;
+  /** Provides the parts of that version that are missing. */
+  readonly witness?: WitnessSource;
   /** Called after each call with its fuel, its time, and where it failed. */
   readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
 };
@@ -75,6 +80,15 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       const { bytes, cid } = listBlob(request.entries);
       return [blobs.put(bytes, cid)];
     }
+    case 'trie': {
+      const view = host.tries?.get(request.root);
+      const source = host.witness ?? (async () => new Uint8Array(0));
+      if (view !== undefined && (await fillView(view, request.queries, source))) return view;
+      throw new TableHostError(`rows of the version ${formatCid(request.root as Cid)} are missing`);
+    }
+    case 'made':
+      host.tries?.derive(request.base, request.top);
+      return undefined;
     case 'call': {
       if (sandbox === null) throw new TableHostError('the transition needs its program');
       const { executor, programPath, signal } = sandbox;

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/receipt/table/audit.ts';
 import { isTableProof } from '../../protocol/receipt/table/proof.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../protocol/receipt/verdict.ts';
-import { pagesOfList } from '../../protocol/table/page.ts';
+import { pagesOfList } from '../../protocol/table/paged/page.ts';
 import { oneLine } from '../base/text.ts';
 import { tablesLike } from '../engines/sql/match-files.ts';
 import type { InputFile } from '../program/input.ts';

@@ -43,7 +43,8 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
-import { tableChangeShape } from '../table/change.ts';
+import { type TableChange, tableChangeShape } from '../table/change.ts';
+import { orderBytesMax } from '../table/order-formats.ts';
 import type { RulesFeatures } from '../versions.ts';
 import { consentMessage, seatShape } from './seat.ts';
 
@@ -146,14 +147,21 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
     return false;
   const isKnown = (action: Action): boolean =>
     action.kind === 'table'
-      ? action.change.kind === 'order'
-        ? features.orders
-        : features['control' in action.change ? 'sharedTables' : 'tables']
+      ? knowsTableChange(features, action.change)
       : features.guardedSeats ||
         !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
   return (
     (features.weights || isLegacyTransaction(transaction)) && transaction.actions.every(isKnown)
   );
+}
+
+function knowsTableChange(features: RulesFeatures, change: TableChange): boolean {
+  if (change.kind === 'order')
+    return 'fuelMax' in change
+      ? features.largeOrders
+      : features.orders && change.lines.length <= orderBytesMax;
+  if (change.kind === 'convert' || 'separator' in change) return features.trieTables;
+  return 'control' in change ? features.sharedTables : features.tables;
 }
 
 /**

@@ -214,6 +214,38 @@ export function extendedTwice<
   };
 }
 
+/**
+ * Like {@link extendedTwice}, but `last` can be present without `more`, which must be one field. That field
+ * is then written as null.
+ */
+export function extendedEither<
+  T extends Record<string, unknown>,
+  M extends Record<string, unknown>,
+  L extends Record<string, unknown>,
+>(
+  fields: Fields<T>,
+  more: Fields<M>,
+  last: Fields<L>,
+): Shape<Readonly<T> & Readonly<Partial<M>> & Readonly<Partial<L>>> {
+  const [name, shape] = Object.entries(more)[0] as [string, Shape<unknown>];
+  const all = { ...fields, [name]: nullable(shape), ...last };
+  const short = extended(fields, more);
+  const long = struct<Record<string, unknown>>(all as never);
+  const names = Object.keys(last);
+  const length = Object.keys(all).length;
+  return {
+    write: (value) =>
+      names.some((one) => one in value)
+        ? long.write({ [name]: null, ...value })
+        : short.write(value),
+    read: (wire, at) => {
+      if (!Array.isArray(wire) || wire.length !== length) return short.read(wire, at) as never;
+      const { [name]: given, ...others } = long.read(wire, at);
+      return (given === null ? others : { ...others, [name]: given }) as never;
+    },
+  };
+}
+
 type Variants = Record<string, Shape<unknown>>;
 type Union<V extends Variants> = {
   [K in keyof V & string]: { readonly kind: K } & ShapeOf<V[K]>;

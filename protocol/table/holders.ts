@@ -4,7 +4,7 @@ import { compareBytes, hex } from '../bytes.ts';
 import { hash } from '../crypto/hash.ts';
 import { recent } from '../lru.ts';
 
-const bucketBits = 6;
+export const bucketBits = 6;
 export const bucketCount = 2 ** bucketBits;
 
 /**

@@ -3,8 +3,10 @@ import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../machine/turn.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
+import type { TrieNode } from './trie/node.ts';
+import type { TrieQuery, TrieView } from './trie/view.ts';
 
-/** Holders store pages long-term; `other` blobs are needed only while the transition runs. */
+/** Holders store pages and change lists long-term; `other` blobs are needed only while the transition runs. */
 export type TableBlobKind = 'page' | 'list' | 'other';
 
 export type TableRequest =
@@ -27,12 +29,21 @@ export type TableRequest =
     }
   /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }
+  /** The reply is a view of this root that has no gaps for the queries. Otherwise the host abstains. */
+  | { readonly kind: 'trie'; readonly root: Uint8Array; readonly queries: readonly TrieQuery[] }
+  /** Offers the trie that a group has made, so that the host need not apply its patch. No reply is needed. */
+  | {
+      readonly kind: 'made';
+      readonly root: Uint8Array;
+      readonly base: TrieView;
+      readonly top: TrieNode | null;
+    }
   /** A call of `anw_render` with this input as its value, and without parameters. */
   | { readonly kind: 'call'; readonly input: Uint8Array; readonly fuel: bigint }
   /** Lets the host do something else after a few milliseconds of work. No reply is needed. */
   | { readonly kind: 'pause' };
 
-export type TableReply = readonly Uint8Array[] | StepReply | undefined;
+export type TableReply = readonly Uint8Array[] | StepReply | TrieView | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 
 export const pause: TableRequest = { kind: 'pause' };
@@ -40,7 +51,7 @@ export const pause: TableRequest = { kind: 'pause' };
 export const stretchLineCount = 4_096;
 
 export function* blobsOf(
-  request: Exclude<TableRequest, { kind: 'call' | 'pause' }>,
+  request: Extract<TableRequest, { kind: 'read' | 'write' | 'write-list' }>,
 ): TableWork<readonly Uint8Array[]> {
   const count =
     request.kind === 'read'

@@ -1,6 +1,15 @@
 /** The formats of orders, and the input and result of the job that runs a group of them. */
 import { type Codec, codec } from '../codec/codec.ts';
-import { bigUint, bytesUpTo, list, nullable, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import {
+  bigUint,
+  bytesUpTo,
+  extended,
+  list,
+  nullable,
+  type ShapeOf,
+  struct,
+  uint,
+} from '../codec/schema.ts';
 import { addressShape, tokensShape } from '../machine/value.ts';
 import { ledgerValueBytesMax, timeMsMax } from '../params.ts';
 import { tableFailureShape } from './failure.ts';
@@ -8,24 +17,39 @@ import {
   cidShape,
   countShape,
   messageFuelMax,
+  patchField,
   roundCountMax,
   tableSizeFields,
 } from './round-formats.ts';
 import { rowValueBytesMax } from './row.ts';
 
-/** The limits of one order. Messages and fuel are counted over all of its rounds. */
+/** The limits of a small order. Messages and fuel are counted over all of its rounds. */
 export const orderBytesMax = 2_048;
 export const orderMessageCountMax = 32;
 export const orderFuelMax = 2n ** 27n;
 export const orderGrowthMax = 2 * orderMessageCountMax * rowValueBytesMax;
+/** The limits of a large order, which declares its fuel. `rowBytes` counts rows before and after each round. */
+export const largeOrderLimits = {
+  bytes: 48_640,
+  messages: 8_192,
+  fuel: 2n ** 33n,
+  rowBytes: 16 * 1024 * 1024,
+} as const;
 /** The failure of an order that has to be sent as a bulk batch instead. */
 export const notSmallCode = 'TABLE_NOT_SMALL';
 /** The failure of a group in which every order has failed for its own reason. */
 export const noSuccessCode = 'TABLE_ORDERS_FAILED';
 
 export const groupOrderCountMax = 256;
-/** A group starts no further order once it has used this much fuel. */
-export const groupFuelMax = 2n ** 29n;
+/** A group starts no further order once it has reached one of these. */
+export const groupLimits = { fuel: 2n ** 29n, pages: 512, rowBytes: Infinity } as const;
+/** The same from rules 6. `lineBytes` limits the orders that a group takes. */
+export const largeGroupLimits = {
+  fuel: 2n ** 34n,
+  pages: 2_048,
+  rowBytes: 16 * 1024 * 1024,
+  lineBytes: 960 * 1024,
+} as const;
 /** The rate is the price of this much fuel. */
 export const rateFuel = 1_000_000n;
 
@@ -34,17 +58,19 @@ export const batchTagShape = bigUint(2n ** 64n - 1n);
 /** As in a bulk batch, except that the lines themselves are included. */
 export const orderFields = {
   tag: batchTagShape,
-  lines: bytesUpTo(orderBytesMax, 1),
+  lines: bytesUpTo(largeOrderLimits.bytes, 1),
   fuel: bigUint(messageFuelMax, 1n),
   rounds: uint(roundCountMax, 1),
   program: cidShape,
   expected: nullable(countShape),
   budget: tokensShape,
 };
-export const orderShape = struct({ writer: addressShape, ...orderFields });
+/** Makes an order large. */
+export const largeOrderField = { fuelMax: bigUint(largeOrderLimits.fuel, 1n) };
+export const orderShape = extended({ writer: addressShape, ...orderFields }, largeOrderField);
 export type TableOrder = ShapeOf<typeof orderShape>;
 
-export const groupTermsShape = struct({
+const groupTermsFields = {
   table: addressShape,
   root: cidShape,
   version: countShape,
@@ -54,7 +80,9 @@ export const groupTermsShape = struct({
   price: tokensShape,
   /** The bytes by which the table may grow. */
   room: uint(2 ** 52),
-});
+};
+/** From rules 6, the terms name the table's format, and the patch that led to its root. */
+export const groupTermsShape = extended(groupTermsFields, { format: uint(2, 1), ...patchField });
 
 const groupLogShape = struct({
   terms: groupTermsShape,
@@ -72,27 +100,40 @@ export const logNameShape = struct({ cid: cidShape, bytes: uint(1024 * 1024, 1) 
 const orderResultShape = struct({
   failure: nullable(tableFailureShape),
   fuel: bigUint(2n ** 40n),
-  /** The bytes that the order has added to the rows. */
-  growth: uint(orderGrowthMax),
+  /** The bytes that the order has added to the rows, or in format 2 to the table's weight. */
+  growth: uint(2 * largeOrderLimits.rowBytes),
   round: uint(roundCountMax),
-  messages: uint(orderMessageCountMax),
+  messages: uint(largeOrderLimits.messages),
   refusals: nullable(cidShape),
-  refused: uint(orderMessageCountMax),
+  refused: uint(largeOrderLimits.messages),
 });
 export type OrderResult = ShapeOf<typeof orderResultShape>;
 
-export const groupResultShape = struct({
-  ...tableSizeFields,
-  log: logNameShape,
-  /** One for each order that was started. The other orders stay in the queue. */
-  results: list(orderResultShape, groupOrderCountMax, 1),
-});
+export const groupResultShape = extended(
+  {
+    ...tableSizeFields,
+    log: logNameShape,
+    /** One for each order that was started. The other orders stay in the queue. */
+    results: list(orderResultShape, groupOrderCountMax, 1),
+  },
+  patchField,
+);
 export type GroupResult = ShapeOf<typeof groupResultShape>;
 export const groupResultCodec: Codec<GroupResult> = /* @__PURE__ */ codec(
   'group result',
   ledgerValueBytesMax,
   groupResultShape,
 );
+
+/** The most fuel and messages that an order may use. */
+export function orderLimitsOf({ fuelMax }: Pick<TableOrder, 'fuelMax'>): {
+  readonly fuel: bigint;
+  readonly messages: number;
+} {
+  return fuelMax === undefined
+    ? { fuel: orderFuelMax, messages: orderMessageCountMax }
+    : { fuel: fuelMax, messages: largeOrderLimits.messages };
+}
 
 /** The most that an order pays for its work and for its growth. */
 export function orderCharges(

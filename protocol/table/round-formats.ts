@@ -4,6 +4,7 @@ import {
   bigUint,
   bool,
   bytesUpTo,
+  extended,
   fixedBytes,
   list,
   nullable,
@@ -15,7 +16,7 @@ import {
 import { addressShape, sizedText } from '../machine/value.ts';
 import { cidBytes, jobLaneCountMax, timeMsMax, valueBytesMax } from '../params.ts';
 import { tableFailureShape } from './failure.ts';
-import { pageShape } from './page.ts';
+import { pageShape } from './paged/page.ts';
 
 export const roundCountMax = 8;
 /**
@@ -24,7 +25,7 @@ export const roundCountMax = 8;
 export const roundBytesMax = 64 * 1024 * 1024;
 /** The maximum number of items in a round. */
 export const partCountMax = 64;
-/** The maximum size of one table. */
+/** The maximum size of a table of format 1. */
 export const tableBytesMax = 2 ** 32;
 export const pageCountMax = 2 ** 18;
 /** The size limit for the `each` message, which goes to every row and is carried in the transaction. */
@@ -39,13 +40,16 @@ export const byteFuel = 16n;
 /** The number of bytes that one entry of the page list is charged as. */
 export const listEntryCost = 64;
 
+/** What each row of format 2 adds to its table's weight, apart from its bytes. */
+export const rowWeight = 32;
+
 export const cidShape = fixedBytes(cidBytes);
 export const countMax = 2 ** 48;
 export const countShape = uint(countMax);
 export const eachShape = nullable(sizedText(eachBytesMax, 1));
 
 /** The input of a gather: either the first of a transition, or one that follows a round. */
-export const gatherShape = struct({
+const gatherFields = {
   root: cidShape,
   /** Lines of `[key, message]`; null after a round, or if the batch has no lines. */
   batch: nullable(struct({ cid: cidShape, bytes: uint(roundBytesMax, 1) })),
@@ -53,11 +57,16 @@ export const gatherShape = struct({
   isEach: bool,
   /** The values of the previous round's lanes. */
   values: list(cidShape, jobLaneCountMax),
+};
+export const gatherShape = extended(gatherFields, {
+  /** Only if the transition makes format 2: the fuel per message, and the patch that led to the root. */
+  fuel: bigUint(messageFuelMax),
+  patch: nullable(cidShape),
 });
 export type GatherInput = ShapeOf<typeof gatherShape>;
 
 /** Everything that the steps of a round depend on, apart from their program and their parts. */
-export const roundShape = struct({
+const roundFields = {
   table: addressShape,
   writer: addressShape,
   /** Chain time at which the transition began. */
@@ -68,7 +77,9 @@ export const roundShape = struct({
   /** In an edit, the messages are the new row values and no program runs. */
   isEdit: bool,
   fuel: bigUint(messageFuelMax, 1n),
-});
+};
+/** `root` is the trie that the transition starts from, if it makes format 2. */
+export const roundShape = extended(roundFields, { root: cidShape });
 export type RoundInput = ShapeOf<typeof roundShape>;
 
 /** Larger than a round's limit, because each line gains its sender's key or its line number. */
@@ -78,7 +89,7 @@ const partShape = list(
   pageCountMax,
   1,
 );
-/** One item of a round: pages in their order, each with its lines of `[key, from, message]`. */
+/** One item of a round on format 1: pages in their order, each with its lines of `[key, from, message]`. */
 export type RoundPart = ShapeOf<typeof partShape>;
 export const roundPartCodec: Codec<RoundPart> = /* @__PURE__ */ codec(
   'table part',
@@ -87,17 +98,27 @@ export const roundPartCodec: Codec<RoundPart> = /* @__PURE__ */ codec(
   8 * pageCountMax,
 );
 
+export const partNumberShape = uint(partCountMax - 1);
+/** Lines of `[to, key, message]`, lines of `[key, line, reason]`, and their total size in bytes. */
+export const partOutputFields = {
+  sent: nullable(cidShape),
+  refused: nullable(cidShape),
+  bytes: uint(roundBytesMax),
+};
+export type PartOutput = {
+  readonly [K in keyof typeof partOutputFields]: ShapeOf<(typeof partOutputFields)[K]>;
+};
+export const failedPartShape = struct({ part: partNumberShape, failure: tableFailureShape });
+export type FailedPart = { readonly kind: 'failed' } & ShapeOf<typeof failedPartShape>;
+
 const steppedShape = union({
   done: struct({
-    part: uint(partCountMax - 1),
+    part: partNumberShape,
     /** The pages that replace the part's pages. */
     pages: list(pageShape, pageCountMax),
-    /** Lines of `[to, key, message]`, lines of `[key, line, reason]`, and their total size in bytes. */
-    sent: nullable(cidShape),
-    refused: nullable(cidShape),
-    bytes: uint(roundBytesMax),
+    ...partOutputFields,
   }),
-  failed: struct({ part: uint(partCountMax - 1), failure: tableFailureShape }),
+  failed: failedPartShape,
 });
 /** The value of one item. */
 export type SteppedPart = ShapeOf<typeof steppedShape>;
@@ -112,26 +133,38 @@ export const steppedCodec: Codec<readonly SteppedPart[]> = /* @__PURE__ */ codec
 /** Describes a version of a table, or an intermediate state between two versions. */
 export const tableSizeFields = {
   root: cidShape,
-  pages: uint(pageCountMax, 1),
+  /** 0 in format 2. */
+  pages: uint(pageCountMax),
   rows: countShape,
-  bytes: uint(tableBytesMax),
+  bytes: countShape,
 };
 export type TableSize = {
   readonly [K in keyof typeof tableSizeFields]: ShapeOf<(typeof tableSizeFields)[K]>;
 };
 
+/** In format 2, the value of a job also names the patch that leads to its root, if that is new. */
+export const patchField = { patch: nullable(cidShape) };
+export type TableOutcomeSize = TableSize & { readonly patch?: Uint8Array | null };
+
+export function formatOf({ pages }: Pick<TableSize, 'pages'>): 1 | 2 {
+  return pages === 0 ? 2 : 1;
+}
+
 const gatheredShape = union({
-  done: struct({
-    ...tableSizeFields,
-    /** The items of the next round; none if the transition is complete. */
-    parts: list(cidShape, partCountMax),
-    /** The number of messages in the parts, and their size in bytes including their pages. */
-    messages: countShape,
-    partBytes: countShape,
-    /** The messages that the previous round refused, sorted by line and key. */
-    refusals: nullable(cidShape),
-    refused: countShape,
-  }),
+  done: extended(
+    {
+      ...tableSizeFields,
+      /** The items of the next round; none if the transition is complete. */
+      parts: list(cidShape, partCountMax),
+      /** The number of messages in the parts, and their size in bytes including their pages. */
+      messages: countShape,
+      partBytes: countShape,
+      /** The messages that the previous round refused, sorted by line and key. */
+      refusals: nullable(cidShape),
+      refused: countShape,
+    },
+    patchField,
+  ),
   failed: struct({ failure: tableFailureShape }),
 });
 /** The value of a gather, which the ledger reads. */

@@ -35,6 +35,12 @@ export class InvalidRow extends Error {
   }
 }
 
+const beyondAscii = /[\u0080-\uffff]/;
+
+export function utf8Length(text: string): number {
+  return beyondAscii.test(text) ? utf8(text).length : text.length;
+}
+
 function isLonger(text: string, bytes: number): boolean {
   return 3 * text.length > bytes && (text.length > bytes || utf8(text).length > bytes);
 }

@@ -2,31 +2,34 @@
  * Tables: millions of rows under one Merkle root, changed by transitions that seats compute in parts.
  *
  * - A *row* is a key with a JSON value (`row.ts`). Its *path* is the hash of its key.
- * - A *page* holds the rows whose paths share a prefix (`page.ts`). The *root* is the content id of
- *   the list of all pages.
+ * - In format 1 (`paged/`), a *page* holds the rows whose paths share a prefix, and the *root* is the
+ *   content id of the list of all pages. In format 2 (`trie/`), it is that of a Merkle trie over the
+ *   rows. `format.ts` chooses between them.
  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
  *   The first round delivers the batch's messages, and each later round delivers the messages that the
  *   previous round sent.
- * - A *gather* (`gather-and-split.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
- * - A *step* (`step.ts`) applies the messages of one part by calling the program (`call.ts`). Parts
+ * - A *gather* sorts the messages of a round by path, and divides them into *parts*.
+ * - A *step* applies the messages of one part by calling the program (`call.ts`). Parts
  *   share no rows, so they can run in any order and on any seats. Their values combine by union.
- * - *Holders* (`holders.ts`) are the seats that store a page.
+ * - *Holders* (`holders.ts`) are the seats that store a row.
+ * - A *group* (`group.ts`) runs small batches, the *orders*, one after another in a single job.
  *
  * All work is written as generators, which ask their host for blobs and calls (`host.ts`). This file
  * chains them without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
  *
  * The rules are in spec/protocol/table.md.
  */
+import { isConversion } from './change.ts';
 import { type TableFailure, tableFailure } from './failure.ts';
-import { gather } from './gather-and-split.ts';
+import { gather, stepParts } from './format.ts';
 import { blobsOf, type TableWork } from './host.ts';
-import { type PageLimits, pageLimits } from './page.ts';
-import { type Gathered, type GatherInput, type RoundInput, steppedCodec } from './round-formats.ts';
-import { stepPart } from './step.ts';
+import { type PageLimits, pageLimits } from './paged/page.ts';
+import type { Gathered, GatherInput, RoundInput } from './round-formats.ts';
+import { isTrieRoot } from './trie/node.ts';
 
 /** Everything that a transition depends on, apart from its program. */
 export type TransitionInput = Pick<GatherInput, 'root' | 'batch'> &
-  Omit<RoundInput, 'round'> & {
+  Omit<RoundInput, 'round' | 'root'> & {
     /** The maximum number of rounds. */
     readonly rounds: number;
   };
@@ -42,7 +45,11 @@ export function* runTransition(
   input: TransitionInput,
   limits: PageLimits = pageLimits,
 ): TableWork<TransitionResult | { readonly failure: TableFailure }> {
+  const makesTrie = isTrieRoot(input.root) || isConversion(input);
+  // The previous patch has no effect on the rows.
+  const trieTerms = makesTrie && { fuel: input.isEdit ? 0n : input.fuel, patch: null };
   let next: GatherInput = {
+    ...trieTerms,
     root: input.root,
     batch: input.batch,
     isEach: input.each !== null,
@@ -52,19 +59,31 @@ export function* runTransition(
   for (let round = 1; ; round++) {
     const { gathered } = yield* gather(next, limits);
     if (gathered.kind === 'failed') return { failure: gathered.failure };
-    const { root, pages, rows, bytes, parts, refusals, refused } = gathered;
+    const { root, pages, rows, bytes, parts, refusals, refused, patch } = gathered;
     sums = {
       ...sums,
       messages: sums.messages + gathered.messages,
       ...(refusals && { refusals, refused }),
     };
-    if (parts.length === 0) return { root, pages, rows, bytes, ...sums, rounds: round - 1 };
+    if (parts.length === 0)
+      return {
+        root,
+        pages,
+        rows,
+        bytes,
+        ...(patch !== undefined && { patch }),
+        ...sums,
+        rounds: round - 1,
+      };
     if (round > input.rounds) return { failure: tableFailure('TABLE_TOO_MANY_ROUNDS') };
-    const own = { ...input, round, each: round === 1 ? input.each : null };
+    const { table, writer, timeMs, isEdit, fuel } = input;
+    const each = round === 1 ? input.each : null;
+    const own = { table, writer, timeMs, round, each, isEdit, fuel, ...(makesTrie && { root }) };
     const blobs: Uint8Array[] = [];
     for (const [part, cid] of parts.entries())
-      blobs.push(steppedCodec.encode([(yield* stepPart(part, cid, own, limits)).stepped]));
+      blobs.push((yield* stepParts([{ part, cid }], own, limits)).value);
     next = {
+      ...trieTerms,
       root,
       batch: null,
       isEach: false,

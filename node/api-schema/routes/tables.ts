@@ -3,7 +3,7 @@
 import { z } from '@hono/zod-openapi';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
-import { pageLimits } from '../../../protocol/table/page.ts';
+import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { bytesType, latestPageOf, pageOf } from '../schemas.ts';

@@ -15,7 +15,7 @@
  * Failed transitions make no version. A deletion makes one without a record (Z57).
  */
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { emptyTableList } from '../../../protocol/table/page.ts';
+import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { wait } from '../../base/async.ts';
 import type { TableBlobs } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';

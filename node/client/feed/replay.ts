@@ -10,7 +10,7 @@ import {
   groupLogCodec,
   orderBytesMax,
 } from '../../../protocol/table/order-formats.ts';
-import { pageLimits } from '../../../protocol/table/page.ts';
+import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';

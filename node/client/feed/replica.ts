@@ -11,7 +11,7 @@ import {
   type TablePage,
   writePageList,
   writePages,
-} from '../../../protocol/table/page.ts';
+} from '../../../protocol/table/paged/page.ts';
 import {
   bytesOfLines,
   compareKeys,

@@ -10,7 +10,7 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
-import type { TablePage } from '../../../protocol/table/page.ts';
+import type { TablePage } from '../../../protocol/table/paged/page.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { stateProofIn } from '../tables/many-rows.ts';

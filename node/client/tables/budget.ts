@@ -15,7 +15,7 @@ import {
   orderFuelMax,
   orderGrowthMax,
 } from '../../../protocol/table/order-formats.ts';
-import { pageLimits } from '../../../protocol/table/page.ts';
+import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import {
   byteFuel,
   callBaseFuel,

@@ -1,7 +1,7 @@
 /** Runs a whole batch on this computer, against the proved rows of a table. Nothing is sent or paid. */
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { pageFinder, pagesOfList } from '../../../protocol/table/page.ts';
+import { pageFinder, pagesOfList } from '../../../protocol/table/paged/page.ts';
 import { sizeView } from '../../api-schema/table-views.ts';
 import { TableHostError } from '../../program/local-table.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';

@@ -3,7 +3,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
-import { pageLimits } from '../../../protocol/table/page.ts';
+import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import type { Client } from '../http/http.ts';

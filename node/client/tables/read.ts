@@ -17,7 +17,7 @@ import {
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
-import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
+import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/paged/page.ts';
 import { InvalidRow, linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';

@@ -13,7 +13,7 @@ import {
 import { type CheckOutcome, cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { noSuccessCode } from '../../../protocol/table/order-formats.ts';
-import { pageCodec } from '../../../protocol/table/page.ts';
+import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import type { LocalSandbox } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';

@@ -2,7 +2,7 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
-import { pageCodec } from '../../../protocol/table/page.ts';
+import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
 import { boundedWork } from '../../base/async.ts';
 import {

@@ -6,7 +6,7 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
-import { rowInPage } from '../../../protocol/table/page.ts';
+import { rowInPage } from '../../../protocol/table/paged/page.ts';
 import {
   byteFuel,
   callBaseFuel,

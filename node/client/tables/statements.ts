@@ -19,7 +19,7 @@ import {
   statementVersion,
 } from '../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../protocol/receipt/table/statement-audit.ts';
-import { pageCodec } from '../../../protocol/table/page.ts';
+import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type StatementAnswers,

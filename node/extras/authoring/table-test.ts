@@ -14,7 +14,7 @@ import {
   pageLimits,
   readPageList,
   readPages,
-} from '../../../protocol/table/page.ts';
+} from '../../../protocol/table/paged/page.ts';
 import {
   eachBytesMax,
   messageFuelMax,

@@ -95,6 +95,9 @@ export class SimulatedJobs {
         case 'call':
           demand(program, 'the snapshot has a table that the scenario does not declare');
           return program.call(request);
+        case 'trie':
+          return demand(false, 'the simulator has no tables of format 2') as undefined;
+        case 'made':
         case 'pause':
           return undefined;
         default:

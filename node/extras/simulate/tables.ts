@@ -10,7 +10,7 @@ import {
 import { changeTable } from '../../../protocol/ledger/tables/tables.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { tableAddress } from '../../../protocol/table/change.ts';
-import { readPageList, readPages } from '../../../protocol/table/page.ts';
+import { readPageList, readPages } from '../../../protocol/table/paged/page.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';

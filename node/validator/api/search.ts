@@ -4,7 +4,7 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
-import { rowInPage } from '../../../protocol/table/page.ts';
+import { rowInPage } from '../../../protocol/table/paged/page.ts';
 import { linesOfBytes, pathOf, rowKeyBytesMax, textAt } from '../../../protocol/table/row.ts';
 import type { SearchResult } from '../../api-schema/routes/explorer.ts';
 import { routes } from '../../api-schema/routes/routes.ts';

@@ -14,7 +14,7 @@ import {
   pageFinder,
   pagesOfList,
   type TablePage,
-} from '../../../protocol/table/page.ts';
+} from '../../../protocol/table/paged/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';

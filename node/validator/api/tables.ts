@@ -26,7 +26,7 @@ import {
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
-import { rowInPage } from '../../../protocol/table/page.ts';
+import { rowInPage } from '../../../protocol/table/paged/page.ts';
 import { pathOf } from '../../../protocol/table/row.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';

@@ -30,7 +30,7 @@ import {
   splitPage,
   type TablePage,
   writePages,
-} from '../../../protocol/table/page.ts';
+} from '../../../protocol/table/paged/page.ts';
 import {
   bytesOfLines,
   compareKeys,

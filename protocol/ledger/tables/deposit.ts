@@ -1,8 +1,16 @@
 /** The deposit of a table, and the limit on the size of all tables. */
 
 import { mark } from '../../assert.ts';
-import { emptyTableList } from '../../table/page.ts';
-import { listEntryCost, type TableSize, tableBytesMax } from '../../table/round-formats.ts';
+import { emptyTableList } from '../../table/paged/page.ts';
+import {
+  formatOf,
+  listEntryCost,
+  rowWeight,
+  type TableOutcomeSize,
+  type TableSize,
+  tableBytesMax,
+} from '../../table/round-formats.ts';
+import { trieBytesMax } from '../../table/trie/node.ts';
 import { defaultTableBytes } from '../genesis.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { isGroup } from './order-store.ts';
@@ -17,9 +25,23 @@ export function sizeOf({ root, pages, rows, bytes }: TableSize): TableSize {
   return { root, pages, rows, bytes };
 }
 
+/** Whether the value of a job describes a version of this format. @see spec/protocol/trie.md Z107 */
+export function hasFormat(size: TableOutcomeSize, format: 1 | 2): boolean {
+  mark('Z107');
+  const hasFields = formatOf(size) === format && 'patch' in size === (format === 2);
+  return hasFields && size.bytes <= bytesMaxOf(size);
+}
+
+function bytesMaxOf(size: TableSize): number {
+  return formatOf(size) === 2 ? trieBytesMax : tableBytesMax;
+}
+
 /** Empty pages count too, because keys can be chosen to create many of them. */
-function storedBytes({ pages, bytes }: TableSize): number {
-  return bytes + listEntryCost * (pages - 1);
+function storedBytes(size: TableSize): number {
+  const { pages, rows, bytes } = size;
+  if (formatOf(size) === 1) return bytes + listEntryCost * (pages - 1);
+  mark('Z105');
+  return bytes + rowWeight * rows;
 }
 
 /** The base deposit plus one unit of price per KiB. @see spec/protocol/table.md Z44 */
@@ -53,5 +75,5 @@ export function lackOfRoom(
 export function roomFor({ cursor, rules }: TaskLedger, head: TableHead): number {
   const free =
     (rules.genesis.tableBytes ?? defaultTableBytes) - (tableStore(cursor).bytes().get() ?? 0);
-  return Math.max(0, Math.min(free, tableBytesMax - head.bytes));
+  return Math.max(0, Math.min(free, bytesMaxOf(head) - head.bytes));
 }

@@ -6,6 +6,7 @@ import { mark } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { list, nullable, oneOf, type ShapeOf, struct } from '../../codec/schema.ts';
+import { isConversion } from '../../table/change.ts';
 import { cidShape, countShape } from '../../table/round-formats.ts';
 import type { StateCursor } from '../state.ts';
 import { type TransitionRecord, tableStore, transitionCountMax } from './store.ts';
@@ -75,7 +76,7 @@ function withRecord({ version, eras }: TableEras, record: TransitionRecord): Tab
   return {
     next: record.number + 1,
     version: record.version + Number(isDone),
-    eras: isDone ? withEra(before, eraOf(record)) : before,
+    eras: isDone && !isConversion(record) ? withEra(before, eraOf(record)) : before,
   };
 }
 

@@ -5,7 +5,20 @@ import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
-import { groupOrderCountMax, groupResultCodec, noSuccessCode } from '../../table/order-formats.ts';
+import { minBigInt, total } from '../../machine/value.ts';
+import {
+  type GroupResult,
+  groupOrderCountMax,
+  groupResultCodec,
+  largeGroupLimits,
+  largeOrderLimits,
+  noSuccessCode,
+  orderGrowthMax,
+  orderLimitsOf,
+  orderMessageCountMax,
+  type TableOrder,
+} from '../../table/order-formats.ts';
+import { formatOf } from '../../table/round-formats.ts';
 import type { BlockContext } from '../context.ts';
 import { rulesOfLane } from '../job-record.ts';
 import { planOf } from '../jobs/draw.ts';
@@ -13,12 +26,12 @@ import type { EndedJob } from '../jobs/end.ts';
 import { openJob } from '../jobs/order.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, turnLossExponent } from '../tasks/task.ts';
-import { roomFor } from './deposit.ts';
+import { hasFormat, roomFor } from './deposit.ts';
 import { dropTask } from './job-slots.ts';
 import { failRun, leaveRun } from './lifecycle.ts';
 import { failOrder } from './order-outcomes.ts';
 import { inRotation, readyOrders, removeOrders } from './order-queue.ts';
-import { orderStore, waitingOrder } from './order-store.ts';
+import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { type TableRun, tableStore } from './store.ts';
 import { beginStoring, completeRun, tableHolders } from './storing.ts';
@@ -28,6 +41,30 @@ const endWeight = 100;
 const chooseWeight = 10;
 /** Deadlines allow one unit of time for each such number of orders. */
 const timedOrderCount = 32;
+/** From rules 6, they allow one for each such amount of declared fuel instead. */
+const timedFuel = 2n ** 30n;
+
+/** Small orders never reach the limit on their bytes. */
+function nextOrders(store: OrderStore): readonly TableOrder[] {
+  const orders: TableOrder[] = [];
+  let bytes = 0;
+  for (const name of inRotation(readyOrders(store)).slice(0, groupOrderCountMax)) {
+    const order = waitingOrder(store, name);
+    bytes += order.lines.length;
+    if (bytes > largeGroupLimits.lineBytes) break;
+    orders.push(order);
+  }
+  return orders;
+}
+
+/** The milliseconds that the deadlines of a group allow for its orders. @see spec/protocol/orders.md Z122 */
+function timeFor({ rules }: TaskLedger, orders: readonly TableOrder[]): number {
+  if (!rules.features.largeOrders) return batchMs * Math.floor(orders.length / timedOrderCount);
+  mark('Z122');
+  const declared = total(orders.map((order) => orderLimitsOf(order).fuel));
+  const most = largeGroupLimits.fuel + largeOrderLimits.fuel;
+  return batchMs * Number(minBigInt(declared, most) / timedFuel);
+}
 
 /**
  * The orders are chosen only now, at the end of a block, so that those of this block take part.
@@ -42,9 +79,7 @@ export function orderGroup(
   const { cursor, rules, price, timeMs } = ledger;
   const head = tableStore(cursor).head(table).get()!;
   const store = orderStore(cursor, table);
-  const next = inRotation(readyOrders(store))
-    .slice(0, groupOrderCountMax)
-    .map((name) => waitingOrder(store, name));
+  const next = nextOrders(store);
   const refused = next.filter((order) => orderFault(head, order) !== null);
   const chosen = next.filter((order) => !refused.includes(order));
   for (const order of refused) failOrder(ledger, table, order, orderFault(head, order)!);
@@ -71,6 +106,7 @@ export function orderGroup(
       price,
       rate: price * BigInt(perLane),
       room: roomFor(ledger, head),
+      ...(rules.features.largeOrders && { format: formatOf(head), patch: head.patch ?? null }),
     },
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
     isHeld: false,
@@ -78,7 +114,7 @@ export function orderGroup(
     result: null,
     earners: [],
   });
-  const slowItemMs = job.slowItemMs + batchMs * Math.floor(chosen.length / timedOrderCount);
+  const slowItemMs = job.slowItemMs + timeFor(ledger, chosen);
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
 }
 
@@ -107,6 +143,17 @@ export function groupWeight({ cursor }: TaskLedger, { table }: GroupTask): numbe
   return endWeight * orderStore(cursor, table).group().get()!.orders.length;
 }
 
+/** The format of a result allows more than a group of rules 5 can return. */
+function fitsGroup(result: GroupResult, { terms: { format }, orders }: RunningGroup): boolean {
+  const isSmall = ({ growth, messages, refused }: GroupResult['results'][number]): boolean =>
+    growth <= orderGrowthMax && Math.max(messages, refused) <= orderMessageCountMax;
+  return (
+    result.results.length <= orders.length &&
+    hasFormat(result, format === 2 ? 2 : 1) &&
+    (format !== undefined || result.results.every(isSmall))
+  );
+}
+
 /** @see spec/protocol/orders.md Z68 */
 export function afterGroup(
   ledger: TaskLedger,
@@ -118,7 +165,7 @@ export function afterGroup(
   const store = orderStore(ledger.cursor, table);
   const group = store.group().get()!;
   const result = value && tryDecode(groupResultCodec, value);
-  if (result === null || result.results.length > group.orders.length) {
+  if (result === null || !fitsGroup(result, group)) {
     failRun(ledger, table, 'TABLE_DAMAGED');
     return;
   }

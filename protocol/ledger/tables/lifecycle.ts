@@ -21,7 +21,7 @@ import {
   type TransitionRequest,
   tableStore,
 } from './store.ts';
-import { gatherTask, groupTask } from './task.ts';
+import { gatherTask, groupTask, trieTerms } from './task.ts';
 
 export function mayWrite(
   head: TableHead,
@@ -97,6 +97,7 @@ function beginBatch(
     batch: request.batch,
     isEach: request.each !== null,
     values: [],
+    ...trieTerms(head, request),
   };
   goOn(
     ledger,

@@ -22,6 +22,16 @@ import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
 
 /** The fee for storing an outcome, in units of price. */
 export const orderFeePrices = 4n;
+/** A large order also pays for the bytes that wait in the state. @see spec/protocol/orders.md Z120 */
+export function orderFee(
+  { lines, fuelMax }: Pick<TableOrder, 'lines' | 'fuelMax'>,
+  price: bigint,
+): bigint {
+  if (fuelMax === undefined) return orderFeePrices * price;
+  mark('Z120');
+  return price * (orderFeePrices + BigInt(lines.length >> 10));
+}
+
 /** A writer's last outcomes are always kept, and so are all recent ones. */
 export const keptOutcomes = { count: 64, ms: 600_000 };
 
@@ -60,10 +70,10 @@ function writeOutcome(
 ): void {
   mark('Z72');
   const { cursor, timeMs } = ledger;
-  const { writer, tag, budget } = order;
+  const { writer, tag, budget, fuelMax } = order;
   const { fee, work, deposit, refund } = ended.cost;
   const store = orderStore(cursor, table);
-  store.order(order).set({ kind: 'ended', ...ended });
+  store.order(order).set({ kind: 'ended', ...ended, ...(fuelMax !== undefined && { fuelMax }) });
   ledger.credit(writer, budget - work - deposit);
   cursor.events.push({
     kind: 'order-ended',
@@ -101,7 +111,7 @@ export function failOrder(
   const run = asRun(order, ledger.timeMs);
   const outcome = { kind: 'failed', failure: tableFailure(code) } as const;
   const record = nextRecord(ledger, table, run, outcome);
-  const cost = { fee: orderFeePrices * ledger.price, work: 0n, deposit: 0n, refund: 0n };
+  const cost = { fee: orderFee(order, ledger.price), work: 0n, deposit: 0n, refund: 0n };
   writeOutcome(ledger, table, order, { record, place: 0, count: 1, log: null, cost });
   writeRecord(ledger, table, run, outcome);
 }
@@ -166,7 +176,7 @@ export function endGroup(
       own?.failure && !isUndone ? { kind: 'failed', failure: own.failure } : outcome;
     const record = nextRecord(ledger, table, asRun(order, timeMs, own), end);
     const cost = {
-      fee: orderFeePrices * ledger.price,
+      fee: orderFee(order, ledger.price),
       work: charges[place] ?? 0n,
       deposit: shares[place]!,
       refund: count === 1 && sameBytes(order.writer, head.owner) ? freed : 0n,
@@ -175,9 +185,12 @@ export function endGroup(
     return record;
   });
   const first = records[0]!.outcome;
-  if (count > 1)
+  const isLarge = orders[0]!.fuelMax !== undefined;
+  if (isLarge) mark('Z123');
+  const hasRecord = count > 1 || first.kind === 'done' || first.failure.code !== notSmallCode;
+  if (hasRecord && (count > 1 || isLarge))
     writeRecord(ledger, table, { ...run, ...totalsOf(records), timeMs, batch: log }, outcome);
-  else if (first.kind === 'done' || first.failure.code !== notSmallCode)
+  else if (hasRecord)
     writeRecord(ledger, table, asRun(orders[0]!, timeMs, result?.results[0]), first);
   if (outcome.kind === 'done') {
     ledger.credit(head.owner, freed);

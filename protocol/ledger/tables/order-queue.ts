@@ -45,17 +45,33 @@ export function releaseOrders(store: OrderStore, writer: Uint8Array, rank: numbe
   }
 }
 
-/** Returns false if there is no place. No writer gets more places than remain for the others. */
-export function appendOrder(store: OrderStore, { writer, tag }: OrderName, ahead: number): boolean {
+const placeCount = (orders: readonly QueuedOrder[]): number =>
+  orders.reduce((sum, { places = 1 }) => sum + places, 0);
+
+/** No writer gets more places than remain for the others. */
+function hasRoom(store: OrderStore, writer: Uint8Array, places: number): boolean {
+  const taken = (store.count().get() ?? 0) + (store.room().get() ?? 0);
+  // What remains before the order takes its last place.
+  const shared = waitingOrderCountMax - reservedCount - (taken + places - 1);
+  if (taken + places - 1 < shared) return true;
+  const own = placeCount(queuedOrders(store).filter((one) => sameBytes(one.writer, writer)));
+  if (own > 0) return own + places - 1 < shared;
+  return places === 1 ? taken < waitingOrderCountMax : shared > 0;
+}
+
+/** Returns false if there is no place. */
+export function appendOrder(
+  store: OrderStore,
+  { writer, tag }: OrderName,
+  ahead: number,
+  places = 1,
+): boolean {
+  if (!hasRoom(store, writer, places)) return false;
   const count = store.count().get() ?? 0;
-  const shared = waitingOrderCountMax - reservedCount - count;
-  if (count >= shared) {
-    const own = countOwn(queuedOrders(store), writer);
-    if (count === waitingOrderCountMax || own >= Math.max(shared, 1)) return false;
-  }
   const page = store.page(Math.floor(count / orderPageCount));
-  page.set([...(page.get() ?? []), { writer, tag, ahead }]);
+  page.set([...(page.get() ?? []), { writer, tag, ahead, ...(places > 1 && { places }) }]);
   store.count().set(count + 1);
+  if (places > 1) store.room().set((store.room().get() ?? 0) + places - 1);
   return true;
 }
 
@@ -87,4 +103,5 @@ export function removeOrders(store: OrderStore, ended: readonly OrderName[]): vo
       .page(first / orderPageCount)
       .set(first < left.length ? left.slice(first, first + orderPageCount) : null);
   store.count().set(left.length || null);
+  if (placeCount(before) > before.length) store.room().set(placeCount(left) - left.length || null);
 }

@@ -3,7 +3,16 @@
 import { assert } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
-import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
+import {
+  bool,
+  extended,
+  list,
+  nullable,
+  type ShapeOf,
+  struct,
+  uint,
+  union,
+} from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
 import { addressShape, tokensShape } from '../../machine/value.ts';
 import { seatCountMax, timeMsMax } from '../../params.ts';
@@ -13,7 +22,10 @@ import {
   groupOrderCountMax,
   groupResultShape,
   groupTermsShape,
+  largeOrderField,
+  largeOrderLimits,
   logNameShape,
+  orderBytesMax,
   orderShape,
   type TableOrder,
 } from '../../table/order-formats.ts';
@@ -35,41 +47,51 @@ export function isGroup({ writer }: { readonly writer: Uint8Array }): boolean {
 
 const orderEntryShape = union({
   waiting: struct({ order: orderShape }),
-  ended: struct({
-    /** The order as a transition. Its number, versions and roots are those of its whole group. */
-    record: transitionShape,
-    /** Its index among the `count` orders of the group. */
-    place: uint(groupOrderCountMax - 1),
-    count: uint(groupOrderCountMax, 1),
-    /** Null if the order did not run. */
-    log: nullable(logNameShape),
-    /** What the writer paid. `refund` is the deposit that a single order of the owner has freed. */
-    cost: struct({
-      fee: tokensShape,
-      work: tokensShape,
-      deposit: tokensShape,
-      refund: tokensShape,
-    }),
-  }),
+  ended: extended(
+    {
+      /** The order as a transition. Its number, versions and roots are those of its whole group. */
+      record: transitionShape,
+      /** Its index among the `count` orders of the group. */
+      place: uint(groupOrderCountMax - 1),
+      count: uint(groupOrderCountMax, 1),
+      /** Null if the order did not run. */
+      log: nullable(logNameShape),
+      /** What the writer paid. `refund` is the deposit that a single order of the owner has freed. */
+      cost: struct({
+        fee: tokensShape,
+        work: tokensShape,
+        deposit: tokensShape,
+        refund: tokensShape,
+      }),
+    },
+    largeOrderField,
+  ),
 });
 export type OrderEntry = ShapeOf<typeof orderEntryShape>;
 export type EndedOrder = Extract<OrderEntry, { kind: 'ended' }>;
 export const orderEntryCodec: Codec<OrderEntry> = /* @__PURE__ */ codec(
   'order',
-  8_192,
+  largeOrderLimits.bytes + 1_024,
   orderEntryShape,
 );
 
 const nameShape = struct({ writer: addressShape, tag: batchTagShape });
 export type OrderName = ShapeOf<typeof nameShape>;
 
-const queuedShape = struct({
+const queuedFields = {
   writer: addressShape,
   tag: batchTagShape,
   /** The number of its writer's queued bulk batches that must begin first. */
   ahead: uint(queuedCountMax + 1),
-});
+};
+/** An order without `places` takes one. */
+const queuedShape = extended(queuedFields, { places: uint(waitingOrderCountMax, 2) });
 export type QueuedOrder = ShapeOf<typeof queuedShape>;
+
+/** @see spec/protocol/orders.md Z120 */
+export function placesOf({ lines }: Pick<TableOrder, 'lines'>): number {
+  return Math.floor((lines.length + orderBytesMax - 1) / orderBytesMax);
+}
 
 const groupShape = struct({
   terms: groupTermsShape,
@@ -105,6 +127,7 @@ export const orderKeys = {
   order: (table: Uint8Array, { writer, tag }: OrderName) =>
     concatBytes(utf8('order/'), table, writer, uint64Big(tag)),
   count: (table: Uint8Array) => concatBytes(utf8('table-orders/'), table),
+  room: (table: Uint8Array) => concatBytes(utf8('order-room/'), table),
   page: (table: Uint8Array, page: number) => concatBytes(utf8('order-page/'), table, uint64(page)),
   group: (table: Uint8Array) => concatBytes(utf8('table-group/'), table),
   kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(utf8('outcomes/'), table, writer),
@@ -118,6 +141,8 @@ export function orderStore(cursor: StateCursor, table: Uint8Array) {
     order: (name: OrderName) => cursor.place(orderEntryCodec, orderKeys.order(table, name)),
     /** The waiting orders, which include those of the running group. */
     count: () => cursor.place(countCodec, orderKeys.count(table)),
+    /** The places that they take beyond one each. */
+    room: () => cursor.place(countCodec, orderKeys.room(table)),
     page: (page: number) => cursor.place(pageCodec, orderKeys.page(table, page)),
     group: () => cursor.place(groupCodec, orderKeys.group(table)),
     /** The numbers of a writer's outcomes, and the time at which the last removed one had ended. */

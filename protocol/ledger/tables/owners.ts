@@ -12,7 +12,13 @@ import { list, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { hash } from '../../crypto/hash.ts';
 import { addressShape } from '../../machine/value.ts';
 import { timeMsMax } from '../../params.ts';
-import { ownerCountMax, type TableChangeOf, tableChangeShape } from '../../table/change.ts';
+import {
+  isConversion,
+  ownerCountMax,
+  type TableChangeOf,
+  tableChangeShape,
+} from '../../table/change.ts';
+import { formatOf } from '../../table/round-formats.ts';
 import { logAdmin } from '../events.ts';
 import type { StateCursor } from '../state.ts';
 import type { TaskLedger } from '../tasks/store.ts';
@@ -21,8 +27,9 @@ import { type TableControl, type TableHead, type TransitionRequest, tableStore }
 /** A week, so that organizations can agree across a weekend. */
 export const approvalLifeMs = 7 * 86_400_000;
 
-export const decisionKinds = ['apply', 'configure', 'cancel', 'delete'] as const;
-export type Decision = TableChangeOf<(typeof decisionKinds)[number]>;
+export const decisionKinds = ['apply', 'configure', 'cancel', 'delete', 'convert'] as const;
+/** A conversion is decided as the edit that it becomes. */
+export type Decision = TableChangeOf<Exclude<(typeof decisionKinds)[number], 'convert'>>;
 
 const approvalShape = struct({
   owner: addressShape,
@@ -81,6 +88,10 @@ export function bulkFault(
   return reservesBulk && !isOwner(head, writer) ? code('Z85', 'TABLE_BULK_RESERVED') : null;
 }
 
+export function conversionFault(head: TableHead, request: TransitionRequest): string | null {
+  return isConversion(request) && formatOf(head) === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
+}
+
 /** Owners need not agree on the fields of an edit that cannot affect its rows. */
 export function decisionId(decision: Decision): Uint8Array {
   const shared =
@@ -111,7 +122,9 @@ export function approve(
   if (!isOwner(head, owner)) return code('Z30', 'TABLE_NOT_OWNER');
   if (threshold === 1) return null;
   mark('Z86');
-  const { table, kind } = decision;
+  const { table } = decision;
+  const kind: (typeof decisionKinds)[number] =
+    decision.kind === 'apply' && isConversion(decision) ? 'convert' : decision.kind;
   const isOther = (one: { readonly owner: Uint8Array }): boolean => !sameBytes(one.owner, owner);
   const same = approvalsFor(ledger, decision);
   // An approval that comes too late must not count toward making the change a second time.

@@ -1,22 +1,14 @@
 /** What the seats of one lane compute for a gather, a step or a group. */
 
 import { mark } from '../../assert.ts';
-import { CodecError } from '../../codec/error.ts';
 import { minBigInt, total } from '../../machine/value.ts';
-import { tableFailure } from '../../table/failure.ts';
-import { gather } from '../../table/gather-and-split.ts';
+import { gather, stepParts } from '../../table/format.ts';
 import { runGroup } from '../../table/group.ts';
 import type { TableWork } from '../../table/host.ts';
 import { unlessFailed } from '../../table/host.ts';
 import { type GroupLog, groupResultCodec } from '../../table/order-formats.ts';
-import { type PageLimits, pageLimits } from '../../table/page.ts';
-import {
-  callBaseFuel,
-  gatheredCodec,
-  type SteppedPart,
-  steppedCodec,
-} from '../../table/round-formats.ts';
-import { stepPart } from '../../table/step.ts';
+import { type PageLimits, pageLimits } from '../../table/paged/page.ts';
+import { callBaseFuel, gatheredCodec } from '../../table/round-formats.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
 import { groupLogOf } from './order-store.ts';
@@ -60,29 +52,9 @@ export function* runTableLane(
       fuel: minBigInt(callBaseFuel + fuel, fuelItem),
     };
   }
-  const parts: SteppedPart[] = [];
-  let used = 0n;
-  // Stop at the first failure: only the lowest failed part is reported, and later parts are higher.
-  for (
-    let part = lane;
-    part < task.parts.length && parts.at(-1)?.kind !== 'failed';
-    part += lanes
-  ) {
-    const { stepped, fuel } = yield* stepPart(part, task.parts[part]!, task.input, limits);
-    parts.push(stepped);
-    used += callBaseFuel + fuel;
-    onPart?.();
-  }
-  const items = Math.floor((task.parts.length - lane + lanes - 1) / lanes);
-  return { value: laneValue(parts), fuel: minBigInt(used, BigInt(items) * fuelItem) };
-}
-
-function laneValue(parts: readonly SteppedPart[]): Uint8Array {
-  try {
-    return steppedCodec.encode(parts);
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error;
-    const failure = tableFailure('TABLE_TOO_LARGE', 'a round makes too many pages');
-    return steppedCodec.encode([{ kind: 'failed', part: parts[0]!.part, failure }]);
-  }
+  const own = task.parts
+    .map((cid, part) => ({ part, cid }))
+    .filter(({ part }) => part % lanes === lane);
+  const { value, fuel } = yield* stepParts(own, task.input, limits, onPart);
+  return { value, fuel: minBigInt(fuel, BigInt(own.length) * fuelItem) };
 }

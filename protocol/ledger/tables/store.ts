@@ -4,6 +4,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
   extended,
+  extendedEither,
   list,
   nullable,
   type ShapeOf,
@@ -23,7 +24,14 @@ import {
   transitionRequestFields,
 } from '../../table/change.ts';
 import { tableFailureShape } from '../../table/failure.ts';
-import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round-formats.ts';
+import {
+  cidShape,
+  countShape,
+  patchField,
+  roundCountMax,
+  tableSizeFields,
+} from '../../table/round-formats.ts';
+import { separatorShape } from '../../table/trie/path.ts';
 import type { StateCursor } from '../state.ts';
 
 /** The maximum number of batches queued for one table. The owner gets one extra slot. */
@@ -52,7 +60,12 @@ const headFields = {
   transitions: countShape,
   isDeleted: bool,
 };
-const headShape = extended(headFields, { control: controlShape });
+/** Only a table of format 2 has the fields `separator` and `patch`. */
+const headShape = extendedEither(
+  headFields,
+  { control: controlShape },
+  { separator: separatorShape, ...patchField },
+);
 /** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
@@ -79,13 +92,16 @@ const runShape = struct({
     /** The current task, and the table as the last gather left it. */
     computing: struct({ job: addressShape, ...tableSizeFields }),
     /** The new version, and the keys of the seats that have stored their share of it. */
-    storing: struct({
-      ...tableSizeFields,
-      stored: list(addressShape, seatCountMax),
-      /** The digest of the seat set under which they confirmed it. */
-      seatSet: addressShape,
-      untilMs: uint(timeMsMax),
-    }),
+    storing: extended(
+      {
+        ...tableSizeFields,
+        stored: list(addressShape, seatCountMax),
+        /** The digest of the seat set under which they confirmed it. */
+        seatSet: addressShape,
+        untilMs: uint(timeMsMax),
+      },
+      patchField,
+    ),
   }),
 });
 /** The transition in progress. `budget` is the remaining budget. */

@@ -6,10 +6,12 @@ import { batchFuelMax } from '../../machine/turn.ts';
 import { minBigInt } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { fuelMax, slowItemMsMax } from '../../params.ts';
-import { groupFuelMax } from '../../table/order-formats.ts';
+import { isConversion } from '../../table/change.ts';
+import { groupLimits, largeGroupLimits } from '../../table/order-formats.ts';
 import {
   byteFuel,
   callBaseFuel,
+  formatOf,
   type Gathered,
   type GatherInput,
   listEntryCost,
@@ -19,7 +21,7 @@ import {
 } from '../../table/round-formats.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
-import type { TableHead, TableRun } from './store.ts';
+import type { TableHead, TableRun, TransitionRequest } from './store.ts';
 
 /** The placeholder program id for jobs that run no program. */
 const noProgram = blobCid(new Uint8Array(0));
@@ -46,6 +48,22 @@ function tableJob(
     slowItemMs,
     fee: ledger.price,
   });
+}
+
+type BulkRequest = Pick<TransitionRequest, 'batch' | 'each' | 'isEdit' | 'fuel'>;
+
+/** The format of the version that a bulk batch makes. */
+export function formatAfter(head: TableHead, request: BulkRequest): 1 | 2 {
+  return isConversion(request) ? 2 : formatOf(head);
+}
+
+/** The further input of each gather of a transition that makes format 2. */
+export function trieTerms(
+  head: TableHead,
+  request: BulkRequest,
+): Pick<GatherInput, 'fuel' | 'patch'> {
+  if (formatAfter(head, request) === 1) return {};
+  return { fuel: request.isEdit ? 0n : request.fuel, patch: head.patch ?? null };
 }
 
 /**
@@ -78,20 +96,23 @@ export function stepTask(
   table: Uint8Array,
   head: TableHead,
   { writer, timeMs, round, each, isEdit, fuel, program }: Omit<TableRun, 'stage'>,
-  { parts, messages, partBytes }: Extract<Gathered, { kind: 'done' }>,
+  gathered: Extract<Gathered, { kind: 'done' }>,
 ): Extract<TableTask, { kind: 'step' }> {
   mark('Z39');
+  const { parts, messages, partBytes, root } = gathered;
   const allowed = (isEdit ? byteFuel * BigInt(each?.length ?? 0) : fuel) * BigInt(messages);
   const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);
   const fuelItem = minBigInt(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
   const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
   const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
   const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };
-  return { kind: 'step', job, table, input, parts };
+  const trie = formatOf(gathered) === 2 && { root };
+  return { kind: 'step', job, table, input: { ...input, ...trie }, parts };
 }
 
 export function groupTask(ledger: TaskLedger, table: Uint8Array, head: TableHead): TableTask {
-  const own = { program: head.program ?? noProgram, subtasks: 1, fuelItem: 2n * groupFuelMax };
+  const { fuel } = ledger.rules.features.largeOrders ? largeGroupLimits : groupLimits;
+  const own = { program: head.program ?? noProgram, subtasks: 1, fuelItem: 2n * fuel };
   const job = tableJob(ledger, head, own, { bytes: listEntryCost * head.pages, fuel: 0n });
   return { kind: 'group', job: { ...job, fee: 0n }, table };
 }

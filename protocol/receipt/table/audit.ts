@@ -4,7 +4,7 @@
  * All are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
  *
  * - A *row proof* proves the table's head in the state, one page under the head's root, and the lines
- *   of that page. A key belongs to exactly one page, so the same proof can show that a row is absent.
+ *   of that page, or in format 2 a witness (`trie-rows.ts`). A key belongs to exactly one page, so the same proof can show that a row is absent.
  * - A *transition receipt* proves the record that the ledger wrote when a batch was applied or failed.
  * - An *order receipt* proves the outcome of one order, which contains a record of its own.
  *
@@ -30,7 +30,8 @@ import {
 import { blobCid, cidDigest, isCid } from '../../merkle/blob.ts';
 import { verifyInclusion } from '../../merkle/list.ts';
 import { tableAddress } from '../../table/change.ts';
-import { isUnder, pageCodec, rowInPage } from '../../table/page.ts';
+import { isUnder, pageCodec, rowInPage } from '../../table/paged/page.ts';
+import { formatOf } from '../../table/round-formats.ts';
 import { InvalidRow, parseJsonText, pathOf, valueText } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {
@@ -52,12 +53,13 @@ import {
   verdictOf,
 } from '../verdict.ts';
 import {
-  orderReceiptVersion,
+  isAboutRow,
+  proofVersions,
   type TableProof,
   tableProofCodec,
   tableProofMagic,
-  tableProofVersion,
 } from './proof.ts';
+import { checkTrieRows } from './trie-rows.ts';
 
 /**
  * One line of an audit. The checks are `file`, the state proof checks, `table`, `row` (for the proof of
@@ -131,7 +133,7 @@ export function auditTableProof(
   const state = file && auditStateProof(file.state, trust, options);
   findings.push(...(state?.findings ?? []));
   let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
-  if (file?.about.kind === 'row')
+  if (file !== null && isAboutRow(file.about))
     shown = report('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
   const terms = shown && tableTerms(shown, state!.proof!.final.version!);
   report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
@@ -144,15 +146,16 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   const version = frontVersion(bytes, tableProofMagic);
   if (version === null)
     return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a row proof or a transition receipt');
-  if (version !== tableProofVersion && version !== orderReceiptVersion)
+  if (!Object.values<number>(proofVersions).includes(version))
     return cannotTell(
       'TABLE_PROOF_VERSION',
-      `the file has format version ${version}, but this release reads versions ${tableProofVersion} and ${orderReceiptVersion}`,
+      `the file has format version ${version}, but this release reads versions 1 to 5`,
     );
   const file = tryDecode(tableProofCodec, bytes);
-  if (file === null || (file.about.kind === 'order') !== (version === orderReceiptVersion))
+  if (file === null || version !== proofVersions[file.about.kind])
     return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
-  return holds(`the file is a well-formed ${file.about.kind} proof (${bytes.length} bytes)`, file);
+  const kind = isAboutRow(file.about) ? 'row' : file.about.kind;
+  return holds(`the file is a well-formed ${kind} proof (${bytes.length} bytes)`, file);
 }
 
 type TableStateEntry = Pick<ProvedEntry, 'key' | 'value'> & { readonly network: Uint8Array };
@@ -210,14 +213,15 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
   mark('Z51');
   const other = fails(
     'AUDIT_TABLE',
-    `the state proof in the file is not for ${about.kind === 'row' ? 'a table' : 'a transition'}`,
+    `the state proof in the file is not for ${isAboutRow(about) ? 'a table' : 'a transition'}`,
   );
-  if (about.kind === 'row') {
+  if (isAboutRow(about)) {
     const found = headOfEntry(entry);
     if (found === null) return other;
     const { table, head } = found;
     if (head.isDeleted) return fails('AUDIT_TABLE', 'the table was deleted');
-    return holds(`version ${head.version}, with ${head.rows} rows in ${head.pages} pages`, {
+    const pages = formatOf(head) === 1 ? ` in ${head.pages} pages` : '';
+    return holds(`version ${head.version}, with ${head.rows} rows${pages}`, {
       kind: 'row',
       table,
       head,
@@ -238,12 +242,16 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
 
 function checkRow(
   shown: Extract<ProvedOfTable, { kind: 'row' }>,
-  about: Extract<TableProof['about'], { kind: 'row' }>,
+  about: Extract<TableProof['about'], { kind: 'row' | 'trieRow' }>,
 ): CheckOutcome<ProvedOfTable> {
-  const outcome = checkPage(shown.head, about);
+  const { value, ...outcome } =
+    about.kind === 'row'
+      ? checkPage(shown.head, about)
+      : checkTrieRows(shown.head.root, about.witness, [about.key]);
+  const row = value && ('value' in value ? value : value[0]!);
   return {
     ...outcome,
-    value: outcome.value && { ...shown, ...outcome.value },
+    value: row && { ...shown, value: row.value },
   } as CheckOutcome<ProvedOfTable>;
 }
 

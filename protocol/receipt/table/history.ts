@@ -17,6 +17,7 @@ import {
 } from '../../ledger/tables/eras.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { isConversion } from '../../table/change.ts';
 import { frontVersion } from '../magic.ts';
 import { auditStateProof, type StateAudit, type StateAuditOptions } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
@@ -205,6 +206,7 @@ function eraSpans(
 export function auditedSpans(history: Omit<TableHistory, 'programs'>): readonly VersionSpan[] {
   const spans = eraSpans(history.eras, history.since + 1, history.head.version);
   const others = auditedRecords(history)
+    .filter((record) => !isConversion(record))
     .map((record) => ({ ...eraOf(record), lastVersion: record.version + 1 }))
     .filter(
       ({ version }) =>
@@ -265,7 +267,7 @@ export function historyFaults(history: TableHistory): readonly HistoryFault[] | 
     previous = { number, version, root };
     if (next.outcome === null || next.outcome.kind !== 'done') continue;
     previous = { number, version: version + 1, root: next.outcome.root };
-    if (version < since) continue;
+    if (version < since || isConversion(next)) continue;
     mark('Z58');
     const made = { version: version + 1, lastVersion: version + 1 };
     const { isEdit, program } = next;

@@ -3,20 +3,30 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
 import { sizedText } from '../../machine/value.ts';
 import { inclusionProof, listProofShape } from '../../merkle/list.ts';
-import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/page.ts';
+import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/paged/page.ts';
 import { pageCountMax } from '../../table/round-formats.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
+import { rowWitnessBytesMax } from './trie-rows.ts';
 
 export const tableProofMagic = 'anwansi-table-proof';
 export const tableProofVersion = 1;
 /** Only the receipts of orders have this version, so that earlier releases can read the other kinds. */
 export const orderReceiptVersion = 2;
+/** The proof of a row in table format 2. Versions 3 and 5 prove several rows (`rows-proof.ts`). */
+const trieRowVersion = 4;
+/** The version of each kind of proof. */
+export const proofVersions = {
+  row: tableProofVersion,
+  transition: tableProofVersion,
+  order: orderReceiptVersion,
+  trieRow: trieRowVersion,
+} as const;
 
 const tableProofShape = struct({
   magic: text(tableProofMagic.length),
-  version: uint(orderReceiptVersion, tableProofVersion),
+  version: uint(trieRowVersion, tableProofVersion),
   /** A state proof of the table's head (for a row), the transition's record, or the order's entry. */
   state: bytesUpTo(stateProofBytesMax),
   about: union({
@@ -30,6 +40,7 @@ const tableProofShape = struct({
     }),
     transition: struct({}),
     order: struct({}),
+    trieRow: struct({ key: sizedText(rowKeyBytesMax, 1), witness: bytesUpTo(rowWitnessBytesMax) }),
   }),
 });
 
@@ -37,7 +48,7 @@ const tableProofShape = struct({
 export type TableProof = ShapeOf<typeof tableProofShape>;
 export const tableProofCodec: Codec<TableProof> = codec(
   'table proof',
-  stateProofBytesMax + 2 * pageLimits.bytes,
+  stateProofBytesMax + 2 * pageLimits.bytes + rowWitnessBytesMax,
   tableProofShape,
 );
 
@@ -67,6 +78,19 @@ export function issueRowProof({ state, key, pages, index, lines }: RowProofPiece
     state,
     about: { kind: 'row', key, page: pages[index]!, index, path, lines },
   });
+}
+
+/** @param witness - Shows the key's row or its absence in the head's version, and no other row. */
+export function issueTrieRowProof(state: Uint8Array, key: string, witness: Uint8Array): Uint8Array {
+  const about = { kind: 'trieRow', key, witness } as const;
+  return tableProofCodec.encode({ ...front, version: trieRowVersion, state, about });
+}
+
+/** Whether a proof is that of a row, in either format. Its state proof is then that of the head. */
+export function isAboutRow(
+  about: TableProof['about'],
+): about is Extract<TableProof['about'], { kind: 'row' | 'trieRow' }> {
+  return about.kind === 'row' || about.kind === 'trieRow';
 }
 
 /** @param state - A state proof of the transition's record. */

@@ -16,9 +16,10 @@ import {
   noSuccessCode,
   orderBytesMax,
 } from '../../table/order-formats.ts';
-import { type PageLimits, pageLimits } from '../../table/page.ts';
+import { type PageLimits, pageLimits } from '../../table/paged/page.ts';
 import { tableBytesMax } from '../../table/round-formats.ts';
 import { runTransition, type TransitionResult } from '../../table/table.ts';
+import { isTrieRoot } from '../../table/trie/node.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { ProvedOrder } from './audit.ts';
 
@@ -32,7 +33,7 @@ export type RecordedRun = {
 };
 
 function needsLog({ record, order }: RecordedRun): boolean {
-  return isGroup(record) || (order?.count ?? 1) > 1;
+  return isGroup(record) || (order?.count ?? 1) > 1 || order?.fuelMax !== undefined;
 }
 
 /** The batch or the log that a rerun starts from. */
@@ -60,8 +61,9 @@ export function* rerunRecord(
 
 /** A single order needs no log: prices and room can only cause failures that are not rerun. */
 export function loneOrderLog({ table, record }: RecordedRun, lines: Uint8Array): GroupLog {
+  const trie = isTrieRoot(record.root) && { format: 2, patch: null };
   return {
-    terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax },
+    terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax, ...trie },
     orders: [{ ...record, lines, program: record.program!, expected: null, budget: 0n }],
   };
 }
@@ -108,6 +110,7 @@ function fitsRecord({ terms, orders }: GroupLog, { table, record, order }: Recor
     own?.tag === record.tag &&
     own.fuel === record.fuel &&
     own.rounds === record.rounds &&
+    own.fuelMax === order.fuelMax &&
     sameBytes(own.writer, record.writer) &&
     sameBytes(blobCid(own.lines), record.batch!.cid)
   );

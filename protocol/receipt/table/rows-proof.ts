@@ -1,7 +1,7 @@
 /**
  * The proof of several rows of any version of a table, and of the time in which that version was current.
  *
- * It is version 3 of the table proof. A head proves only the latest version, but a transition's record
+ * It is version 3 of the table proof, or 5 for table format 2. A head proves only the latest version, but a transition's record
  * proves the versions before and after it for as long as somebody keeps its receipt.
  */
 import { mark } from '../../assert.ts';
@@ -18,7 +18,7 @@ import {
   pageLimits,
   pageShape,
   type TablePage,
-} from '../../table/page.ts';
+} from '../../table/paged/page.ts';
 import { countShape, pageCountMax } from '../../table/round-formats.ts';
 import { pathOf, rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
@@ -34,8 +34,10 @@ import type { Trust } from '../trust/trust.ts';
 import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
 import { checkPage, headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
 import { tableProofCodec, tableProofMagic } from './proof.ts';
+import { checkTrieRows, rowWitnessBytesMax } from './trie-rows.ts';
 
 const rowsProofVersion = 3;
+const trieRowsVersion = 5;
 export const provedKeyCountMax = 64;
 
 export const pageProofShape = struct({
@@ -45,16 +47,21 @@ export const pageProofShape = struct({
   lines: bytesUpTo(pageLimits.bytes),
 });
 
-const rowsProofShape = struct({
-  magic: text(tableProofMagic.length),
-  version: uint(rowsProofVersion, rowsProofVersion),
+const versionFields = {
   /** A state proof of a head or a record that names the root of `tableVersion`. */
   state: bytesUpTo(stateProofBytesMax),
   /** Another one, which shows that the table was still at that version. */
   later: nullable(bytesUpTo(stateProofBytesMax)),
   tableVersion: countShape,
+};
+const keysShape = list(sizedText(rowKeyBytesMax, 1), provedKeyCountMax, 1);
+
+const rowsProofShape = struct({
+  magic: text(tableProofMagic.length),
+  version: uint(rowsProofVersion, rowsProofVersion),
+  ...versionFields,
   pageCount: uint(pageCountMax, 1),
-  keys: list(sizedText(rowKeyBytesMax, 1), provedKeyCountMax, 1),
+  keys: keysShape,
   pages: list(pageProofShape, provedKeyCountMax, 1),
 });
 export type RowsProof = ShapeOf<typeof rowsProofShape>;
@@ -64,17 +71,44 @@ export const rowsProofCodec: Codec<RowsProof> = /* @__PURE__ */ codec(
   rowsProofShape,
 );
 
+const rowsWitnessBytesMax = 32 * rowWitnessBytesMax;
+const trieRowsShape = struct({
+  magic: text(tableProofMagic.length),
+  version: uint(trieRowsVersion, trieRowsVersion),
+  ...versionFields,
+  keys: keysShape,
+  witness: bytesUpTo(rowsWitnessBytesMax),
+});
+export type TrieRowsProof = ShapeOf<typeof trieRowsShape>;
+const trieRowsCodec: Codec<TrieRowsProof> = /* @__PURE__ */ codec(
+  'rows proof',
+  2 * stateProofBytesMax + rowsWitnessBytesMax + 65_536,
+  trieRowsShape,
+);
+
+export function issueTrieRowsProof(fields: Omit<TrieRowsProof, 'magic' | 'version'>): Uint8Array {
+  return trieRowsCodec.encode({ ...fields, magic: tableProofMagic, version: trieRowsVersion });
+}
+
+/** A proof of rows in either table format; null if it is damaged. */
+export function decodeRowsProof(bytes: Uint8Array): RowsProof | TrieRowsProof | null {
+  const isTrie = frontVersion(bytes, tableProofMagic) === trieRowsVersion;
+  return isTrie ? tryDecode(trieRowsCodec, bytes) : tryDecode(rowsProofCodec, bytes);
+}
+
 /** Whether a file starts like a proof of rows. */
 export function isRowsProof(bytes: Uint8Array): boolean {
-  return frontVersion(bytes, tableProofMagic) === rowsProofVersion;
+  const version = frontVersion(bytes, tableProofMagic);
+  return version === rowsProofVersion || version === trieRowsVersion;
 }
 
 /** How many rows a verified proof of either format contains besides those that it proves. */
 export function otherRowCount(proof: Uint8Array, provedCount: number): number {
-  if (isRowsProof(proof))
-    return rowsProofCodec
-      .decode(proof)
-      .pages.reduce((sum, { page }) => sum + page.rows, -provedCount);
+  if (isRowsProof(proof)) {
+    const file = decodeRowsProof(proof)!;
+    if ('witness' in file) return 0;
+    return file.pages.reduce((sum, { page }) => sum + page.rows, -provedCount);
+  }
   const { about } = tableProofCodec.decode(proof);
   return about.kind === 'row' ? about.page.rows - provedCount : 0;
 }
@@ -154,7 +188,7 @@ export function auditRowsProof(
     findings.push({ check, ...finding });
     return value;
   };
-  const decoded = tryDecode(rowsProofCodec, bytes);
+  const decoded = decodeRowsProof(bytes);
   const file = report(
     'file',
     decoded
@@ -227,9 +261,11 @@ export function checkVersion(
 }
 
 function checkRows(
-  { keys, pages, pageCount }: RowsProof,
+  file: RowsProof | TrieRowsProof,
   root: Uint8Array,
 ): CheckOutcome<ProvedRows['rows']> {
+  if ('witness' in file) return checkTrieRows(root, file.witness, file.keys);
+  const { keys, pages, pageCount } = file;
   mark('Z92');
   const used = keys.map((key) => pages.find(({ page }) => isUnder(pathOf(key), page.prefix)));
   if (used.includes(undefined) || new Set(used).size < pages.length)

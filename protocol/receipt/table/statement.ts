@@ -29,7 +29,7 @@ import { listProofShape } from '../../merkle/list.ts';
 import { mapProofShape } from '../../merkle/proof.ts';
 import { digestBytes, heightMax, timeMsMax } from '../../params.ts';
 import { ownerCountMax, tableNameShape, tableTermFields } from '../../table/change.ts';
-import { pageLimits } from '../../table/page.ts';
+import { pageLimits } from '../../table/paged/page.ts';
 import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
 import { handoverCountMax, handoverShape } from '../handover.ts';

@@ -17,7 +17,7 @@ import {
   tableProofVersion,
 } from '../../../protocol/receipt/table/proof.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
-import { bitOf, pageCodec } from '../../../protocol/table/page.ts';
+import { bitOf, pageCodec } from '../../../protocol/table/paged/page.ts';
 import { pathOf } from '../../../protocol/table/row.ts';
 import { proofOf } from '../../support/receipt/state-proof-scene.ts';
 import { TableWorld } from '../../support/tables/world.ts';

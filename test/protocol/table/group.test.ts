@@ -11,7 +11,7 @@ import {
   orderFuelMax,
   type TableOrder,
 } from '../../../protocol/table/order-formats.ts';
-import { emptyTableList } from '../../../protocol/table/page.ts';
+import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { rounds } from '../../support/effort.ts';
 import {

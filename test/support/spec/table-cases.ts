@@ -13,7 +13,7 @@ import {
 import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { groupLogCodec, groupResultCodec } from '../../../protocol/table/order-formats.ts';
-import { pageCodec } from '../../../protocol/table/page.ts';
+import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import {
   type Gathered,
   gatheredCodec,

@@ -53,7 +53,7 @@ import { drawId, drawSeats } from '../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../protocol/sampling/plan.ts';
 import { tableAddress } from '../../../protocol/table/change.ts';
 import { bucketOf, holdersOf } from '../../../protocol/table/holders.ts';
-import { emptyTableList } from '../../../protocol/table/page.ts';
+import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
 import { subtaskWork } from '../lane/work-commitments.ts';

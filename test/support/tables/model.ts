@@ -1,4 +1,6 @@
 /** Tables without a sandbox: an in-memory host, a bank program, and a reference interpreter. */
+
+import { LocalTries } from '../../../node/program/local-tries.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
@@ -11,7 +13,13 @@ import {
   pageCodec,
   pagesOfList,
   type TablePage,
-} from '../../../protocol/table/page.ts';
+} from '../../../protocol/table/paged/page.ts';
+import { withChanges } from '../../../protocol/table/trie/changes.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { changesIn, patchCodec } from '../../../protocol/table/trie/patch.ts';
+import { allPaths } from '../../../protocol/table/trie/path.ts';
+import { grains, spanQuery, type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
+import { viewOfWitness, witnessOf } from '../../../protocol/table/trie/witness.ts';
 
 export type Order = { cents?: number; to?: string; hops?: number; kind?: string };
 export type Account = { cents: number; seen: number };
@@ -75,6 +83,7 @@ export const linesOf = (values: readonly unknown[]): Uint8Array =>
 /** Stores blobs and answers the requests of a transition. */
 export class TableHost {
   readonly blobs = new Map([[hex(emptyTableList.cid), emptyTableList.bytes]]);
+  readonly tries = new LocalTries();
   program = bankProgram;
 
   put(bytes: Uint8Array): Uint8Array {
@@ -104,9 +113,26 @@ export class TableHost {
         next = work.next([cid]);
       } else if (asked.kind === 'read') next = work.next(asked.cids.map((cid) => this.get(cid)));
       else if (asked.kind === 'write') next = work.next(asked.blobs.map((blob) => this.put(blob)));
+      else if (asked.kind === 'trie') next = work.next(this.view(asked.root, asked.queries));
       else next = work.next(asked.kind === 'call' ? this.program(asked.input) : undefined);
     }
     return next.value;
+  }
+
+  /** Applies a patch as a holder does, to a trie that is completely in memory. */
+  follow({ patch }: { readonly patch?: Uint8Array | null }): void {
+    if (!patch) return;
+    const { base, lists } = patchCodec.decode(this.get(patch));
+    const { separator, top, open } = this.tries.get(base) ?? new TrieView(null, null);
+    const changes = lists.flatMap(({ cid }) =>
+      this.run(changesIn(this.get(cid), separator, allPaths)),
+    );
+    this.tries.add(new TrieView(separator, withChanges(top, changes, open)));
+  }
+
+  /** Has only what the queries ask for, like a seat that holds no rows. */
+  view(root: Uint8Array, queries: readonly TrieQuery[]): TrieView {
+    return viewOfWitness(root, witnessOf(this.tries.get(root)!, queries))!;
   }
 
   pages(root: Uint8Array): readonly TablePage[] {
@@ -122,6 +148,10 @@ export class TableHost {
   }
 
   rows(root: Uint8Array): Rows {
+    if (isTrieRoot(root)) {
+      const rows = this.tries.get(root)!.pieces(spanQuery(grains.rows));
+      return new Map(rows.map(({ line }) => JSON.parse(line!)));
+    }
     return new Map(this.pages(root).flatMap(({ cid }) => this.lines<[string, Account]>(cid)));
   }
 }

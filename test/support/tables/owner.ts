@@ -10,7 +10,7 @@ import { type TransitionRecord, tableStore } from '../../../protocol/ledger/tabl
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { type TableChange, tableAddress } from '../../../protocol/table/change.ts';
-import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
+import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/paged/page.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { until } from '../nodes/in-process.ts';
 

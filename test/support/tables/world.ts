@@ -41,7 +41,7 @@ import {
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { groupResultCodec } from '../../../protocol/table/order-formats.ts';
-import type { PageLimits } from '../../../protocol/table/page.ts';
+import type { PageLimits } from '../../../protocol/table/paged/page.ts';
 import { gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';

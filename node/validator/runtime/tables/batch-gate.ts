@@ -56,7 +56,7 @@ export type BatchGate = {
 function inputsOf({ transaction }: SignedTransaction): readonly NamedInput[] {
   const inputs: NamedInput[] = [];
   for (const action of transaction.actions) {
-    if (action.kind !== 'table' || !('budget' in action.change)) continue;
+    if (action.kind !== 'table' || !('expected' in action.change)) continue;
     const { program } = action.change;
     const batch = action.change.kind === 'apply' ? action.change.batch : null;
     if (batch !== null) inputs.push({ cid: batch.cid, bytesMax: batch.bytes });

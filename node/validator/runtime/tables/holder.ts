@@ -26,7 +26,7 @@ import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { bucketOf } from '../../../../protocol/table/holders.ts';
-import { emptyTableList } from '../../../../protocol/table/page.ts';
+import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import type { TableSize } from '../../../../protocol/table/round-formats.ts';
 import { leaseName } from '../../storage/page-leases.ts';
 import type { TableShelf } from '../../storage/page-store.ts';

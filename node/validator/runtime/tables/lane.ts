@@ -20,7 +20,7 @@ import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest } from '../../../../protocol/table/host.ts';
 import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
-import { pageLimits } from '../../../../protocol/table/page.ts';
+import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
 import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
@@ -297,6 +297,9 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         if (outcome.kind === 'local') throw new Abstention(outcome.class);
         return outcome;
       }
+      case 'trie':
+      case 'made':
+        throw new Abstention('unavailable');
       default:
         return unreachable(request);
     }

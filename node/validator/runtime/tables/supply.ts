@@ -7,7 +7,11 @@ import { recent } from '../../../../protocol/lru.ts';
 import { listBlobBytesMax, readListStretches } from '../../../../protocol/merkle/blob.ts';
 import { type Resumable, stretchHashCount } from '../../../../protocol/steps.ts';
 import { bucketOf } from '../../../../protocol/table/holders.ts';
-import { emptyTableList, pageCodec, type TablePage } from '../../../../protocol/table/page.ts';
+import {
+  emptyTableList,
+  pageCodec,
+  type TablePage,
+} from '../../../../protocol/table/paged/page.ts';
 import { boundedWork, runInSlices } from '../../../base/async.ts';
 import type { PageFetch, PageFetcher } from '../../network/page-fetch.ts';
 import { askedPageCountMax, type PageBases } from '../../network/page-requests.ts';

@@ -13,9 +13,9 @@ import { type TableRun, tableStore } from '../../../../protocol/ledger/tables/st
 import { noteStored } from '../../../../protocol/ledger/tables/storing.ts';
 import { stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import { builtInAddress } from '../../../../protocol/machine/capability.ts';
-import { gather } from '../../../../protocol/table/gather-and-split.ts';
+import { gather } from '../../../../protocol/table/format.ts';
 import { sortedBy } from '../../../../protocol/table/host.ts';
-import { emptyTableList } from '../../../../protocol/table/page.ts';
+import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { TableWorld } from '../../../support/tables/world.ts';

@@ -5,8 +5,8 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
-import { gather } from '../../../../protocol/table/gather-and-split.ts';
-import { emptyTableList } from '../../../../protocol/table/page.ts';
+import { gather } from '../../../../protocol/table/format.ts';
+import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
@@ -33,8 +33,8 @@ vi.mock('../../../../protocol/ledger/tables/lifecycle.ts', async (original) => {
   };
   return { ...real, goOn };
 });
-vi.mock('../../../../protocol/table/page.ts', async (original) => {
-  const real = await original<typeof import('../../../../protocol/table/page.ts')>();
+vi.mock('../../../../protocol/table/paged/page.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/table/paged/page.ts')>();
   const planJoins: typeof real.planJoins = (pages, limits) =>
     real.planJoins(pages, planted.bug === 'pages are not joined' ? { rows: -1, bytes: 0 } : limits);
   return { ...real, planJoins };
@@ -116,7 +116,7 @@ test.each([
 
 test('control: a gather that reports the highest failed part is caught', async () => {
   const twin = await loadCutFile<{ gather: typeof gather }>({
-    file: 'protocol/table/gather-and-split.ts',
+    file: 'protocol/table/messages.ts',
     text: '.sort((a, b) => a.part - b.part);',
     by: '.sort((a, b) => b.part - a.part);',
   });

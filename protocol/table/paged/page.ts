@@ -1,13 +1,13 @@
 /** Pages: each holds the rows whose paths share a prefix. A table's rows alone determine its pages. */
-import { mark } from '../assert.ts';
-import { sameBytes } from '../bytes.ts';
-import { type Codec, codec } from '../codec/codec.ts';
-import { CodecError } from '../codec/error.ts';
-import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
-import { blobCid, listBlob, listBlobBytesMax, verifyListBlob } from '../merkle/blob.ts';
-import { cidBytes } from '../params.ts';
-import { blobsOf, pause, stretchLineCount, type TableWork } from './host.ts';
-import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, pathOf, textAt } from './row.ts';
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { CodecError } from '../../codec/error.ts';
+import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
+import { blobCid, listBlob, listBlobBytesMax, verifyListBlob } from '../../merkle/blob.ts';
+import { cidBytes } from '../../params.ts';
+import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
+import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, pathOf, textAt } from '../row.ts';
 
 /** The maximum size of a page. Tests use smaller limits. */
 export type PageLimits = { readonly rows: number; readonly bytes: number };

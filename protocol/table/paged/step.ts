@@ -1,127 +1,51 @@
-/** Steps: apply the messages of one part to its pages. */
+/** Steps on a table of format 1: apply the messages of one part to its pages. */
 
-import { mark } from '../assert.ts';
-import { utf8 } from '../bytes.ts';
-import { textEnd } from '../json.ts';
-import { type AddressedRow, runRows, type StepTally } from './call.ts';
-import { TableFault, tableFailure } from './failure.ts';
+import { mark } from '../../assert.ts';
+import { utf8 } from '../../bytes.ts';
+import { textEnd } from '../../json.ts';
+import type { AddressedRow } from '../call.ts';
+import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import {
-  blobsOf,
-  pause,
-  sortedBy,
-  stretchLineCount,
-  type TableWork,
-  unlessFailed,
-  writeUnlessEmpty,
-} from './host.ts';
-import {
-  type DraftPage,
-  type PageLimits,
-  pageLimits,
-  readPageBytes,
-  splitPage,
-  type TablePage,
-  writePages,
-} from './page.ts';
-import {
-  byteFuel,
-  callBaseFuel,
+  type PartOutput,
   partBytesMax,
   type RoundInput,
   type RoundPart,
-  roundBytesMax,
   roundPartCodec,
-  type SteppedPart,
-} from './round-formats.ts';
+} from '../round-formats.ts';
 import {
-  bytesOfLines,
   compareKeys,
   lineAt,
-  lineCountMax,
   linesOfBytes,
   type PageText,
   pageText,
   quoted,
   textAt,
-  tooManyLines,
-} from './row.ts';
+} from '../row.ts';
+import {
+  type DraftPage,
+  type PageLimits,
+  readPageBytes,
+  splitPage,
+  type TablePage,
+  writePages,
+} from './page.ts';
 
 /** The number of pages held in memory at once. A call never includes rows from two such groups. */
 const groupPageCount = 64;
-/**
- * The maximum total length of the values that the steps of one part return, in UTF-16 code units. The
- * limit is needed because a short message can produce a long row.
- */
-const partLengthMax = 2 * roundBytesMax;
 
-/** `allowed` is the fuel allowance accumulated from the pages and messages so far. */
-type PartTally = StepTally & { allowed: bigint };
-
-/** The value of one item of a round, and the fuel that it has used. */
-export function* stepPart(
-  part: number,
+export function* stepPagedPart(
   cid: Uint8Array,
   round: RoundInput,
-  limits: PageLimits = pageLimits,
-): TableWork<{ readonly stepped: SteppedPart; readonly fuel: bigint }> {
-  const tally: PartTally = {
-    sent: [],
-    refused: [],
-    length: 0,
-    made: 0,
-    fuel: 0n,
-    allowed: 2n * callBaseFuel,
-  };
-  const result = yield* unlessFailed(stepAll(cid, round, limits, tally));
-  const stepped: SteppedPart =
-    'failure' in result ? { kind: 'failed', part, ...result } : { kind: 'done', part, ...result };
-  return { stepped, fuel: tally.fuel };
-}
-
-function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally: PartTally) {
+  limits: PageLimits,
+  tally: PartTally,
+): TableWork<PartOutput & { readonly pages: readonly TablePage[] }> {
   const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
   const part = roundPartCodec.decode(blob!);
   const pages: (readonly TablePage[])[] = [];
   for (let first = 0; first < part.length; first += groupPageCount)
     pages.push(yield* stepGroup(part.slice(first, first + groupPageCount), round, limits, tally));
-  const sent = bytesOfLines(tally.sent);
-  const refused = bytesOfLines(tally.refused);
-  const bytes = sent.length + refused.length;
-  checkSize({ ...tally, length: bytes });
-  tally.fuel += byteFuel * BigInt(bytes);
-  return {
-    pages: pages.flat(),
-    sent: yield* writeUnlessEmpty(sent),
-    refused: yield* writeUnlessEmpty(refused),
-    bytes,
-  };
-}
-
-/**
- * Enforces a part's fuel allowance. Without it, nobody would pay for the extra fuel of each call.
- * @see spec/protocol/table.md Z19
- */
-function checkFuel({ fuel, length, allowed }: PartTally): void {
-  mark('Z19');
-  if (fuel + byteFuel * BigInt(length) > allowed)
-    throw new TableFault(
-      tableFailure(
-        'STEP_OUT_OF_FUEL',
-        'calls and their answers take more than their messages have',
-      ),
-    );
-}
-
-function checkSize({ sent, refused, length, made }: StepTally): void {
-  if (Math.max(sent.length, refused.length) > lineCountMax) throw tooManyLines();
-  if (length > roundBytesMax)
-    throw new TableFault(
-      tableFailure('TABLE_TOO_LARGE', `a round sends and refuses at most ${roundBytesMax} bytes`),
-    );
-  if (made > partLengthMax)
-    throw new TableFault(
-      tableFailure('TABLE_TOO_LARGE', 'a round makes too many rows in one place'),
-    );
+  return { pages: pages.flat(), ...(yield* writeOutput(tally)) };
 }
 
 /** A row with messages, and the lines of its page that it replaces. */
@@ -137,25 +61,16 @@ function* stepGroup(
   const read = (yield* readPageBytes(group.map(({ page }) => page))).map(pageText);
   const rows: (readonly PlacedRow[])[] = [];
   for (const [at, { page, messages }] of group.entries()) {
-    const handled = byteFuel * BigInt(page.bytes + messages.length);
     const waiting = linesOfBytes(messages);
     const count = waiting.length + (round.each === null ? 0 : page.rows);
-    const copied = round.isEdit ? page.rows * (round.each?.length ?? 0) : 0;
-    tally.fuel += handled + byteFuel * BigInt(copied);
-    tally.allowed += 2n * handled + round.fuel * BigInt(count);
+    allowWork(tally, round, {
+      bytes: page.bytes + messages.length,
+      messages: count,
+      eachRows: page.rows,
+    });
     rows.push(yield* addressedRows(read[at]!, waiting, round));
   }
-  const check = (): void => {
-    checkSize(tally);
-    checkFuel(tally);
-  };
-  if (!round.isEdit) yield* runRows(rows.flat(), round, tally, check);
-  else
-    for (const row of rows.flat()) {
-      const last = row.messages.at(-1)!;
-      row.value = last.slice(last.indexOf(',') + 1, -1);
-      tally.made += row.value.length;
-    }
+  yield* stepRows(rows.flat(), round, tally);
   checkSize(tally);
   mark('Z17');
   const drafts: (readonly DraftPage[])[] = [];

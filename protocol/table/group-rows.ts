@@ -1,0 +1,25 @@
+/** How a group reads and writes rows, in either table format. */
+import type { TableWork } from './host.ts';
+import type { TableOutcomeSize } from './round-formats.ts';
+
+/** `name` and `value` are JSON. The value includes the changes so far, and is `null` without a row. */
+export type GroupRow = { readonly key: string; readonly name: string; value: string };
+
+export type GroupRows = {
+  /** The bytes that the group handles whichever rows it touches. */
+  readonly listBytes: number;
+  readonly pagesRead: number;
+  /** What each row adds to the table's weight, apart from its bytes. */
+  readonly rowWeight: number;
+  /**
+   * Returns the rows in the order in which the program gets them, and the fuel for reading them.
+   * @param bytesOf - The size of a row as the present order has left it.
+   */
+  read(
+    keys: readonly string[],
+    bytesOf: (row: GroupRow) => number,
+  ): TableWork<{ readonly rows: readonly GroupRow[]; readonly fuel: bigint }>;
+  set(row: GroupRow, value: string): void;
+  /** Stores the changes, and describes the new version. */
+  write(): TableWork<TableOutcomeSize>;
+};

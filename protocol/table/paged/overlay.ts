@@ -1,0 +1,115 @@
+/** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
+import { groupBy } from '../../group-by.ts';
+import { TableFault, tableFailure } from '../failure.ts';
+import type { GroupRows } from '../group-rows.ts';
+import type { TableWork } from '../host.ts';
+import { sum } from '../messages.ts';
+import { notSmallCode } from '../order-formats.ts';
+import { byteFuel, listEntryCost, pageCountMax, type TableSize } from '../round-formats.ts';
+import { compareKeys, lineAt, type PageText, pageText, pathOf, quoted, textAt } from '../row.ts';
+import { replacePages } from './gather.ts';
+import {
+  type DraftPage,
+  joinPages,
+  type PageLimits,
+  pageFinder,
+  planJoins,
+  readPageBytes,
+  type TablePage,
+  writePageList,
+  writePages,
+} from './page.ts';
+import { type PlacedRow, placeOf, withRows } from './step.ts';
+
+/** `page` is an index into the page list. `value` includes the changes so far. */
+type OverlaidRow = PlacedRow & { readonly page: number };
+
+/** A group never has more pages in memory. Only a large order can reach this. */
+const readPageCountMax = 4_096;
+
+export class PageOverlay implements GroupRows {
+  readonly rowWeight = 0;
+  readonly #root: Uint8Array;
+  readonly #pages: readonly TablePage[];
+  readonly #limits: PageLimits;
+  readonly #find: (path: Uint8Array) => number;
+  readonly #texts = new Map<number, PageText>();
+  readonly #rows = new Map<string, OverlaidRow>();
+  readonly #changed = new Set<OverlaidRow>();
+
+  constructor(root: Uint8Array, pages: readonly TablePage[], limits: PageLimits) {
+    this.#root = root;
+    this.#pages = pages;
+    this.#limits = limits;
+    this.#find = pageFinder(pages);
+  }
+
+  get listBytes(): number {
+    return listEntryCost * this.#pages.length;
+  }
+
+  get pagesRead(): number {
+    return this.#texts.size;
+  }
+
+  /** Returns the rows in page order and then key order, including those that do not exist. */
+  *read(keys: readonly string[]): ReturnType<GroupRows['read']> {
+    const unknown = keys.filter((key) => !this.#rows.has(key));
+    const byPage = groupBy(unknown, (key) => this.#find(pathOf(key)));
+    const unread = [...byPage.keys()].filter((page) => !this.#texts.has(page));
+    if (this.#texts.size + unread.length > readPageCountMax)
+      throw new TableFault(tableFailure(notSmallCode));
+    const blobs = yield* readPageBytes(unread.map((page) => this.#pages[page]!));
+    for (const [at, page] of unread.entries()) this.#texts.set(page, pageText(blobs[at]!));
+    for (const [page, own] of byPage)
+      for (const key of own) this.#rows.set(key, this.#locate(page, key));
+    const rows = keys.map((key) => this.#rows.get(key)!).sort(inPageOrder);
+    const pages = [...new Set(rows.map(({ page }) => page))];
+    return { rows, fuel: byteFuel * BigInt(sum(pages, (page) => this.#pages[page]!.bytes)) };
+  }
+
+  #locate(page: number, key: string): OverlaidRow {
+    const text = this.#texts.get(page)!;
+    const count = text.starts.length - 1;
+    const first = placeOf((index) => textAt(lineAt(text, index)), key, 0, count);
+    const name = quoted(key);
+    const line = first < count ? lineAt(text, first) : '';
+    const exists = line.startsWith(`[${name},`);
+    const value = exists ? line.slice(name.length + 2, -1) : 'null';
+    return { page, key, name, value, messages: [], first, end: first + Number(exists) };
+  }
+
+  set(row: OverlaidRow, value: string): void {
+    if (value !== row.value) this.#changed.add(row);
+    row.value = value;
+  }
+
+  *write(): TableWork<TableSize> {
+    const pages = yield* this.#writePages();
+    if (pages.length > pageCountMax) throw new TableFault(tableFailure('TABLE_TOO_LARGE'));
+    return {
+      root: pages === this.#pages ? this.#root : yield* writePageList(pages),
+      pages: pages.length,
+      rows: sum(pages, ({ rows }) => rows),
+      bytes: sum(pages, ({ bytes }) => bytes),
+    };
+  }
+
+  /** Splits, merges and stores the changed pages. Returns all pages of the table. */
+  *#writePages(): TableWork<readonly TablePage[]> {
+    const limits = this.#limits;
+    if (this.#changed.size === 0) return this.#pages;
+    const drafts: DraftPage[] = [];
+    for (const [page, rows] of groupBy([...this.#changed].sort(inPageOrder), ({ page }) => page))
+      drafts.push(
+        ...(yield* withRows(this.#pages[page]!.prefix, this.#texts.get(page)!, rows, limits)),
+      );
+    return yield* joinPages(
+      planJoins(replacePages(this.#pages, yield* writePages(drafts)), limits),
+    );
+  }
+}
+
+function inPageOrder(a: OverlaidRow, b: OverlaidRow): number {
+  return a.page - b.page || compareKeys(a.key, b.key);
+}

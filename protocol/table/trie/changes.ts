@@ -1,0 +1,76 @@
+/** Applies changed rows to a trie. The work depends only on their number and depth. */
+import { pause, type TableWork } from '../host.ts';
+import { TrieNode, trieOf } from './node.ts';
+import { bitAt, sideOf } from './path.ts';
+import type { TrieView } from './view.ts';
+
+/** `line` is `[key,value]`, where null deletes the row. */
+export type RowChange = { readonly path: string; readonly line: string };
+
+/** The number of changes between two pauses. */
+const stretchChangeCount = 256;
+
+function rowsOf(changes: readonly RowChange[], from: number, to: number): TrieNode[] {
+  const rows: TrieNode[] = [];
+  for (let at = from; at < to; at++) {
+    const { path, line } = changes[at]!;
+    if (!line.endsWith(',null]')) rows.push(TrieNode.row(path, line));
+  }
+  return rows;
+}
+
+/**
+ * @param changes - In path order, each path once.
+ * @param open - Called for the branches on the way to each path.
+ */
+export function withChanges(
+  top: TrieNode | null,
+  changes: readonly RowChange[],
+  open: TrieView['open'],
+): TrieNode | null {
+  /** The first index whose path is not below some bound. */
+  const search = (from: number, to: number, isBelow: (path: string) => boolean): number => {
+    let low = from;
+    for (let high = to; low < high; ) {
+      const middle = (low + high) >> 1;
+      if (isBelow(changes[middle]!.path)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  };
+  /** All of these changes begin with the node's prefix. */
+  const changeWithin = (node: TrieNode, from: number, to: number): TrieNode | null => {
+    if (from === to) return node;
+    if (node.rows === 1) return trieOf(rowsOf(changes, from, to));
+    const opened = open(node);
+    const middle = search(from, to, (path) => bitAt(path, node.bits) === 0);
+    const left = change(opened.left!, from, middle);
+    const right = change(opened.right!, middle, to);
+    return left === null || right === null ? (left ?? right) : TrieNode.branch(left, right);
+  };
+  const change = (node: TrieNode, from: number, to: number): TrieNode | null => {
+    if (from === to) return node;
+    if (sideOf(changes[from]!.path, node) === 0 && sideOf(changes[to - 1]!.path, node) === 0)
+      return changeWithin(node, from, to);
+    const first = search(from, to, (path) => sideOf(path, node) < 0);
+    const end = search(first, to, (path) => sideOf(path, node) === 0);
+    const inner = changeWithin(node, first, end) ?? [];
+    return trieOf(rowsOf(changes, from, first).concat(inner, rowsOf(changes, end, to)));
+  };
+  if (top === null) return trieOf(rowsOf(changes, 0, changes.length));
+  return change(top, 0, changes.length);
+}
+
+/** Like {@link withChanges}, with pauses. The result is hashed. */
+export function* applyChanges(
+  { top, open }: Pick<TrieView, 'top' | 'open'>,
+  changes: readonly RowChange[],
+): TableWork<TrieNode | null> {
+  let changed = top;
+  for (let at = 0; at < changes.length; at += stretchChangeCount) {
+    changed = withChanges(changed, changes.slice(at, at + stretchChangeCount), open);
+    void changed?.digest;
+    yield pause;
+  }
+  return changed;
+}

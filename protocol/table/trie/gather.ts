@@ -1,0 +1,175 @@
+/** Gathers on a table of format 2: divide a round's work by paths, or build the trie after the last round. */
+import { mark } from '../../assert.ts';
+import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import {
+  type GatherMeter,
+  gatherRefusals,
+  readMessages,
+  readRound,
+  sum,
+  tooLarge,
+} from '../messages.ts';
+import { readPageList } from '../paged/page.ts';
+import {
+  byteFuel,
+  type Gathered,
+  type GatherInput,
+  listEntryCost,
+  partBytesMax,
+  partCountMax,
+  roundBytesMax,
+} from '../round-formats.ts';
+import { bytesOfLines, InvalidRow, textAt, utf8Length } from '../row.ts';
+import { isTrieRoot, stubsOf, trieBytesMax, trieOf } from './node.ts';
+import {
+  type ChangeList,
+  changeListCountMax,
+  emptyTrieRoot,
+  openTrie,
+  publishVersion,
+  segmentsOf,
+  trieSize,
+} from './patch.ts';
+import { inPathOrder, prefixOfBitText, trimmedPath } from './path.ts';
+import {
+  rowWorkBytes,
+  type SteppedTriePart,
+  steppedTrieCodec,
+  type TriePart,
+  triePartCodec,
+} from './round-formats.ts';
+import { grains, spanQuery, TrieView } from './view.ts';
+
+/** What a row costs a step apart from its program, in fuel. It only serves to balance the parts. */
+const rowCost = 2n ** 17n;
+/** Less work than this is not worth a lane. */
+const partCostMin = 2n ** 30n;
+/** `each` divides a table into at least this many items, if it has that many rows. */
+const eachItemCount = 1_024;
+
+/** A message, which has a line, or else a change list or a subtree. */
+type WorkItem = {
+  readonly path: string;
+  readonly line: string | null;
+  readonly cost: bigint;
+};
+
+type DoneTriePart = Extract<SteppedTriePart, { kind: 'done' }>;
+export type TrieGatherInput = Required<GatherInput>;
+
+/** @see spec/protocol/trie.md Z109, Z113 */
+export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWork<Gathered> {
+  const done = yield* readRound(input.values, steppedTrieCodec);
+  const isConversion = !isTrieRoot(input.root);
+  const root = isConversion ? emptyTrieRoot : input.root;
+  const lists = isConversion ? yield* pagesAsLists(input.root) : done.flatMap((one) => one.lists);
+  if (lists.length > changeListCountMax) throw tooLarge('a round changes too many rows');
+  meter.bytes +=
+    listEntryCost * lists.length + (input.batch?.bytes ?? 0) + sum(done, ({ bytes }) => bytes);
+  const messages = (yield* readMessages(input.batch, done)).flat();
+  const { separator, top } = yield* openTrie(root, []);
+  const isLast = done.length > 0 && messages.length === 0;
+  const size = isLast
+    ? yield* publishParts(separator, done, { base: root, previous: input.patch, lists })
+    : trieSize(separator, top);
+  const round = isLast
+    ? { parts: [], messages: 0, partBytes: 0 }
+    : yield* divideRound({ ...input, root }, messages, lists);
+  return { kind: 'done', ...size, ...round, ...(yield* gatherRefusals(done)) };
+}
+
+function* pagesAsLists(root: Uint8Array): TableWork<readonly ChangeList[]> {
+  mark('Z113');
+  return (yield* readPageList(root))
+    .filter(({ rows, bytes }) => rows > 0 && bytes > 0)
+    .map((page) => ({ ...page, first: trimmedPath(prefixOfBitText(page.prefix).prefix) }));
+}
+
+/** @see spec/protocol/trie.md Z111 */
+function* publishParts(
+  separator: string | null,
+  done: readonly DoneTriePart[],
+  changes: Parameters<typeof publishVersion>[1],
+): ReturnType<typeof publishVersion> {
+  mark('Z111');
+  const pieces = done.flatMap((part) => {
+    if (part.pieces === null) throw new InvalidRow('a part has no pieces');
+    return stubsOf(part.pieces);
+  });
+  const view = new TrieView(separator, trieOf(pieces));
+  if (view.gaps([spanQuery(grains.buckets)]).length > 0)
+    throw new InvalidRow('a piece is in several buckets');
+  if ((view.top?.bytes ?? 0) > trieBytesMax)
+    throw tooLarge(`a table has at most ${trieBytesMax} bytes`);
+  return yield* publishVersion(view, changes);
+}
+
+function* divideRound(
+  { root, isEach, fuel }: TrieGatherInput,
+  lines: readonly string[],
+  lists: readonly ChangeList[],
+): TableWork<Pick<Extract<Gathered, { kind: 'done' }>, 'parts' | 'messages' | 'partBytes'>> {
+  mark('Z109');
+  const view = yield* openTrie(root, []);
+  const { rows = 0, bytes = 0 } = view.top ?? {};
+  const eachGrain = { ...grains.whole, rows: Math.max(1, Math.floor(rows / eachItemCount)) };
+  const query = spanQuery(eachGrain);
+  const subtrees = isEach ? (yield* openTrie(root, [query])).pieces(query) : [];
+  const messageCost = rowCost + fuel;
+  const itemOf = (path: string, size: Omit<ChangeList, 'first' | 'cid'>, cost: bigint) => ({
+    path,
+    line: null,
+    cost: cost * BigInt(size.rows) + byteFuel * BigInt(size.bytes),
+  });
+  const items: WorkItem[] = [
+    ...subtrees.map((subtree) => itemOf(trimmedPath(subtree.prefix), subtree, messageCost)),
+    ...lists.map((list) => itemOf(list.first, list, rowCost)),
+  ];
+  let lineBytes = 0;
+  for (const line of lines) {
+    lineBytes += utf8Length(line) + 1;
+    const count = items.push({ path: view.pathOf(textAt(line)), line, cost: messageCost });
+    if (count % stretchLineCount === 0) yield pause;
+  }
+  if (lineBytes > partBytesMax - 2 * roundBytesMax)
+    throw tooLarge('the messages of the batch are too long');
+  const blobs: Uint8Array[] = [];
+  for (const part of partsOf(yield* sortedBy(items, inPathOrder), lists)) {
+    blobs.push(triePartCodec.encode(part));
+    yield pause;
+  }
+  const averageRow = rows === 0 ? 0 : Math.floor(bytes / rows);
+  const stored = sum([...subtrees, ...lists], (one) => one.bytes + rowWorkBytes * one.rows);
+  return {
+    parts: yield* blobsOf({ kind: 'write', of: 'other', blobs }),
+    messages: lines.length + sum(subtrees, (one) => one.rows),
+    partBytes: Math.min(stored + lineBytes + (rowWorkBytes + averageRow) * lines.length, 2 ** 48),
+  };
+}
+
+/** Cuts all paths into spans with about equal work. The messages of one row stay together. */
+function* partsOf(items: readonly WorkItem[], lists: readonly ChangeList[]): Generator<TriePart> {
+  const total = items.reduce((all, { cost }) => all + cost, 0n);
+  const even = total / BigInt(partCountMax) + 1n;
+  const share = even > partCostMin ? even : partCostMin;
+  const partOf = (from: string, to: string | null, lines: readonly string[]): TriePart => ({
+    from,
+    to,
+    messages: bytesOfLines(lines),
+    lists: segmentsOf({ from, to }, lists).flatMap(({ list }) => list ?? []),
+  });
+  const lines: string[] = [];
+  let from = '';
+  let before = 0n;
+  let nextRun = share;
+  for (const [at, { path, line, cost }] of items.entries()) {
+    if (before >= nextRun && path > items[at - 1]!.path) {
+      yield partOf(from, path, lines.splice(0));
+      from = path;
+      nextRun = (before / share + 1n) * share;
+    }
+    if (line !== null) lines.push(line);
+    before += cost;
+  }
+  if (items.length > 0) yield partOf(from, null, lines);
+}

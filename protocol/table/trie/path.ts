@@ -1,0 +1,114 @@
+/**
+ * The paths of rows in table format 2.
+ *
+ * A path is a string with one character for each byte, so `<` compares two paths, and a Map can use one
+ * as a key. A shorter string stands for the path that continues with zeros.
+ */
+import { mark } from '../../assert.ts';
+import { byteText, utf8 } from '../../bytes.ts';
+import { nullable, type Shape } from '../../codec/schema.ts';
+import { sizedText } from '../../machine/value.ts';
+import { digestBytes } from '../../params.ts';
+import { bucketBits } from '../holders.ts';
+import { pathOf, rowKeyBytesMax } from '../row.ts';
+
+export const separatorBytesMax = 8;
+export const separatorShape: Shape<string | null> = nullable(sizedText(separatorBytesMax, 1));
+export const pathBytesMax = digestBytes + rowKeyBytesMax + 1;
+
+/** The first `bits` bits of a path. The unused bits of the last byte are 0. */
+export type PathPrefix = { readonly prefix: string; readonly bits: number };
+
+/** The paths from `from` up to `to`, which is excluded. Null is beyond every path. */
+export type PathSpan = { readonly from: string; readonly to: string | null };
+export const allPaths: PathSpan = { from: '', to: null };
+
+/** @see spec/protocol/trie.md Z100 */
+export function triePathOf(key: string, separator: string | null): string {
+  mark('Z100');
+  const end = separator === null ? -1 : key.indexOf(separator);
+  if (end < 0) return `${byteText(pathOf(key))}\0`;
+  const rest = utf8(key.slice(end)).map((byte) => byte + 1);
+  return `${byteText(pathOf(key.slice(0, end)))}${byteText(rest)}\0`;
+}
+
+export function bitAt(path: string, bit: number): number {
+  // Beyond the end, `charCodeAt` gives NaN, which a shift turns into 0.
+  return (path.charCodeAt(bit >> 3) >> (7 - (bit & 7))) & 1;
+}
+
+/** The number of leading bits that two paths share, up to `bitsMax`. */
+export function sharedBits(a: string, b: string, bitsMax: number): number {
+  for (let at = 0; 8 * at < bitsMax; at++) {
+    const difference = a.charCodeAt(at) ^ b.charCodeAt(at);
+    if (difference !== 0) return Math.min(8 * at + Math.clz32(difference) - 24, bitsMax);
+  }
+  return bitsMax;
+}
+
+export function prefixOf(path: string, bits: number): string {
+  const whole = path.slice(0, bits >> 3);
+  if ((bits & 7) === 0) return whole;
+  return whole + String.fromCharCode(path.charCodeAt(bits >> 3) & (0xff00 >> (bits & 7)));
+}
+
+/** 0 if a path begins with a prefix, -1 if it is below all such paths, and 1 if it is above them. */
+export function sideOf(path: string, { prefix, bits }: PathPrefix): number {
+  const shared = sharedBits(path, prefix, bits);
+  return shared === bits ? 0 : 2 * bitAt(path, shared) - 1;
+}
+
+/** The shortest string for the same path. Only in this form are equal paths equal strings. */
+export function trimmedPath(path: string): string {
+  let length = path.length;
+  while (length > 0 && path.charCodeAt(length - 1) === 0) length--;
+  return path.slice(0, length);
+}
+
+/** The paths that begin with a prefix. */
+export function spanOf({ prefix, bits }: PathPrefix): PathSpan {
+  let last = bits - 1;
+  while (last >= 0 && bitAt(prefix, last) === 1) last--;
+  const from = trimmedPath(prefix);
+  if (last < 0) return { from, to: null };
+  const bit = 0x80 >> (last & 7);
+  const byte = (prefix.charCodeAt(last >> 3) & ~(bit - 1)) | bit;
+  return { from, to: prefix.slice(0, last >> 3) + String.fromCharCode(byte) };
+}
+
+export const isBefore = (path: string, end: string | null): boolean => end === null || path < end;
+
+/** The paths that are in both spans, which must overlap. */
+export function commonSpan(a: PathSpan, b: PathSpan): PathSpan {
+  return {
+    from: a.from > b.from ? a.from : b.from,
+    to: a.to !== null && isBefore(a.to, b.to) ? a.to : b.to,
+  };
+}
+
+export const inPathOrder = (a: { readonly path: string }, b: { readonly path: string }): number =>
+  a.path < b.path ? -1 : Number(a.path > b.path);
+
+/** The number of a path's first bits, which determine its bucket. */
+export function bucketIndexOf(path: string): number {
+  return path.charCodeAt(0) >> (8 - bucketBits);
+}
+
+export function bucketPrefix(index: number): PathPrefix {
+  return { prefix: String.fromCharCode(index << (8 - bucketBits)), bits: bucketBits };
+}
+
+/** A prefix as zeros and ones, which is how pages and `bucketOf` name it. */
+export function bitText({ prefix, bits }: PathPrefix): string {
+  return Array.from({ length: bits }, (_, bit) => bitAt(prefix, bit)).join('');
+}
+
+export function prefixOfBitText(text: string): PathPrefix {
+  const bytes = text.match(/.{1,8}/g) ?? [];
+  const units = bytes.map((byte) => Number.parseInt(byte.padEnd(8, '0'), 2));
+  return { prefix: String.fromCharCode(...units), bits: text.length };
+}
+
+export function pathBytes(path: string): Uint8Array {
+  return Uint8Array.from(path, (unit) => unit.charCodeAt(0));
+}

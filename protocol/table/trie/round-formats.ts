@@ -1,0 +1,49 @@
+/** The parts of a round on a table of format 2, and their values. */
+import { type Codec, codec } from '../../codec/codec.ts';
+import { bytesUpTo, list, nullable, type ShapeOf, struct, union } from '../../codec/schema.ts';
+import { valueBytesMax } from '../../params.ts';
+import {
+  failedPartShape,
+  partBytesMax,
+  partCountMax,
+  partNumberShape,
+  partOutputFields,
+} from '../round-formats.ts';
+import { changeListCountMax, changeListsShape } from './patch.ts';
+import { spanFields } from './witness.ts';
+
+/** What a bulk batch pays for finding and hashing a row, as a number of bytes. */
+export const rowWorkBytes = 2_048;
+
+const partShape = struct({
+  ...spanFields,
+  /** Lines of `[key, from, message]`, in path order. */
+  messages: bytesUpTo(partBytesMax),
+  lists: changeListsShape,
+});
+export type TriePart = ShapeOf<typeof partShape>;
+export const triePartCodec: Codec<TriePart> = /* @__PURE__ */ codec(
+  'trie part',
+  partBytesMax,
+  partShape,
+  8 * changeListCountMax,
+);
+
+const steppedShape = union({
+  done: struct({
+    part: partNumberShape,
+    /** All rows of the part's span that the transition has changed so far. */
+    lists: changeListsShape,
+    /** The summaries of the new trie in that span; null if the part has sent messages. */
+    pieces: nullable(bytesUpTo(valueBytesMax)),
+    ...partOutputFields,
+  }),
+  failed: failedPartShape,
+});
+export type SteppedTriePart = ShapeOf<typeof steppedShape>;
+export const steppedTrieCodec: Codec<readonly SteppedTriePart[]> = /* @__PURE__ */ codec(
+  'trie parts',
+  valueBytesMax,
+  list(steppedShape, partCountMax, 1),
+  2 ** 22,
+);

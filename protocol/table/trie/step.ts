@@ -1,0 +1,190 @@
+/** Steps on a table of format 2: apply the messages of one span of paths, a slice at a time. */
+import { mark } from '../../assert.ts';
+import { textEnd } from '../../json.ts';
+import type { AddressedRow } from '../call.ts';
+import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
+import { partBytesMax, type RoundInput } from '../round-formats.ts';
+import { compareKeys, InvalidRow, linesOfBytes, quoted, textAt, utf8Length } from '../row.ts';
+import { applyChanges, type RowChange } from './changes.ts';
+import { summariesOf, TrieNode, trieOf } from './node.ts';
+import { valueOfLine } from './overlay.ts';
+import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
+import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
+import {
+  rowWorkBytes,
+  type SteppedTriePart,
+  type TriePart,
+  triePartCodec,
+} from './round-formats.ts';
+import { grains, pathQuery, select, spanQuery, TrieView } from './view.ts';
+
+/** The number of rows that are in memory at once. A call never includes rows from two slices. */
+const sliceRowCount = 1_024;
+
+/** The messages of one row, as `[from, message]`. `line` is the row, if it has been read already. */
+type RowInbox = {
+  readonly path: string;
+  readonly key: string;
+  readonly messages: string[];
+  readonly line?: string;
+};
+
+type TrieStep = {
+  readonly round: Required<RoundInput>;
+  readonly separator: string | null;
+  readonly tally: PartTally;
+  readonly writer: ChangeWriter;
+};
+
+type TriePartOutput = Omit<Extract<SteppedTriePart, { kind: 'done' }>, 'kind' | 'part'>;
+
+/** @see spec/protocol/trie.md Z110 */
+export function* stepTriePart(
+  cid: Uint8Array,
+  round: Required<RoundInput>,
+  tally: PartTally,
+): TableWork<TriePartOutput> {
+  mark('Z110');
+  const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
+  const part = triePartCodec.decode(blob!);
+  const { separator } = yield* openTrie(round.root, []);
+  const step = { round, separator, tally, writer: new ChangeWriter() };
+  const takeInboxes = pathReader(yield* inboxesOf(part, step));
+  if (round.each !== null) yield* stepEachRow(step, part, takeInboxes);
+  else
+    for (const segment of segmentsOf(part, part.lists)) {
+      const { rows = 0, bytes = 0 } = segment.list ?? {};
+      allowWork(tally, round, { bytes: bytes + rowWorkBytes * rows, messages: 0, eachRows: 0 });
+      yield* stepSegment(step, takeInboxes(segment.to), yield* readChanges(segment, separator));
+    }
+  const lists = yield* step.writer.finish();
+  const pieces = tally.sent.length === 0 ? yield* piecesAfter(step, part, lists) : null;
+  return { lists, pieces, ...(yield* writeOutput(tally)) };
+}
+
+/** Returns a function that takes the next entries of a sorted list, up to a path. */
+function pathReader<T extends { readonly path: string }>(
+  all: readonly T[],
+): (end: string | null) => T[] {
+  let next = 0;
+  return (end) => {
+    const first = next;
+    while (next < all.length && isBefore(all[next]!.path, end)) next++;
+    return all.slice(first, next);
+  };
+}
+
+function* inboxesOf(part: TriePart, { round, separator }: TrieStep): TableWork<RowInbox[]> {
+  const inboxes: RowInbox[] = [];
+  for (const [at, line] of linesOfBytes(part.messages).entries()) {
+    const key = textAt(line);
+    const last = inboxes.at(-1);
+    if (key !== last?.key) {
+      const path = triePathOf(key, separator);
+      const isInOrder = last === undefined ? path >= part.from : path > last.path;
+      if (!isInOrder || !isBefore(path, part.to)) throw new InvalidRow('a message is out of place');
+      inboxes.push({ path, key, messages: [] });
+    }
+    inboxes.at(-1)!.messages.push(`[${line.slice(textEnd(line, 1) + 1)}`);
+    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+  }
+  if (round.round === 1) return inboxes;
+  for (const [at, inbox] of inboxes.entries()) {
+    if (inbox.messages.length === 1) continue;
+    // The sort is stable, so each sender's messages stay in order.
+    const messages = yield* sortedBy(inbox.messages, (a, b) => compareKeys(textAt(a), textAt(b)));
+    inboxes[at] = { ...inbox, messages };
+  }
+  return inboxes;
+}
+
+/** Only the first round has `each`, so there are no earlier changes. */
+function* stepEachRow(
+  step: TrieStep,
+  span: PathSpan,
+  takeInboxes: (end: string | null) => RowInbox[],
+): TableWork<void> {
+  const { root, each } = step.round;
+  for (let from: string | null = span.from; from !== null; ) {
+    const query = spanQuery(grains.rows, { from, to: span.to }, sliceRowCount);
+    const rows: readonly TrieNode[] = (yield* openTrie(root, [query])).pieces(query);
+    from = rows.length < sliceRowCount ? null : spanOf(rows.at(-1)!).to;
+    const inboxes = new Map(takeInboxes(from ?? span.to).map((inbox) => [inbox.path, inbox]));
+    for (const { prefix: path, line } of rows) {
+      const messages = [`[0,${each}]`].concat(inboxes.get(path)?.messages ?? []);
+      inboxes.set(path, { path, key: textAt(line!), messages, line: line! });
+    }
+    yield* stepSegment(step, yield* sortedBy([...inboxes.values()], inPathOrder), []);
+  }
+}
+
+/** Writes the earlier changes of a segment again, together with those of this round. */
+function* stepSegment(
+  step: TrieStep,
+  inboxes: readonly RowInbox[],
+  earlier: readonly RowChange[],
+): TableWork<void> {
+  const takeEarlier = pathReader(earlier);
+  for (let first = 0; first < inboxes.length; first += sliceRowCount) {
+    const end = inboxes[first + sliceRowCount]?.path ?? null;
+    const changes = new Map(takeEarlier(end).map((change) => [change.path, change]));
+    const slice = inboxes.slice(first, first + sliceRowCount);
+    for (const change of yield* stepSlice(step, slice, changes)) changes.set(change.path, change);
+    yield* step.writer.add([...changes.values()].sort(inPathOrder));
+  }
+  yield* step.writer.add(takeEarlier(null));
+}
+
+/** Returns the rows that the slice has changed. */
+function* stepSlice(
+  { round, tally }: TrieStep,
+  inboxes: readonly RowInbox[],
+  earlier: ReadonlyMap<string, RowChange>,
+): TableWork<readonly RowChange[]> {
+  const knownLine = ({ path, line }: RowInbox) => line ?? earlier.get(path)?.line;
+  const unknown = round.isEdit ? [] : inboxes.filter((inbox) => knownLine(inbox) === undefined);
+  const queries = unknown.map(({ path }) => pathQuery(path));
+  const view = queries.length === 0 ? null : yield* openTrie(round.root, queries);
+  const work = { bytes: rowWorkBytes * inboxes.length, messages: 0, eachRows: 0 };
+  const rows = inboxes.map((inbox): AddressedRow => {
+    const { key, path, messages } = inbox;
+    const name = quoted(key);
+    const line = round.isEdit ? null : (knownLine(inbox) ?? view!.find(path).row?.line);
+    const value = valueOfLine(line, name);
+    if (value !== 'null') work.bytes += utf8Length(line!) + 1;
+    for (const message of messages) work.bytes += utf8Length(message);
+    work.messages += messages.length;
+    work.eachRows += Number(inbox.line !== undefined);
+    return { key, name, value, messages };
+  });
+  const before = rows.map(({ value }) => value);
+  allowWork(tally, round, work);
+  tally.made = 0;
+  yield* stepRows(rows, round, tally);
+  checkSize(tally);
+  return rows.flatMap(({ name, value }, at) =>
+    round.isEdit || value !== before[at]
+      ? { path: inboxes[at]!.path, line: `[${name},${value}]` }
+      : [],
+  );
+}
+
+/** The summaries of the span in the trie that the lists make. Only one list is in memory at a time. */
+function* piecesAfter(
+  { round: { root }, separator }: TrieStep,
+  span: PathSpan,
+  lists: readonly ChangeList[],
+): TableWork<Uint8Array> {
+  const stubs: TrieNode[] = [];
+  for (const segment of segmentsOf(span, lists)) {
+    const changes = yield* readChanges(segment, separator);
+    const outline = spanQuery(grains.buckets, segment);
+    const queries = changes.map(({ path }) => pathQuery(path, grains.whole));
+    const view = yield* openTrie(root, [outline, ...queries]);
+    const top = yield* applyChanges(view, changes);
+    for (const piece of select(top, outline, view.open).pieces) stubs.push(TrieNode.stub(piece));
+  }
+  const joined = new TrieView(separator, trieOf(stubs));
+  return summariesOf(joined.pieces(spanQuery(grains.buckets, span)));
+}

@@ -1,0 +1,171 @@
+/**
+ * A version of a table in format 2, of which only a part may be at hand.
+ *
+ * - `path.ts` gives each key a path, and `node.ts` builds and hashes the trie over the paths.
+ * - This file finds and selects rows. A *query* says which part of the trie some work needs. The host
+ *   answers with a view that can open that part, from its disk or from witnesses (`witness.ts`).
+ * - `changes.ts` applies changed rows, and `patch.ts` publishes them for the other nodes.
+ * - `overlay.ts` runs groups on a trie. `gather.ts` and `step.ts` run bulk batches and conversions.
+ *
+ * The rules are in spec/protocol/trie.md.
+ */
+import { assert } from '../../assert.ts';
+import { bucketBits } from '../holders.ts';
+import { type TrieNode, trieRoot } from './node.ts';
+import {
+  allPaths,
+  bitAt,
+  commonSpan,
+  type PathSpan,
+  sideOf,
+  spanOf,
+  triePathOf,
+  trimmedPath,
+} from './path.ts';
+
+/** A subtree stays closed if it has at most these rows and bytes, and a prefix of at least these bits. */
+export type TrieGrain = { readonly rows: number; readonly bytes: number; readonly bits: number };
+
+const anyCount = 2 ** 48;
+export const grains = {
+  rows: { rows: 0, bytes: 0, bits: 0 },
+  pages: { rows: 1_024, bytes: 65_536, bits: 0 },
+  buckets: { rows: anyCount, bytes: anyCount, bits: bucketBits },
+  whole: { rows: anyCount, bytes: anyCount, bits: 0 },
+} as const satisfies Record<string, TrieGrain>;
+
+/** Asks for the largest closed subtrees in a span, until they have `count` rows. */
+export type TrieQuery = PathSpan & { readonly grain: TrieGrain; readonly count: number };
+
+export function spanQuery(grain: TrieGrain, { from, to } = allPaths, count = anyCount): TrieQuery {
+  return { from, to, grain, count };
+}
+
+/** With the grain `whole`, it opens the way to the row, but not the row. That is enough to replace it. */
+export function pathQuery(path: string, grain: TrieGrain = grains.rows): TrieQuery {
+  return { from: path, to: `${path.slice(0, -1)}\x01`, grain, count: 1 };
+}
+
+/** A stub that a view cannot open, and what a query needs of it. */
+export type TrieGap = { readonly stub: TrieNode; readonly query: TrieQuery };
+
+export type TrieSelection = { readonly pieces: TrieNode[]; readonly gaps: TrieGap[] };
+
+/** Returns a node that is not a stub, or null if it is not at hand. */
+export type NodeOpener = (node: TrieNode) => TrieNode | null;
+
+/** Adds the pieces that a query asks for to `found`, in order, and the gaps among them. */
+export function select(
+  top: TrieNode | null,
+  query: TrieQuery,
+  open: NodeOpener,
+  found: TrieSelection = { pieces: [], gaps: [] },
+): TrieSelection {
+  const { grain } = query;
+  const from = trimmedPath(query.from);
+  const to = query.to === null ? null : trimmedPath(query.to);
+  let { count } = query;
+  const visit = (node: TrieNode): void => {
+    const { prefix, bits, rows, bytes } = node;
+    if (count <= 0 || (to !== null && prefix >= to) || sideOf(from, node) > 0) return;
+    const isInside = prefix >= from && (to === null || sideOf(to, node) > 0);
+    const fits = rows <= grain.rows && (rows === 1 || bytes <= grain.bytes) && bits >= grain.bits;
+    const opened = isInside && fits ? node : open(node);
+    if (opened === null) {
+      const span = commonSpan({ from, to }, spanOf(node));
+      found.gaps.push({ stub: node, query: { ...span, grain, count } });
+      if (isInside) count -= rows;
+    } else if ((isInside && fits) || opened.line !== null) {
+      found.pieces.push(opened);
+      count -= rows;
+    } else {
+      visit(opened.left!);
+      visit(opened.right!);
+    }
+  };
+  if (top !== null) visit(top);
+  return found;
+}
+
+export class TrieView {
+  readonly separator: string | null;
+  readonly top: TrieNode | null;
+  readonly #load: NodeOpener;
+  /** Each stub is opened once, so the nodes under it keep their identities. */
+  readonly #opened = new Map<TrieNode, TrieNode>();
+
+  /** @param load - Opens the stubs that the host stores itself. */
+  constructor(separator: string | null, top: TrieNode | null, load: NodeOpener = () => null) {
+    this.separator = separator;
+    this.top = top;
+    this.#load = load;
+  }
+
+  get root(): Uint8Array {
+    return trieRoot(this.separator, this.top);
+  }
+
+  pathOf(key: string): string {
+    return triePathOf(key, this.separator);
+  }
+
+  readonly tryOpen: NodeOpener = (node) => {
+    if (!node.isStub) return node;
+    const known = this.#opened.get(node);
+    if (known !== undefined) return known;
+    const loaded = this.#load(node);
+    if (loaded !== null) this.#opened.set(node, loaded);
+    return loaded;
+  };
+
+  /** Only for nodes that a query without gaps has opened. */
+  readonly open = (node: TrieNode): TrieNode => {
+    const opened = this.tryOpen(node);
+    assert(opened !== null, 'the host has provided the part of the trie that was asked for');
+    return opened;
+  };
+
+  /** What is missing to answer the queries. */
+  gaps(queries: readonly TrieQuery[]): TrieGap[] {
+    const found: TrieSelection = { pieces: [], gaps: [] };
+    for (const query of queries) select(this.top, query, this.tryOpen, found);
+    return found.gaps;
+  }
+
+  /** The query must have no gaps. */
+  pieces(query: TrieQuery): TrieNode[] {
+    return select(this.top, query, this.open).pieces;
+  }
+
+  /** The row with a path, or null, and the number of branches on the way. Its query must have no gaps. */
+  find(path: string): { readonly row: TrieNode | null; readonly depth: number } {
+    let depth = 0;
+    for (let node = this.top; node !== null && sideOf(path, node) === 0; depth++) {
+      const opened = this.open(node);
+      if (opened.line !== null) return { row: opened, depth };
+      node = bitAt(path, opened.bits) === 0 ? opened.left : opened.right;
+    }
+    return { row: null, depth };
+  }
+
+  /**
+   * Takes over what another view of the same root has opened.
+   * @returns Whether this has opened any stub.
+   */
+  graft(other: TrieView): boolean {
+    let isNew = false;
+    const visit = (own: TrieNode, given: TrieNode): void => {
+      if (given.isStub) return;
+      const opened = this.tryOpen(own);
+      if (opened === null) {
+        this.#opened.set(own, given);
+        isNew = true;
+      } else if (opened.line === null) {
+        visit(opened.left!, given.left!);
+        visit(opened.right!, given.right!);
+      }
+    };
+    if (this.top !== null) visit(this.top, other.top!);
+    return isNew;
+  }
+}

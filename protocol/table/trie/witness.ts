@@ -1,0 +1,127 @@
+/** Witnesses: parts of a table's trie that anybody can check against its root. */
+import { mark } from '../../assert.ts';
+import { byteText, sameBytes } from '../../bytes.ts';
+import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
+import { bytesUpTo, list, nullable, type Shape, struct, uint } from '../../codec/schema.ts';
+import { bytesOfLines, InvalidRow, keyText, linesOfBytes, textAt } from '../row.ts';
+import { stubsOf, summariesOf, summaryLength, TrieNode, trieOf } from './node.ts';
+import { pathBytes, pathBytesMax, separatorShape, triePathOf } from './path.ts';
+import { type NodeOpener, select, type TrieQuery, TrieView } from './view.ts';
+
+/** Enough for the pages of a table of 100 GB. */
+export const witnessBytesMax = 128 * 1024 * 1024;
+/** An answer to queries ends at about this size, and leaves the rest as stubs. The deepest row fits. */
+export const answerBytes = 1024 * 1024;
+export const answerBytesMax = 2 * answerBytes;
+export const queryCountMax = 2_048;
+
+const witnessCodec = /* @__PURE__ */ codec(
+  'table witness',
+  witnessBytesMax,
+  struct({
+    separator: separatorShape,
+    stubs: bytesUpTo(witnessBytesMax),
+    lines: bytesUpTo(witnessBytesMax),
+  }),
+);
+
+const pathBytesShape = bytesUpTo(pathBytesMax);
+export const pathShape: Shape<string> = {
+  write: (path) => pathBytesShape.write(pathBytes(path)),
+  read: (wire, at) => byteText(pathBytesShape.read(wire, at)),
+};
+export const spanFields = { from: pathShape, to: nullable(pathShape) };
+
+const countShape = uint(2 ** 48);
+const grainShape = struct({ rows: countShape, bytes: countShape, bits: uint(8 * pathBytesMax) });
+export const queriesShape: Shape<readonly TrieQuery[]> = list(
+  struct({ ...spanFields, grain: grainShape, count: countShape }),
+  queryCountMax,
+);
+export const queriesCodec: Codec<readonly TrieQuery[]> = /* @__PURE__ */ codec(
+  'trie queries',
+  queryCountMax * (2 * pathBytesMax + 48),
+  queriesShape,
+  16 * queryCountMax,
+);
+
+/** Only rows show their contents. Any other piece becomes a stub. */
+export function encodeWitness(separator: string | null, pieces: readonly TrieNode[]): Uint8Array {
+  return witnessCodec.encode({
+    separator,
+    stubs: summariesOf(pieces.filter(({ line }) => line === null)),
+    lines: bytesOfLines(pieces.flatMap(({ line }) => line ?? [])),
+  });
+}
+
+/**
+ * The witness that answers queries, as far as the view can open its stubs.
+ * @param bytesMax - Also bounds the work, however the queries overlap.
+ */
+export function witnessOf(
+  view: TrieView,
+  queries: readonly TrieQuery[],
+  bytesMax: number = witnessBytesMax / 2,
+): Uint8Array {
+  const shown = new Map<TrieNode, TrieNode>();
+  let bytes = 0;
+  const open: NodeOpener = (node) => {
+    const opened = ++bytes < bytesMax ? view.tryOpen(node) : null;
+    if (opened === null || shown.has(node)) return opened;
+    shown.set(node, opened);
+    bytes += opened.line === null ? summaryLength(opened.right!) : opened.bytes;
+    return opened;
+  };
+  for (const query of queries) select(view.top, query, open);
+  const pieces: TrieNode[] = [];
+  const add = (node: TrieNode): void => {
+    const opened = shown.get(node);
+    if (opened === undefined) pieces.push(TrieNode.stub(node));
+    else if (opened.line !== null) pieces.push(opened);
+    else {
+      add(opened.left!);
+      add(opened.right!);
+    }
+  };
+  if (view.top !== null) add(view.top);
+  return encodeWitness(view.separator, pieces);
+}
+
+/** @throws InvalidRow */
+export function rowOfLine(line: string, separator: string | null): TrieNode {
+  const key = textAt(line);
+  if (!line.startsWith(`[${keyText(key)},`)) throw new InvalidRow('a line has no key');
+  return TrieNode.row(triePathOf(key, separator), line);
+}
+
+/** Merges two lists that are sorted by prefix. */
+export function mergedPieces(a: readonly TrieNode[], b: readonly TrieNode[]): TrieNode[] {
+  const merged: TrieNode[] = [];
+  let next = 0;
+  for (const node of a) {
+    while (next < b.length && b[next]!.prefix < node.prefix) merged.push(b[next++]!);
+    merged.push(node);
+  }
+  return merged.concat(b.slice(next));
+}
+
+/** Null if the witness is malformed. The caller must compare its root. */
+export function decodeWitness(bytes: Uint8Array): TrieView | null {
+  const witness = tryDecode(witnessCodec, bytes);
+  if (witness === null) return null;
+  const { separator, stubs, lines } = witness;
+  try {
+    const rows = linesOfBytes(lines, lines.length).map((line) => rowOfLine(line, separator));
+    return new TrieView(separator, trieOf(mergedPieces(stubsOf(stubs), rows)));
+  } catch (error) {
+    if (error instanceof InvalidRow) return null;
+    throw error;
+  }
+}
+
+/** Null unless the witness matches the root. @see spec/protocol/trie.md Z104 */
+export function viewOfWitness(root: Uint8Array, bytes: Uint8Array): TrieView | null {
+  mark('Z104');
+  const view = decodeWitness(bytes);
+  return view !== null && sameBytes(view.root, root) ? view : null;
+}
