@@ -407,7 +407,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const late = proofOf(world, stateKeys.epoch());
     const files = [
       ...ids.map((id) => receiptCodec.encode(issueReceipt(world.pieces(id)))),
-      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 6 })].map((one) =>
+      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 7 })].map((one) =>
         stateProofCodec.encode(one),
       ),
     ].map((bytes, at): Case => [`${at}`, bytes]);

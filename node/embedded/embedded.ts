@@ -14,6 +14,7 @@ import { randomBytes } from 'node:crypto';
 import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
 import { defaultSeatCount } from '../base/defaults.ts';
 import { checkNodeVersion } from '../base/node-version.ts';
+import { warnIfUnreleased } from '../base/unreleased-rules.ts';
 import type { Client } from '../client/http/http.ts';
 import { folderFiles } from '../program/files.ts';
 import type { FiledExecutor } from '../sandbox/executor/thread.ts';
@@ -41,7 +42,7 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 5 (default: 5). */
+  /** Version of the network's rules, 1 to 5 (default: 5), or 6, which is not released and may change. */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
   checkNodeVersion('anwansi/embedded');
@@ -49,6 +50,7 @@ export async function startNetwork({
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
   if (!isKnownVersion(rules))
     throw new RangeError(`rules: expected 1 to ${latestRules()}, not ${rules}`);
+  warnIfUnreleased(rules, (text) => process.emitWarning(text));
   const nonce = randomBytes(32);
   const network = await startEmbedded({
     seats,

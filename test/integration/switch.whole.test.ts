@@ -22,6 +22,7 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
   await until('the rules change', async () => (await client.status()).rules === 5);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
     version: 5,
+    latest: 5,
     ready: [],
   });
   expect((await first.stop()).exitCode).toBe(0);
@@ -42,8 +43,17 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
     { own: null },
     false,
   ]);
+  const printed = async (version: number) =>
+    (
+      await runWords(commands, words(`node rules --ready ${version} --data-dir ${seat}`), {
+        directory,
+      })
+    ).err;
+  expect((await printed(6)).match(/rules 6 are not released/g)).toHaveLength(1);
+  expect(await printed(5)).not.toContain('not released');
+  expect(await printed(7)).toContain('can change to rules 4 or 5, not to 7');
   expect(await rules('--ready 4')).toEqual({ own: 4 });
-  for (const version of [2, 3, 6])
+  for (const version of [2, 3, 7])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
   expect(await rules('--ready four')).toBe('USAGE');
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
@@ -57,16 +67,16 @@ test('unknown rules are refused in commands, in the library and in a genesis fil
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
   };
   const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
-  writeFileSync(join(directory, 'six.cbor'), genesisCodec.encode({ ...genesis, version: 6 }));
+  writeFileSync(join(directory, 'seven.cbor'), genesisCodec.encode({ ...genesis, version: 7 }));
   const refusals = {
-    'dev --rules 6': 'USAGE',
-    'run primes --rules 6': 'USAGE',
-    'genesis new --rules 6': 'USAGE',
-    'node start --observer --data-dir six --genesis six.cbor': 'GENESIS_VERSION',
+    'dev --rules 7': 'USAGE',
+    'run primes --rules 7': 'USAGE',
+    'genesis new --rules 7': 'USAGE',
+    'node start --observer --data-dir seven --genesis seven.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
-  await expect(async () => startNetwork({ rules: 6 })).rejects.toThrow(
-    'rules: expected 1 to 5, not 6',
+  await expect(async () => startNetwork({ rules: 7 })).rejects.toThrow(
+    'rules: expected 1 to 6, not 7',
   );
 });

@@ -21,7 +21,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, sealedRules } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../../base/files.ts';
@@ -324,13 +324,13 @@ export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
 }
 
 /**
- * Marks all seats as ready for the latest rules, unless the network started with them.
+ * Marks all seats as ready for the latest released rules, unless the network started with these or later ones.
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
-  if (genesis.version === latestRules()) return;
-  checkUpgrade(genesis, latestRules());
-  for (const { paths } of seats) await writeReady(paths, latestRules());
+  if (genesis.version >= sealedRules) return;
+  checkUpgrade(genesis, sealedRules);
+  for (const { paths } of seats) await writeReady(paths, sealedRules);
 }
 
 /** Other settings in the file are ignored, so that it can be a node's config.toml. */

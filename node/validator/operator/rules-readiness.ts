@@ -7,7 +7,7 @@
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { rulesVersions } from '../../../protocol/versions.ts';
+import { rulesVersions, sealedRules } from '../../../protocol/versions.ts';
 import { readBounded, removeWhole, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
@@ -25,9 +25,9 @@ export function checkUpgrade(genesis: Genesis, to: number): void {
   const { version: from } = genesis;
   if (!hasEpochs({ genesis }))
     throw new OperatorError({ code: 'NETWORK_RULES_FIXED', version: from });
-  const possible = rulesVersions.filter((version) => isUpgrade(from, version));
-  if (!possible.includes(to))
-    throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
+  if (isUpgrade(from, to)) return;
+  const possible = rulesVersions.filter((one) => one <= sealedRules && isUpgrade(from, one));
+  throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
 }
 
 /** @throws OperatorError */

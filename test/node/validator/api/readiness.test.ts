@@ -24,6 +24,7 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
   const findings = await findingsOf({ node, peers: () => [], directory: '.' });
   const finding = findings.find(({ name }) => name === 'rules');
   return {
+    latest: epochOf(node).rules?.latest,
     texts: readinessTexts(epochOf(node)),
     warnings: warnings!.map(({ code }) => code),
     finding,
@@ -33,7 +34,7 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
 test('reports nothing without epochs, or for versions that are not newer', async () => {
   const nothing = { texts: [], warnings: [], finding: undefined };
   expect(await seen([4], hiddenWorld(7, 1, { version: 2 }))).toEqual(nothing);
-  expect(await seen([1, 2])).toEqual(nothing);
+  expect(await seen([1, 2])).toEqual({ ...nothing, latest: 5 });
 });
 
 test('does not warn about rules that this software supports', async () => {
@@ -43,6 +44,14 @@ test('does not warn about rules that this software supports', async () => {
     finding: { state: 'ok', remedy: 'To agree: anwansi node rules --ready 4' },
   });
   expect((await seen(Array(6).fill(4))).texts[0]).toMatch(/enough: epoch 1 is to begin with them$/);
+});
+
+test('shows unreleased rules once a seat is ready for them, and does not suggest them', async () => {
+  expect(await seen([6])).toMatchObject({
+    latest: 6,
+    warnings: [],
+    finding: { state: 'ok', remedy: 'Nothing to do.' },
+  });
 });
 
 test('warns about unsupported rules, even if supported ones are announced too', async () => {

@@ -331,10 +331,10 @@ test('a genesis with any byte changed is rejected or has a different network id'
   }
   writeFileSync(file, new Uint8Array(2 ** 21));
   await expect(readGenesis(file)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 6 }));
+  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 7 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
-    message: expect.stringMatching(/protocol version 6; .* version 5$/),
+    message: expect.stringMatching(/protocol version 7; .* version 6$/),
   });
   const twice = { ...genesis, seats: [...genesis.seats.slice(0, 3), genesis.seats[0]!] };
   writeFileSync(file, genesisCodec.encode(twice));
