@@ -5,15 +5,16 @@ import { contractsOf, machinePrice } from '../../../protocol/ledger/contract-cal
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
 import { tableDepositOf } from '../../../protocol/ledger/tables/deposit.ts';
-import { orderFeePrices } from '../../../protocol/ledger/tables/order-outcomes.ts';
+import { orderFee } from '../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { minBigInt } from '../../../protocol/machine/value.ts';
 import {
   orderCharges,
-  orderFuelMax,
   orderGrowthMax,
+  orderLimitsOf,
+  type TableOrder,
 } from '../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import {
@@ -25,6 +26,7 @@ import {
   roundBytesMax,
 } from '../../../protocol/table/round-formats.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import type { OrderRequest } from './order.ts';
 import type { TransitionForecast } from './sample.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 
@@ -35,6 +37,9 @@ const roundFuelMin = 2n ** 29n;
 const messageFuelMin = 2n ** 14n;
 /** Lower bound on the average size of a page after a split, in bytes. */
 const splitPageBytes = 1_024;
+
+/** The weight that a large order is expected to add at most, for each byte of its lines. */
+const lineGrowthFactor = 32;
 
 /** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
 const transactionPrices = 256n;
@@ -57,17 +62,23 @@ export function affordableBudget(
     : least;
 }
 
-/** By default, enough for the most expensive order. @throws TableError TRANSACTION_TOKENS */
+/** The fuel for the page list, which the orders of a group share. */
+export function listFuelOf({ pages }: TableHead): bigint {
+  return byteFuel * BigInt(listEntryCost * pages);
+}
+
+/** By default, enough for all the fuel that the order may use. @throws TableError TRANSACTION_TOKENS */
 export function orderBudget(
   session: TableSession,
   { head, status, tokens }: OrderBasis,
-  given: bigint | undefined,
-  concurrentCount?: number,
+  order: Pick<TableOrder, 'lines' | 'fuelMax'>,
+  { budget: given, concurrentCount }: Pick<OrderRequest, 'budget' | 'concurrentCount'>,
 ): bigint {
   const price = machinePrice({ genesis: session.genesis });
   // A lane needs at most one seat more than consensus tolerates as faulty.
   const rate = price * BigInt(Math.ceil(status.seats / 3));
-  const listFuel = byteFuel * BigInt(listEntryCost * head.pages);
+  const listFuel = listFuelOf(head);
+  const growthMax = orderGrowthMax + (order.fuelMax ? lineGrowthFactor * order.lines.length : 0);
   const charge = (fuel: bigint, growth: number): bigint => {
     const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
     return work + deposit;
@@ -76,9 +87,9 @@ export function orderBudget(
     session,
     {
       tokens,
-      fee: orderFeePrices * price,
+      fee: orderFee(order, price),
       least: given ?? charge(2n * callBaseFuel, 0),
-      ample: given ?? charge(orderFuelMax, orderGrowthMax),
+      ample: given ?? charge(orderLimitsOf(order).fuel, growthMax),
     },
     concurrentCount,
   );

@@ -121,7 +121,7 @@ export function checkIdFits(id: unknown, batch: TableBatch | null): void {
       'TABLE_MALFORMED',
       'an edit, or a message for each row, cannot have an id',
     );
-  if (!fitsOrder(batch))
+  if (!fitsOrder(batch, false))
     throw new TableError(
       notSmallCode,
       `a batch with an id can have at most ${orderMessageCountMax} messages and ${orderBytesMax} bytes`,

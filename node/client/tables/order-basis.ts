@@ -1,9 +1,13 @@
 /** What a client must know to sign an order. A writer that sends one order after another reuses it. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
+import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
+import { turnLossExponent } from '../../../protocol/ledger/tasks/task.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { rulesOf } from '../http/catch-up.ts';
+import type { Status } from '../http/http.ts';
 import { type AuditedOrder, latestHead } from './read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from './session.ts';
 
@@ -35,7 +39,18 @@ async function readBasis(session: TableSession, table: Uint8Array): Promise<Orde
   const status = await node.status({ signal });
   if (!featuresOf(rulesOf(status, genesis)).orders) return null;
   const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
-  return { head, status, tokens, readMs: Date.now(), usedMs: Date.now() };
+  const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
+  const job = { lossExponent, adversary: head.adversary, tier: 'ledger', subtasks: 1 } as const;
+  const rate = machinePrice({ genesis }) * BigInt(planOf(job, status.seats, 0).perLane);
+  return { head, status, tokens, rate, readMs: Date.now(), usedMs: Date.now() };
+}
+
+/** Without a status, the answer is that of the network's first rules. */
+export function hasLargeOrders(
+  { genesis }: TableSession,
+  status: Pick<Status, 'rules'> = {},
+): boolean {
+  return featuresOf(rulesOf(status, genesis)).largeOrders;
 }
 
 function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {

@@ -11,14 +11,14 @@ import { orderMessageCountMax } from '../../../protocol/table/order-formats.ts';
 
 /** The number of recent orders among which the highest fan-out counts. */
 const rememberedCount = 32;
-/** Until the first receipt, assume a transfer, which becomes two messages. */
-const assumedFanOut = 2;
 /** The number of full orders after which a size that has failed is tried again. It doubles each time. */
 const retryCounts = { first: 32, most: 16_384 };
 
 export type OrderSize = {
   /** The number of messages that is known to fit. */
   readonly proven: () => number;
+  /** The number of messages that one message is expected to become, over all rounds. */
+  readonly fanOut: () => number;
   /** The number of messages that is worth sending. If it is above `proven`, that order is a trial. */
   readonly target: () => number;
   /** Notes that `count` messages succeeded, and became `messages` over all rounds. */
@@ -27,7 +27,14 @@ export type OrderSize = {
   readonly exceeded: (count: number) => void;
 };
 
-export function orderSize(): OrderSize {
+/**
+ * @param messageCountMax - The limit on the messages of all rounds.
+ * @param assumedFanOut - Used until the first receipt. A transfer becomes two messages.
+ */
+export function orderSize(
+  messageCountMax: () => number = () => orderMessageCountMax,
+  assumedFanOut = 2,
+): OrderSize {
   const fanOuts: number[] = [];
   /** The largest count that has fitted, and the smallest that has failed. One message is always sent. */
   let fitting = 1;
@@ -36,10 +43,9 @@ export function orderSize(): OrderSize {
   let retryCount = retryCounts.first;
   let fullCount = 0;
 
-  const withinFanOut = (count: number): number => {
-    const fanOut = fanOuts.length === 0 ? assumedFanOut : Math.max(...fanOuts);
-    return Math.max(1, Math.min(count, Math.floor(orderMessageCountMax / fanOut)));
-  };
+  const fanOut = (): number => (fanOuts.length === 0 ? assumedFanOut : Math.max(...fanOuts));
+  const withinFanOut = (count: number): number =>
+    Math.max(1, Math.min(count, Math.floor(messageCountMax() / fanOut())));
   const nextTrial = (): number => {
     assert(fitting >= 1 && fitting < failing, 'what fits is smaller than what fails');
     if (!hasFailed) return Infinity;
@@ -47,6 +53,7 @@ export function orderSize(): OrderSize {
     return Math.min(2 * fitting, Math.floor((fitting + failing) / 2));
   };
   return {
+    fanOut,
     proven: () => withinFanOut(fitting),
     target: () => withinFanOut(nextTrial()),
     succeeded: (count, messages) => {

@@ -27,6 +27,8 @@ export type OrderBasis = {
   readonly head: TableHead;
   readonly status: Status;
   readonly tokens: bigint;
+  /** The tokens that a million units of fuel are expected to cost. */
+  readonly rate: bigint;
   readonly readMs: number;
   readonly usedMs: number;
 };

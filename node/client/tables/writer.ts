@@ -7,17 +7,29 @@
  * A failed order has no effect, so its messages are sent again after a proof of the failure. If the pack was
  * too large, they return to the queue, and `order-size.ts` chooses a smaller size. Otherwise its halves are
  * sent, until the message that caused the failure is alone.
+ *
+ * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
+ * `culprits.ts` divides a failed pack in fewer steps than halving takes.
  */
 import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
-import { notSmallCode, orderBytesMax } from '../../../protocol/table/order-formats.ts';
+import { placesOf } from '../../../protocol/ledger/tables/order-store.ts';
+import {
+  largeOrderLimits,
+  notSmallCode,
+  orderBytesMax,
+  orderFuelMax,
+} from '../../../protocol/table/order-formats.ts';
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { wait } from '../../base/async.ts';
 import { Deque } from '../../base/deque.ts';
 import { checkedKey, checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from './apply.ts';
+import { failureRate, inParts, isolatingParts } from './culprits.ts';
+import { declaredFuel, isLikelySmall, largeSize } from './large-size.ts';
 import { checkCall } from './options.ts';
+import type { OrderRequest } from './order.ts';
 import { orderSize } from './order-size.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from './write-deadline.ts';
 import { asWriteError } from './write-error.ts';
@@ -25,8 +37,12 @@ import { asWriteError } from './write-error.ts';
 /** The orders that one writer has under way: in all, and of those that are not full. */
 export const writerOrderCountMax = 128;
 const partialCountMax = 4;
-/** The number of unsent messages from which `ready` waits. */
-const queuedCountMax = 4_096;
+/** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
+const placeCountMax = 720;
+/** The parts of an order that ran out of fuel get this many times as much for each message. */
+const boostFactor = 4;
+/** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
+const queuedCountMax = { small: 4_096, large: 16_384 };
 /** How often, and after how many milliseconds, missing refusals are requested again. */
 const refusalRetries = { count: 10, ms: 1_000 };
 
@@ -61,9 +77,15 @@ export type TableWriter = {
   readonly close: () => Promise<void>;
 };
 
+type PackOptions = Pick<OrderRequest, 'fuelMax' | 'onFuel' | 'concurrentCount'> &
+  Pick<WriteDeadline, 'signal'>;
+
 export type WriterParts = {
+  /** Whether the network has large orders, and the table's number of pages, as far as is known. */
+  readonly isLarge: () => boolean;
+  readonly pages: () => number;
   /** A batch of several messages must go as an order. Errors say whether it may have been applied. */
-  readonly apply: (bytes: Uint8Array, count: number, signal?: AbortSignal) => Promise<AppliedBatch>;
+  readonly apply: (bytes: Uint8Array, count: number, options: PackOptions) => Promise<AppliedBatch>;
   /** Fetches the refusals of a batch again. */
   readonly refusalsOf: (applied: AppliedBatch) => Promise<AppliedBatch['refusals']>;
   /** Makes the error for a message whose deadline has passed. */
@@ -84,47 +106,92 @@ type QueuedMessage = {
   leaveOrder: (() => void) | null;
 };
 type WriterPack = readonly QueuedMessage[];
+/** `boost` multiplies the fuel that the messages are expected to use. */
+type Resend = { readonly packs: readonly WriterPack[]; readonly boost: number };
 
 export function openWriter(parts: WriterParts): TableWriter {
-  const size = orderSize();
+  const small = orderSize();
+  const large = largeSize(parts.pages);
+  const failures = failureRate();
   const queue = new Deque<QueuedMessage>();
-  const running = { all: 0, partial: 0, trials: 0 };
+  const running = { all: 0, partial: 0, trials: 0, places: 0 };
   const waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
   let isScheduled = false;
   let isClosed = false;
 
-  const deliver = async (given: WriterPack): Promise<void> => {
-    const pack = given.filter(({ isAbandoned }) => !isAbandoned);
-    if (pack.length === 0) return;
+  /** Returns the messages that must be sent again, in packs. */
+  const attempt = async (pack: WriterPack, boost: number): Promise<Resend | null> => {
+    const isLarge = parts.isLarge();
+    const size = isLarge ? large : small;
+    const { length: count } = pack;
+    const bytes = joinBytes(pack.map(({ line }) => line));
+    const fuel = boost * large.fuel();
+    const isSmall = !isLarge || isLikelySmall({ bytes, count }, { fuel, fanOut: size.fanOut() });
+    const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
+    const places = placesOf({ lines: bytes });
+    // Without a price, a receipt does not show the fuel.
+    let used = count * fuel;
+    running.places += places;
     try {
-      const applied = await sendPack(parts, pack);
-      size.succeeded(pack.length, applied.messages);
+      const applied = await sendPack(parts, pack, bytes, {
+        fuelMax,
+        concurrentCount: isSmall
+          ? writerOrderCountMax
+          : Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
+        onFuel: (measured) => {
+          used = measured;
+        },
+      }).finally(() => {
+        running.places -= places;
+      });
+      size.succeeded(count, applied.messages);
+      large.measured(count, used);
+      failures.ended(count, false);
       await report(parts, pack, applied);
+      return null;
     } catch (error) {
-      if (pack.length === 1 || !isWorthSplitting(error)) {
+      if (count === 1 || !isWorthSplitting(error)) {
         for (const { reject } of pack) reject(error);
-        return;
+        return null;
       }
       for (const message of pack) message.leaveOrder = null;
-      if (tooLargeCodes.includes(error.code)) {
-        size.exceeded(pack.length);
+      // A loop and a lack of fuel look alike: both use up what the order has declared.
+      const lacksFuel =
+        isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
+      if (tooLargeCodes.includes(error.code) && !lacksFuel) {
+        size.exceeded(count);
         queue.unshift(pack);
-        return;
+        return null;
       }
-      const half = Math.ceil(pack.length / 2);
-      await Promise.all([pack.slice(0, half), pack.slice(half)].map(deliver));
+      if (!isLarge) return { packs: inParts(pack, Math.ceil(count / 2)), boost };
+      failures.ended(count, true);
+      const packs = isolatingParts(pack, error.detail);
+      return {
+        packs: packs.flatMap((part) => inParts(part, Math.min(count, failures.countMax()))),
+        boost: lacksFuel ? boostFactor * boost : boost,
+      };
     }
+  };
+  const deliver = async (given: WriterPack, boost = 1): Promise<void> => {
+    const pack = given.filter(({ isAbandoned }) => !isAbandoned);
+    const again = pack.length > 0 && (await attempt(pack, boost));
+    if (again) await Promise.all(again.packs.map((part) => deliver(part, again.boost)));
   };
 
   const pump = (): void => {
     isScheduled = false;
-    while (queue.length > 0 && running.all < writerOrderCountMax) {
-      const target = size.target();
-      const proven = size.proven();
-      const { pack, isOutOfBytes } = takePack(queue, running.trials === 0 ? target : proven);
+    const isLarge = parts.isLarge();
+    const size = isLarge ? large : small;
+    const bytesMax = isLarge ? largeOrderLimits.bytes : orderBytesMax;
+    const hasRoom = (): boolean =>
+      running.all < writerOrderCountMax && (!isLarge || running.places < placeCountMax);
+    while (queue.length > 0 && hasRoom()) {
+      const target = Math.min(size.target(), failures.countMax());
+      const proven = Math.min(size.proven(), target);
+      const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
       if (pack.length === 0) break;
       const isTrial = pack.length > proven;
-      const isPartial = pack.length < target && !isOutOfBytes;
+      const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
       if (isPartial && running.partial >= partialCountMax) {
         queue.unshift(pack);
         break;
@@ -142,9 +209,11 @@ export function openWriter(parts: WriterParts): TableWriter {
       });
     }
     assert(queue.length === 0 || running.all > 0, 'a waiting message has an order to wait for');
-    if (queue.length < queuedCountMax) for (const wake of waiting.ready.splice(0)) wake();
+    if (isReady()) for (const wake of waiting.ready.splice(0)) wake();
     if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
   };
+  const isReady = (): boolean =>
+    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && parts.isLarge());
   /** Calls that are made together go into one order. */
   const schedule = (): void => {
     if (!isScheduled) queueMicrotask(pump);
@@ -176,7 +245,7 @@ export function openWriter(parts: WriterParts): TableWriter {
         return Promise.reject(asWriteError(error, false));
       }
     },
-    ready: async () => (queue.length < queuedCountMax ? undefined : waitFor('ready')),
+    ready: async () => (isReady() ? undefined : waitFor('ready')),
     close: () => {
       isClosed = true;
       return waitFor('close');
@@ -216,11 +285,15 @@ function queueMessage(
   return hasDeadline ? outcome.finally(unwatch) : outcome;
 }
 
-/** A message that is too long for an order is alone, and goes as a bulk batch. */
+/**
+ * A message that is too long for an order is alone, and goes as a bulk batch.
+ * @returns `bytes` is Infinity if the next message did not fit.
+ */
 function takePack(
   queue: Deque<QueuedMessage>,
   countMax: number,
-): { readonly pack: WriterPack; readonly isOutOfBytes: boolean } {
+  bytesMax: number,
+): { readonly pack: WriterPack; readonly bytes: number } {
   const pack: QueuedMessage[] = [];
   let bytes = 0;
   while (pack.length < countMax) {
@@ -228,23 +301,28 @@ function takePack(
     if (next === undefined) break;
     if (next.isAbandoned) continue;
     bytes += next.line.length;
-    if (bytes > orderBytesMax && pack.length > 0) {
+    if (bytes > bytesMax && pack.length > 0) {
       queue.unshift([next]);
-      return { pack, isOutOfBytes: true };
+      return { pack, bytes: Infinity };
     }
     pack.push(next);
   }
-  return { pack, isOutOfBytes: false };
+  return { pack, bytes: Math.min(bytes, bytesMax) };
 }
 
 /** Stops waiting for the order once all of its callers have. */
-function sendPack({ apply }: WriterParts, pack: WriterPack): Promise<AppliedBatch> {
+function sendPack(
+  { apply }: WriterParts,
+  pack: WriterPack,
+  bytes: Uint8Array,
+  options: PackOptions,
+): Promise<AppliedBatch> {
   const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
   const leaveOrder = (): void => {
     if (pack.every(({ isAbandoned }) => isAbandoned)) stop?.abort();
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
-  return apply(joinBytes(pack.map(({ line }) => line)), pack.length, stop?.signal);
+  return apply(bytes, pack.length, { ...options, signal: stop?.signal });
 }
 
 /** Without a proof of the failure, which is its receipt, sending again could apply a message twice. */

@@ -40,6 +40,8 @@ function modelTable(answer = immediate) {
   };
   const { signal } = new AbortController();
   const writer = openWriter({
+    isLarge: () => false,
+    pages: () => 1,
     apply,
     refusalsOf: async () => null,
     explain: async (reason) => reason,
