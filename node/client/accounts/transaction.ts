@@ -131,6 +131,8 @@ export type TransactionOptions<Found = never> = {
   readonly needsProof?: ((code: string) => boolean) | undefined;
   /** Milliseconds before the first poll of the transaction's status. */
   readonly firstPauseMs?: number | undefined;
+  /** The least number of milliseconds before a pending bid is repeated unchanged. */
+  readonly repeatMs?: number | undefined;
 };
 
 /** {@link transact} for a caller that already has the genesis and status. */
@@ -285,12 +287,13 @@ type TrackedBids = {
 function trackBids(
   bidder: Bidder,
   { node, sending }: TransactionRequest,
-  { beforeSend, afterSend }: TransactionOptions<unknown>,
+  { beforeSend, afterSend, repeatMs = 0 }: TransactionOptions<unknown>,
   signal: AbortSignal,
 ): TrackedBids {
   let current = bidder.first;
   const sent = new Set<SignedTransaction>();
   let submissions = 0;
+  let sentAt = 0;
   let dueAt = performance.now() + rebidMs;
   const announce = (signed: SignedTransaction): void =>
     sending?.({ id: idOf(signed), price: signed.transaction.price });
@@ -313,6 +316,7 @@ function trackBids(
     try {
       await beforeSend?.(signed);
       const view = await node.submitTransaction(signed, { ...how, signal, repeating });
+      sentAt = performance.now();
       afterSend?.(view.id);
       return view;
     } catch (error) {
@@ -344,6 +348,7 @@ function trackBids(
     renewIfDue: async () => {
       if (!isDue()) return;
       const next = (await raised()) ?? current;
+      if (next === current && performance.now() - sentAt < repeatMs) return;
       const view = await send(next, { once: true }).catch(nullIfFailed(signal));
       if (view !== null) current = next;
     },

@@ -20,11 +20,15 @@ import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import {
   byteFuel,
   callBaseFuel,
+  formatOf,
   listEntryCost,
   messageFuelMax,
   partCountMax,
   roundBytesMax,
+  type TableSize,
 } from '../../../protocol/table/round-formats.ts';
+import { partCostMin, rowCost } from '../../../protocol/table/trie/gather.ts';
+import { rowWorkBytes } from '../../../protocol/table/trie/round-formats.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OrderRequest } from './order.ts';
 import type { TransitionForecast } from './sample.ts';
@@ -37,6 +41,9 @@ const roundFuelMin = 2n ** 29n;
 const messageFuelMin = 2n ** 14n;
 /** Lower bound on the average size of a page after a split, in bytes. */
 const splitPageBytes = 1_024;
+/** The bytes of the shortest row, and those that a line of a part needs for the number of its sender. */
+const rowBytesMin = 8;
+const senderBytes = 10;
 
 /** The weight that a large order is expected to add at most, for each byte of its lines. */
 const lineGrowthFactor = 32;
@@ -112,10 +119,82 @@ export type BudgetTerms = {
   readonly isEdit: boolean;
 };
 
+/** What the escrow of a round's step depends on. */
+type RoundWork = Readonly<Record<'parts' | 'messages' | 'partBytes', number>>;
+type ForecastRounds = TransitionForecast['rounds'];
+
 /** The sum of all jobs' escrows (their refunds do not return to the budget) and the deposit for growth. */
 export function budgetFor(
-  { genesis, seats, head, fuel, isEdit }: BudgetTerms,
+  terms: BudgetTerms,
   { rounds, growth }: Omit<TransitionForecast, 'fuel'>,
+): bigint {
+  const { head } = terms;
+  const bytes = head.bytes + growth;
+  const batchBytes = rounds[0]?.bytes ?? 0;
+  if (formatOf(head) === 1) {
+    const grown = { ...head, bytes, pages: head.pages + Math.ceil(growth / splitPageBytes) };
+    return escrowsAndDeposit(terms, batchBytes, pagedRounds(grown, rounds), grown);
+  }
+  const messages = rounds.reduce((sum, round) => sum + round.messages, 0);
+  const rows = head.rows + Math.min(messages, Math.ceil(growth / rowBytesMin));
+  const grown = { ...head, bytes, rows };
+  return escrowsAndDeposit(terms, batchBytes, trieRounds(terms, grown, rounds), grown);
+}
+
+/** The budget that converts a table at its present size to format 2. @see spec/protocol/trie.md Z113 */
+export function conversionBudget(terms: Pick<BudgetTerms, 'genesis' | 'seats' | 'head'>): bigint {
+  const { head } = terms;
+  const round = trieRound(0n, { messages: 0, bytes: 0 }, head);
+  const converted = { ...head, pages: 0 };
+  return escrowsAndDeposit({ ...terms, fuel: 1n, isEdit: true }, 0, [round], converted);
+}
+
+function pagedRounds(grown: TableSize, rounds: ForecastRounds): readonly RoundWork[] {
+  return rounds.map(({ messages, bytes }) => ({
+    parts: Math.min(messages, grown.pages),
+    messages,
+    partBytes: Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + senderBytes * messages,
+  }));
+}
+
+/** Each round also carries the rows that earlier rounds have changed. */
+function trieRounds(
+  { head, fuel, isEdit }: BudgetTerms,
+  grown: TableSize,
+  rounds: ForecastRounds,
+): readonly RoundWork[] {
+  const averageRow = Math.ceil(head.bytes / Math.max(1, head.rows));
+  let earlier = 0;
+  return rounds.map(({ messages, bytes }) => {
+    const rows = Math.min(earlier, grown.rows);
+    const carried = { rows, bytes: rows && rows * averageRow + grown.bytes - head.bytes };
+    earlier += messages;
+    const read = bytes + (senderBytes + averageRow) * messages;
+    return trieRound(isEdit ? 0n : fuel, { messages, bytes: read }, carried);
+  });
+}
+
+/** @see spec/protocol/trie.md Z109 */
+function trieRound(
+  fuel: bigint,
+  { messages, bytes }: ForecastRounds[number],
+  carried: Pick<TableSize, 'rows' | 'bytes'>,
+): RoundWork {
+  const rows = messages + carried.rows;
+  const cost =
+    fuel * BigInt(messages) + rowCost * BigInt(rows) + byteFuel * BigInt(bytes + carried.bytes);
+  return {
+    parts: Math.min(rows, Number(cost / partCostMin) + 1),
+    messages,
+    partBytes: bytes + carried.bytes + rowWorkBytes * rows,
+  };
+}
+
+function escrowsAndDeposit(
+  { genesis, seats, head, fuel, isEdit }: BudgetTerms,
+  batchBytes: number,
+  rounds: readonly RoundWork[],
+  after: TableSize,
 ): bigint {
   const price = machinePrice({ genesis });
   // These are stubs: the escrow depends only on the fields that are set here.
@@ -125,21 +204,16 @@ export function budgetFor(
     contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
   const gather = (values: readonly Uint8Array[], bytes: number): bigint =>
     escrow(gatherTask(ledger, any, head, { root: any, batch: null, isEach: false, values }, bytes));
-  const grown = {
-    ...head,
-    bytes: head.bytes + growth,
-    pages: head.pages + Math.ceil(growth / splitPageBytes),
-  };
-  let budget = gather([], rounds[0]?.bytes ?? 0) + tableDepositOf(grown, price) - head.deposit;
-  for (const { messages, bytes } of rounds) {
-    const parts = new Array(Math.max(1, Math.min(partCountMax, messages, grown.pages))).fill(any);
-    // Each line of a part also holds the number or key of its sender.
-    const partBytes = Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + 10 * messages;
-    const gathered = { parts, messages, partBytes } as unknown as Parameters<typeof stepTask>[4];
+  // A deposit that is freed returns only at the end, so it pays for no job.
+  const deposit = tableDepositOf(after, price) - head.deposit;
+  let budget = gather([], batchBytes) + (deposit > 0n ? deposit : 0n);
+  for (const round of rounds) {
+    const parts = new Array(Math.max(1, Math.min(partCountMax, round.parts))).fill(any);
+    const gathered = { ...round, parts } as unknown as Parameters<typeof stepTask>[4];
     const run = { fuel, isEdit, program: null } as TableRun;
     budget += escrow(stepTask(ledger, any, head, run, gathered)) + gather([any], 0);
   }
-  return budget > 0n ? budget : 0n;
+  return budget;
 }
 
 /** Allows for what a sample can miss: every permitted round, each twice the size of the largest. */

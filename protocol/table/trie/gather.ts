@@ -41,9 +41,9 @@ import {
 import { grains, spanQuery, TrieView } from './view.ts';
 
 /** What a row costs a step apart from its program, in fuel. It only serves to balance the parts. */
-const rowCost = 2n ** 17n;
+export const rowCost = 2n ** 17n;
 /** Less work than this is not worth a lane. */
-const partCostMin = 2n ** 30n;
+export const partCostMin = 2n ** 30n;
 /** `each` divides a table into at least this many items, if it has that many rows. */
 const eachItemCount = 1_024;
 

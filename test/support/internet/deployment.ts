@@ -20,6 +20,8 @@ export type DeploymentOptions = {
   readonly isLoopback?: boolean;
   /** The age of the genesis. The chain makes blocks quickly until its time has caught up. */
   readonly ageMs?: number;
+  /** The protocol version. Default: that of the first checkout. */
+  readonly rules?: number;
   /** A folder in which the logs are kept. */
   readonly logs?: string | undefined;
 };
@@ -64,7 +66,7 @@ export async function withDeployment<T>(
     await Promise.all(
       nodes.map((node) => outputOf(node.command('node', 'init', '--data-dir', node.directory))),
     );
-    await startNetwork(nodes.slice(0, seatCount), options.ageMs ?? 0);
+    await startNetwork(nodes.slice(0, seatCount), options);
     return await use({ area, nodes, directory: place.directory });
   } finally {
     await Promise.allSettled(processes.map(kill));
@@ -90,11 +92,15 @@ async function kill({ child, ended }: Started): Promise<void> {
   await ended;
 }
 
-async function startNetwork(validators: readonly DeployedNode[], ageMs: number): Promise<void> {
+async function startNetwork(
+  validators: readonly DeployedNode[],
+  { ageMs = 0, rules }: DeploymentOptions,
+): Promise<void> {
   const files = validators.map(({ directory }) => join(directory, 'validator.json'));
   const accounts = validators.map(({ user }) => `${hex(user.publicKey)}=1000000000`);
   const begin = new Date(Date.now() - ageMs).toISOString().replace(/\.\d+/, '');
   const words = ['--validator', ...files, '--account', ...accounts, '--begin', begin];
+  if (rules !== undefined) words.push('--rules', `${rules}`);
   await outputOf(validators[0]!.command('genesis', 'new', ...words));
   await Promise.all(validators.map((node) => node.start()));
   for (const { client } of validators)
