@@ -6,6 +6,7 @@ import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
 import { minBigInt, total } from '../../machine/value.ts';
+import { slowItemMsMax } from '../../params.ts';
 import {
   type GroupResult,
   groupOrderCountMax,
@@ -57,13 +58,14 @@ function nextOrders(store: OrderStore): readonly TableOrder[] {
   return orders;
 }
 
-/** The milliseconds that the deadlines of a group allow for its orders. @see spec/protocol/orders.md Z122 */
-function timeFor({ rules }: TaskLedger, orders: readonly TableOrder[]): number {
-  if (!rules.features.largeOrders) return batchMs * Math.floor(orders.length / timedOrderCount);
+/** Adds the time for its orders to the milliseconds that a group is allowed. @see spec/protocol/orders.md Z122 */
+function timeFor({ rules }: TaskLedger, orders: readonly TableOrder[], baseMs: number): number {
+  if (!rules.features.largeOrders)
+    return baseMs + batchMs * Math.floor(orders.length / timedOrderCount);
   mark('Z122');
   const declared = total(orders.map((order) => orderLimitsOf(order).fuel));
   const most = largeGroupLimits.fuel + largeOrderLimits.fuel;
-  return batchMs * Number(minBigInt(declared, most) / timedFuel);
+  return Math.min(baseMs + batchMs * Number(minBigInt(declared, most) / timedFuel), slowItemMsMax);
 }
 
 /**
@@ -114,7 +116,7 @@ export function orderGroup(
     result: null,
     earners: [],
   });
-  const slowItemMs = job.slowItemMs + timeFor(ledger, chosen);
+  const slowItemMs = timeFor(ledger, chosen, job.slowItemMs);
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
 }
 
