@@ -163,7 +163,7 @@ function* partsOf(items: readonly WorkItem[], lists: readonly ChangeList[]): Gen
   let before = 0n;
   let nextRun = share;
   for (const [at, { path, line, cost }] of items.entries()) {
-    if (before >= nextRun && path > items[at - 1]!.path) {
+    if (before >= nextRun && trimmedPath(path) > trimmedPath(items[at - 1]!.path)) {
       yield partOf(from, path, lines.splice(0));
       from = path;
       nextRun = (before / share + 1n) * share;
