@@ -59,6 +59,7 @@ import { machineVectors } from './support/spec/vectors.ts';
 import { tableScene } from './support/tables/scene.ts';
 import { sharedScene } from './support/tables/shared-scene.ts';
 import { statementScene } from './support/tables/statement-scene.ts';
+import { deepRowProof, trieScene } from './support/tables/trie-scene.ts';
 
 const firstRules = (seats: number) => devWorld(seats, 1);
 
@@ -452,6 +453,21 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     }
   });
 
+  test('tables of format 2, large orders and conversions', () => {
+    const scene = trieScene();
+    const { honest, forged } = scene;
+    const files = Object.entries({ ...honest, deep: deepRowProof(scene) });
+    expect(new Set(compare(files))).toEqual(new Set(['VERIFIED']));
+    expect(compare([['row', honest.row]], null)).toEqual(['CANNOT TELL']);
+    expect(compare(forged.map(([name, bytes]) => [name, bytes]))).not.toContain('VERIFIED');
+    // The witness is at the end of a file.
+    const changed = [1, 2, 5, 12, 30, 60, 90, 120].map((back): Case => {
+      const at = honest.row.length - back;
+      return [`byte ${at}`, honest.row.with(at, honest.row[at]! ^ 1)];
+    });
+    expect(compare([...changed, ...damaged(['rows', honest.latest], 8)])).not.toContain('VERIFIED');
+  });
+
   test('statements that are valid, forged or damaged', () => {
     const { honest, forged } = statementScene();
     const files = Object.entries(honest);
@@ -527,6 +543,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       'algebra',
       'receipt',
       'table',
+      'trie',
       'machine',
       'stages',
       'attestations',

@@ -13,7 +13,7 @@ import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
 import { projectFiles } from './support/project-files.ts';
 import { machineTypes } from './support/spec/machine-cases.ts';
-import { tableTypes } from './support/spec/table-cases.ts';
+import { tableTypes, trieTypes } from './support/spec/table-cases.ts';
 import { fourTypes, wireTypes } from './support/spec/wire-cases.ts';
 
 type Step = string | number;
@@ -75,9 +75,13 @@ type Fields = Record<Step, unknown>;
 
 function find(type: string): Found {
   const [name, ...way] = within[type] ?? [type];
-  const { codec, value } = [...wireTypes, ...machineTypes, ...fourTypes, ...tableTypes].find(
-    (one) => one.name === name,
-  )!;
+  const { codec, value } = [
+    ...wireTypes,
+    ...machineTypes,
+    ...fourTypes,
+    ...tableTypes,
+    ...trieTypes,
+  ].find((one) => one.name === name)!;
   const read = (from: unknown): Fields | null =>
     way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
   // The table for one variant of a union is named after that variant.
@@ -200,7 +204,7 @@ test('every struct that another implementation must read has a table', () => {
     'receipt',
     'state proof',
     'ready',
-    ...['table', 'table page', 'transition', 'table proof', 'table history'],
+    ...['table', 'table page', 'transition', 'table proof', 'table history', 'table patch'],
     ...Object.keys({ ...within, ...added }),
   ];
   expect(tables.map(({ type }) => type).sort()).toEqual(named.sort());

@@ -4,6 +4,8 @@ from .table import checked_policy, proved_entry, table_name
 from .values import Refused, need, types
 
 MAGICS = ['anwansi-table-history']
+# In place of a program, for the version that a conversion made (Z113).
+CONVERSION = 'conversion'
 
 
 class History:
@@ -67,13 +69,13 @@ class History:
             before, version, root = number, one.version, one.root
             if one is not self.head and one.outcome.kind == 'done':
                 version, root = version + 1, one.outcome.root
-                yield version, version, None if one.isEdit else one.program
+                yield version, version, origin_of(one)
 
     def table(self):
         """Z57 to Z59"""
         head, since, allowed = self.head, self.claim.since, self.claim.programs
         for first, _, program in self.spans:
-            need(program in allowed, f'Z58: no allowed program made version {first}')
+            need(program in (CONVERSION, *allowed), f'Z58: no allowed program made version {first}')
         need(not head.isDeleted and head.program in (None, *allowed),
              'Z59: the table is deleted, or has another program')
         if sum(last - first + 1 for first, last, _ in self.spans) != head.version - since:
@@ -82,6 +84,12 @@ class History:
 
     def policy(self):
         return checked_policy(self.head, self.state.version, self.trust)
+
+
+def origin_of(record):
+    if not record.isEdit:
+        return record.program
+    return CONVERSION if record.batch is None and record.each is None else None
 
 
 def within(spans, low, high):

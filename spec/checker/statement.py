@@ -1,7 +1,8 @@
 """Statements of rows, after statements.md."""
 from .audit import Proof, Untold, front, run_checks
 from .proofs import in_list, list_root, message, signed_by, tagged
-from .table import canonical, checked_policy, parsed
+from .rows import canonical, parsed
+from .table import checked_policy
 from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-statement']

@@ -1,37 +1,16 @@
 """Pages of tables, the proof of a row and the receipt of a transition or an order, after table.md."""
-import json
-from decimal import Decimal
 from fractions import Fraction
 
 from .audit import DEV_POLICY, Untold, audited, front
 from .proofs import blob_cid, in_list, tagged, uint64
+from .rows import canonical, parsed
+from .trie import proved_values
 from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-table-proof']
 SHARES = ['1/20', '1/10', '1/5', 'max']
-
-
-def parsed(text):
-    try:
-        return json.loads(text, parse_int=float)
-    except (ValueError, RecursionError):
-        raise Refused('Z2: not JSON') from None
-
-
-def canonical(value, depth=0):
-    """Z2"""
-    if type(value) is float:
-        need(abs(value) < 2**53, 'Z2: too large a number')
-        number = Decimal(repr(value or 0.0)).normalize()
-        return f'{number:e}' if 0 < abs(value) < 1e-6 else f'{number:f}'
-    if type(value) not in (list, dict):
-        return json.dumps(value, ensure_ascii=False)
-    need(depth < 32, 'Z2: too deep')
-    if type(value) is list:
-        return f'[{",".join(canonical(one, depth + 1) for one in value)}]'
-    names = sorted(value, key=lambda name: name.encode('utf-16-be', 'surrogatepass'))
-    return '{' + ','.join(f'{canonical(name)}:{canonical(value[name], depth + 1)}'
-                          for name in names) + '}'
+VERSION_OF_KIND = {'row': 1, 'transition': 1, 'order': 2, 'trieRow': 4}
+ROWS_PROOFS = {3: 'rows proof', 5: 'trie rows proof'}
 
 
 def path_of(key):
@@ -104,7 +83,15 @@ def row_in(about, key, root, size):
                                 for one in found), 'Z52: not the lines of a page')
     except UnicodeError:
         raise Refused('Z52: not UTF-8') from None
-    return f'{key!a} is {ascii(found[0])[1:-1] if found else "absent"}'
+    return row_text(key, found[0] if found else None)
+
+
+def row_text(key, value):
+    return f'{key!a} is {"absent" if value is None else ascii(value)[1:-1]}'
+
+
+def witnessed_rows(root, witness, keys):
+    return '; '.join(map(row_text, keys, proved_values(root, witness, keys)))
 
 
 class TableProof:
@@ -112,7 +99,7 @@ class TableProof:
 
     def __init__(self, about, state, trust):
         self.about, self.state, self.trust = about, state, trust
-        self.is_row = about.kind == 'row'
+        self.is_row = about.kind in ('row', 'trieRow')
 
     def table(self):
         address, entry, value = proved_entry(self.state, 'table' if self.is_row else self.about.kind)
@@ -128,6 +115,8 @@ class TableProof:
         return f'{before}, to {entry.outcome.root.hex()}'
 
     def row(self):
+        if self.about.kind == 'trieRow':
+            return witnessed_rows(self.entry.root, self.about.witness, [self.about.key])
         return row_in(self.about, self.about.key, self.entry.root, self.entry.pages)
 
     def policy(self):
@@ -167,6 +156,8 @@ class RowsProof(TableProof):
         return f'{table_name(address, self.entry)}, version {version}{dates}'
 
     def row(self):
+        if self.carried.version == 5:
+            return witnessed_rows(self.root, self.carried.witness, self.carried.keys)
         keys, pages = self.carried.keys, self.carried.pages
         used = [next((at for at, one in enumerate(pages) if path_of(key).startswith(one.page.prefix)),
                      None) for key in keys]
@@ -180,13 +171,14 @@ def is_of_table(data):
 
 
 def audited_table(data, trust):
-    """As `audited`, after Z50 and Z90."""
+    """As `audited`, after Z50, Z90 and Z114."""
     version = front(data, MAGICS)[1]
-    if version not in (1, 2, 3):
+    if version not in (*VERSION_OF_KIND.values(), *ROWS_PROOFS):
         return None, [('file', 'unknown', 'Z50: another version')], 'CANNOT TELL'
     try:
-        carried = types['rows proof' if version == 3 else 'table proof'].read(data)
-        need(version == 3 or (carried.about.kind == 'order') == (version == 2), 'the wrong version')
+        carried = types[ROWS_PROOFS.get(version, 'table proof')].read(data)
+        need(version in ROWS_PROOFS or version == VERSION_OF_KIND[carried.about.kind],
+             'the wrong version')
     except Refused as why:
         return None, [('file', 'failed', f'Z50: {why}')], 'REFUTED'
     states, findings = [], []
@@ -198,7 +190,7 @@ def audited_table(data, trust):
         if verdict != 'VERIFIED':
             return None, found, verdict
         states, findings = [*states, state], findings or found
-    proof = (RowsProof(carried, states, trust) if version == 3 else
+    proof = (RowsProof(carried, states, trust) if version in ROWS_PROOFS else
              TableProof(carried.about, states[0], trust))
     for check in ('table', 'row', 'policy') if proof.is_row else ('table', 'policy'):
         try:

@@ -380,12 +380,27 @@ def bits(wire):
 count = uint(2**48)
 page = struct(prefix=bits, cid=cid, rows=uint(1_024), bytes=uint(65_536))
 table_terms = dict(owner=key, name=utf8(72, 1), lossExponent=uint(15, 1), adversary=adversary)
-table_size = dict(root=cid, pages=uint(2**18, 1), rows=count, bytes=uint(2**32))
+table_size = dict(root=cid, pages=uint(2**18), rows=count, bytes=count)
 control = dict(control=struct(owners=many(key, 16, 1), threshold=maybe(uint(16, 1)),
                               reservesBulk=flag, since=count))
-table = extended(dict(
+separator = maybe(utf8(8, 1))
+head_fields = dict(
     **table_terms, program=maybe(cid), writers=maybe(many(key, 64)), createdHeight=height,
-    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag), control)
+    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag)
+trie_head = struct(**head_fields, control=maybe(control['control']), separator=separator,
+                   patch=maybe(cid))
+
+
+def table(wire):
+    """Z84, Z107"""
+    if type(wire) is not list or len(wire) != len(trie_head.fields):
+        return extended(head_fields, control)(wire)
+    read = trie_head(wire)
+    if read.control is None:
+        del read.control
+    return read
+
+
 table_failure = struct(code=text(64), detail=utf8(600), key=maybe(utf8(200)),
                        line=maybe(uint(2**32)))
 transition = extended(dict(
@@ -395,14 +410,15 @@ transition = extended(dict(
     messages=count, refusals=maybe(cid), refused=count, version=count, root=cid,
     outcome=union(done=struct(**table_size), failed=struct(failure=table_failure)),
     endedHeight=height), control)
+large = dict(fuelMax=uint(2**33, 1))
 order = union(
-    waiting=struct(order=struct(
-        writer=key, tag=tokens, lines=data(2_048, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
-        program=cid, expected=maybe(count), budget=tokens)),
-    ended=struct(
+    waiting=struct(order=extended(dict(
+        writer=key, tag=tokens, lines=data(48_640, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
+        program=cid, expected=maybe(count), budget=tokens), large)),
+    ended=extended(dict(
         record=transition, place=uint(255), count=uint(256, 1),
         log=maybe(struct(cid=cid, bytes=uint(2**20, 1))),
-        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)))
+        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large))
 table_eras = struct(next=count, version=count, eras=many(struct(
     version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
     root=maybe(cid)), 64))
@@ -411,14 +427,19 @@ table_history = extended(dict(
     magic=text(21), version=uint(2, 1), since=count, programs=many(cid, 64), head=carried_state,
     records=many(carried_state, 32_768)), dict(eras=carried_state))
 table_proof = struct(
-    magic=text(19), version=uint(2, 1), state=carried_state,
+    magic=text(19), version=uint(4, 1), state=carried_state,
     about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
                            lines=data(65_536, 0)),
-                transition=struct(), order=struct()))
+                transition=struct(), order=struct(),
+                trieRow=struct(key=utf8(200, 1), witness=data(2**20, 0))))
 rows_proof = struct(
     magic=text(19), version=uint(3, 3), state=carried_state, later=maybe(carried_state),
     tableVersion=count, pageCount=uint(2**18, 1), keys=many(utf8(200, 1), 64, 1),
     pages=many(struct(page=page, index=uint(2**18 - 1), path=path, lines=data(65_536, 0)), 64, 1))
+trie_rows_proof = struct(
+    magic=text(19), version=uint(5, 5), state=carried_state, later=maybe(carried_state),
+    tableVersion=count, keys=many(utf8(200, 1), 64, 1), witness=data(2**25, 0))
+table_witness = struct(separator=separator, stubs=data(2**27, 0), lines=data(2**27, 0))
 statement_claim = struct(
     seatSet=digest, **table_terms, program=maybe(cid), isEdit=flag,
     control=maybe(struct(ownerCount=uint(16, 1), threshold=maybe(uint(16, 1)), since=count)),
@@ -493,11 +514,13 @@ types = {
     'table': Type(table, 4_096),
     'transition': Type(transition, 8_192),
     'table with control': Type(table, 4_096),
-    'order': Type(order, 8_192),
+    'order': Type(order, 49_664),
     'table eras': Type(table_eras, 8_192),
     'table history with eras': Type(table_history, 2**28),
-    'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
+    'table proof': Type(table_proof, 10 * 2**20 + 2**18 + 2**17),
     'rows proof': Type(rows_proof, 2 * (9 * 2**20 + 2**18) + 2**23),
+    'trie rows proof': Type(trie_rows_proof, 2 * (9 * 2**20 + 2**18) + 2**25 + 2**16),
+    'table witness': Type(table_witness, 2**27),
     'statement of a row': Type(row_statement, 9 * 2**20 + 2**18),
     'capability': Type(capability, 4_096),
     'message': Type(machine_message, 131_072),

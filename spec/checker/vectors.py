@@ -4,17 +4,18 @@ from fractions import Fraction
 from struct import pack
 from types import SimpleNamespace
 
-from . import attest
+from . import attest, trie
 from .audit import audited, id_of
 from .lanes import Table, adversarial, lane_size, noise_plan, permutation
 from .machine import account_for
 from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list_root, map_leaf,
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
                      vrf_output, vrf_prove)
+from .rows import canonical, parsed
 from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
                      partitions_sum)
 from .statement import salted_tree
-from .table import canonical, holders, pages_of, parsed
+from .table import holders, pages_of
 from .values import Refused, encode, plain, types
 
 raw = bytes.fromhex
@@ -111,6 +112,40 @@ def table_pages(rows, letters):
     return {'pages': pages, 'root': b'\x01\x78\x12\x20' + root}
 
 
+def trie_root(separator, lines):
+    top = trie.trie_of_lines(lines, separator)
+    return {'depths': [trie.depth_of(top, trie.row_of(line, separator).prefix) for line in lines],
+            'summary': top and trie.summary_of(top), 'root': trie.root_of(separator, top)}
+
+
+def trie_proof(name, root, witness, keys):
+    try:
+        return trie.proved_values(raw(root), raw(witness), keys)
+    except Refused:
+        return 'AUDIT_ROW'
+
+
+def trie_patch(separator, rows, letters, changes):
+    """An edit of a table with the keys k0, k1 and so on. A change of null deletes, and others pad."""
+    def line(key, length):
+        return canonical([key, None if length is None else 'x' * length])
+
+    before = {f'k{at}': letters for at in range(rows)}
+    after = {key: length for key, length in [*before.items(), *changes]}
+    base, top = (trie.trie_of_lines([line(*row) for row in table.items() if row[1] is not None],
+                                    separator) for table in (before, after))
+    patch = trie.patch_of(separator, base, top, [line(*change) for change in changes], None)
+    return {'root': trie.root_of(separator, top), 'patch': patch}
+
+
+def trie_parts(separator, rows, isEach, fuel, keys):
+    """The rows k0, k1 and so on have the value 1, and each of the keys gets the message 0."""
+    top = trie.trie_of_lines([f'["k{at}",1]' for at in range(rows)], separator)
+    lines = [canonical([key, number, 0.0]) for number, key in enumerate(keys, 1)]
+    parts, size = trie.first_parts(separator, top, lines, isEach, fuel)
+    return {'parts': [blob_cid(part) for part in parts], 'partBytes': size}
+
+
 def conservation(name, owner, received, update):
     entries = {key: types['entry'].read(raw(one)) for key, one in owner['entries'].items()}
     messages = [types['message'].read(raw(one)) for one in received['messages']]
@@ -183,6 +218,14 @@ FUNCTIONS = {
             claim['fromMs'], claim['untilMs'], claim['count'], raw(claim['root'])])),
         'holders': lambda table, prefix, seats, adversarial: holders(
             raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
+    },
+    'trie': {
+        'path': lambda separator, key: trie.bytes_of(trie.path_of(key, separator)),
+        'proof': trie_proof,
+        'patch': trie_patch,
+        'parts': trie_parts,
+        'decoding': lambda type, bytes: types[type].read(raw(bytes)),
+        'root': trie_root,
     },
     'machine': {'conservation': conservation},
     'stages': {

@@ -27,6 +27,7 @@ test.each([
   'algebra',
   'receipt',
   'table',
+  'trie',
   'machine',
   'stages',
 ])('the %s vectors match this implementation', (name) => {

@@ -12,6 +12,7 @@ import { excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
 import { placeCountMax } from '../../../protocol/ledger/tables/store.ts';
+import { listBlob } from '../../../protocol/merkle/blob.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { auditRowsProof, isRowsProof } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
@@ -166,7 +167,9 @@ describe('transitions', () => {
       host.program = () => ({ kind: 'failed', class: ending });
       expect(transit(host, [['a', 1]]).failure).toMatchObject({ code, key: 'a' });
     }
-    expect(transit(host, [['a', 1]], { root: bankId }).failure?.code).toBe('TABLE_DAMAGED');
+    const { cid: root, bytes } = listBlob([utf8('no page')]);
+    host.blobs.set(hex(root), bytes);
+    expect(transit(host, [['a', 1]], { root }).failure?.code).toBe('TABLE_DAMAGED');
   });
 
   test('a new seat takes its share of the buckets, and nothing else moves', () => {

@@ -3,7 +3,7 @@
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { adversaryWords } from '../../../protocol/job/job.ts';
 import { tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
-import { orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
+import { type OrderEntry, orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import {
@@ -21,6 +21,7 @@ import {
   type SteppedPart,
   steppedCodec,
 } from '../../../protocol/table/round-formats.ts';
+import { patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { type Draw, type WireType, wireType } from './wire-cases.ts';
 
 const tokens = 2n ** 64n - 1n;
@@ -149,6 +150,23 @@ const orderFields = (d: Draw) => ({
 const order = (d: Draw) => ({ writer: d.digest(), ...orderFields(d) });
 const logName = (d: Draw) => ({ cid: cid(d), bytes: d.int(2 ** 20, 1) });
 
+const orderEntry = (d: Draw): OrderEntry =>
+  d.flag()
+    ? { kind: 'waiting' as const, order: order(d) }
+    : {
+        kind: 'ended' as const,
+        record: { ...record(d), ...(d.flag() && controlled(d)) },
+        place: d.int(255),
+        count: d.int(256, 1),
+        log: d.maybe(() => logName(d)),
+        cost: {
+          fee: d.big(tokens),
+          work: d.big(tokens),
+          deposit: d.big(tokens),
+          refund: d.big(tokens),
+        },
+      };
+
 const changeOfRules5 = (d: Draw): TableChange =>
   d.flag()
     ? { kind: 'order', table: d.digest(), ...orderFields(d) }
@@ -185,23 +203,7 @@ export const provedTableTypes: readonly WireType[] = [
       : { kind: 'transition' as const },
   })),
   wireType(tableHeadCodec, (d) => ({ ...head(d), ...controlled(d) }), 'table with control'),
-  wireType(orderEntryCodec, (d) =>
-    d.flag()
-      ? { kind: 'waiting' as const, order: order(d) }
-      : {
-          kind: 'ended' as const,
-          record: { ...record(d), ...(d.flag() && controlled(d)) },
-          place: d.int(255),
-          count: d.int(256, 1),
-          log: d.maybe(() => logName(d)),
-          cost: {
-            fee: d.big(tokens),
-            work: d.big(tokens),
-            deposit: d.big(tokens),
-            refund: d.big(tokens),
-          },
-        },
-  ),
+  wireType(orderEntryCodec, orderEntry),
   wireType(tableErasCodec, (d) => ({
     next: count(d),
     version: count(d),
@@ -225,6 +227,39 @@ export const provedTableTypes: readonly WireType[] = [
     }),
     'table history with eras',
   ),
+];
+
+/** What rules 6 add. They are not part of the conformance digests, because they may still change. */
+export const trieTypes: readonly WireType[] = [
+  wireType(
+    tableHeadCodec,
+    (d) => ({
+      ...head(d),
+      pages: 0,
+      bytes: d.int(2 ** 44),
+      ...(d.flag() && controlled(d)),
+      separator: d.pick([null, '/', 'é:']),
+      patch: d.maybe(() => cid(d)),
+    }),
+    'table in rules 6',
+  ),
+  wireType(
+    orderEntryCodec,
+    (d) => {
+      const entry = orderEntry(d);
+      const large = { fuelMax: BigInt(d.int(2 ** 33, 1)) };
+      return entry.kind === 'ended'
+        ? { ...entry, ...large }
+        : { ...entry, order: { ...entry.order, ...large } };
+    },
+    'order in rules 6',
+  ),
+  wireType(patchCodec, (d) => ({
+    base: cid(d),
+    previous: d.maybe(() => cid(d)),
+    buckets: d.bytes(8),
+    lists: d.many(3, () => ({ first: 'a', cid: cid(d), rows: d.int(9, 1), bytes: d.int(99, 1) })),
+  })),
 ];
 
 export const tableTypes: readonly WireType[] = [

@@ -10,7 +10,7 @@ import {
   saltInput,
 } from '../../../protocol/algebra/execution-order.ts';
 import { leafOfWork } from '../../../protocol/algebra/work.ts';
-import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import type { HashDomain, SignatureDomain } from '../../../protocol/crypto/domain.ts';
@@ -63,29 +63,9 @@ import { scene } from '../receipt/scene.ts';
 import { TableHost } from '../tables/model.ts';
 import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
 import { provedTableTypes } from './table-cases.ts';
+import { trieVectors } from './trie-vectors.ts';
+import { type Json, plain, type Vectors, vectors } from './vector-cases.ts';
 import { fourTypes, wireTypes } from './wire-cases.ts';
-
-type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
-/** The cases for one function, and the specification lines that define it. */
-type Vectors = {
-  readonly lines: string;
-  readonly cases: readonly { readonly given: Json; readonly gives: Json }[];
-};
-
-/** Converts bytes to hexadecimal, and integers that JSON parsers might round to strings. */
-function plain(value: unknown): Json {
-  if (value instanceof Uint8Array) return hex(value);
-  if (typeof value === 'bigint' || typeof value === 'number')
-    return value <= Number.MAX_SAFE_INTEGER ? Number(value) : `${value}`;
-  if (Array.isArray(value)) return value.map(plain);
-  if (typeof value !== 'object' || value === null) return value as Json;
-  const fields = Object.entries(value).map(([name, one]) => [name, plain(one)]);
-  return Object.fromEntries(fields) as Json;
-}
-
-function vectors<G>(lines: string, given: readonly G[], gives: (given: G) => unknown): Vectors {
-  return { lines, cases: given.map((one) => ({ given: plain(one), gives: plain(gives(one)) })) };
-}
 
 const some = (name: string): Digest => hash('dev', 'vector', name);
 
@@ -548,6 +528,7 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     algebra: algebraVectors(),
     receipt: receiptVectors(),
     table: tableVectors(),
+    trie: trieVectors(),
     machine: machineVectors(),
     stages: stageVectors(),
   };

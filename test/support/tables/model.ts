@@ -86,6 +86,10 @@ export class TableHost {
   readonly tries = new LocalTries();
   program = bankProgram;
 
+  constructor() {
+    this.tries.add(new TrieView(null, null));
+  }
+
   put(bytes: Uint8Array): Uint8Array {
     const cid = blobCid(bytes);
     this.blobs.set(hex(cid), bytes);
@@ -123,7 +127,7 @@ export class TableHost {
   follow({ patch }: { readonly patch?: Uint8Array | null }): void {
     if (!patch) return;
     const { base, lists } = patchCodec.decode(this.get(patch));
-    const { separator, top, open } = this.tries.get(base) ?? new TrieView(null, null);
+    const { separator, top, open } = this.tries.get(base)!;
     const changes = lists.flatMap(({ cid }) =>
       this.run(changesIn(this.get(cid), separator, allPaths)),
     );

@@ -75,6 +75,11 @@ export function sharedScene() {
     [
       'an order in format 4',
       honest.order.with(tableProofMagic.length + 2, 4),
+      'TABLE_PROOF_MALFORMED',
+    ],
+    [
+      'an order in format 6',
+      honest.order.with(tableProofMagic.length + 2, 6),
       'TABLE_PROOF_VERSION',
     ],
     [

@@ -4,7 +4,7 @@ import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
-import { codec } from '../../../protocol/codec/codec.ts';
+import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
@@ -42,7 +42,8 @@ import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { groupResultCodec } from '../../../protocol/table/order-formats.ts';
 import type { PageLimits } from '../../../protocol/table/paged/page.ts';
-import { gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
+import { formatOf, gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
+import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';
 import { linesOf, TableHost } from './model.ts';
@@ -61,6 +62,8 @@ export class TableWorld extends LedgerWorld {
   /** The seats that compute but do not store pages. */
   readonly full = new Set<number>();
   stepMs = 1_000;
+  /** Lets every seat replace the honest value of a lane, as in a captured lane. */
+  forge: (task: TableTask, value: Uint8Array) => Uint8Array = (_, value) => value;
   readonly #tables = new Map<string, Uint8Array>();
   readonly #results = new Map<string, TableLaneResult>();
   #serial = 1n;
@@ -154,7 +157,8 @@ export class TableWorld extends LedgerWorld {
       // One confirmation per block, so that only seats whose confirmation was needed have the pages.
       return said.slice(0, 1).map(({ seat, one, role }) => {
         const disk = this.disks.get(hex(one.publicKey)) ?? new Set();
-        for (const { prefix, cid } of role === 'lie' ? [] : this.host.pages(stage.root))
+        const hasPages = role !== 'lie' && formatOf(stage) === 1;
+        for (const { prefix, cid } of hasPages ? this.host.pages(stage.root) : [])
           if (holders[bucketOf(table, prefix)]!.includes(seat)) disk.add(hex(cid));
         this.disks.set(hex(one.publicKey), disk);
         return this.signed(
@@ -188,6 +192,7 @@ export class TableWorld extends LedgerWorld {
     if (refusal !== null) throw new Error(`no table: ${refusal}`);
     const table = tableAddress(this.rules.network, this.address(0), change.name);
     this.#tables.set(hex(table), table);
+    if (change.separator !== undefined) this.host.tries.add(new TrieView(change.separator, null));
     return table;
   }
 
@@ -225,6 +230,10 @@ export class TableWorld extends LedgerWorld {
       ...terms,
       ...options,
     };
+  }
+
+  conversion(table: Uint8Array, budget = 1_000_000n): TableChangeOf<'convert'> {
+    return { kind: 'convert', table, tag: this.#serial++, budget };
   }
 
   orders(table: Uint8Array): OrderStore {
@@ -283,19 +292,21 @@ export class TableWorld extends LedgerWorld {
     const [id, record, lane, , drawId, lie] = all;
     const task = machineStore(new StateCursor(this.tip.map)).task(id).get() as TableTask;
     const name = `${hex(id)}/${lane}`;
-    const honest =
-      this.#results.get(name) ??
-      this.host.run(
-        runTableLane(
-          laneTaskOf(new StateCursor(this.tip.map), task),
-          { lane, lanes: record.plan!.lanes },
-          smallPages,
-        ),
-      );
+    const honest = this.#results.get(name) ?? this.#compute(task, lane, record.plan!.lanes);
     this.#results.set(name, honest);
-    const value = lie === 'value' ? lies[task.kind] : honest.value;
+    const value = lie === 'value' ? lies[task.kind] : this.forge(task, honest.value);
     this.host.put(value);
     return { ...taskOutcome(value, honest.fuel), saltKey: drawId, value };
+  }
+
+  /** In format 2, the host gets each new version only from its patch. */
+  #compute(task: TableTask, lane: number, lanes: number): TableLaneResult {
+    const whole = laneTaskOf(new StateCursor(this.tip.map), task);
+    const result = this.host.run(runTableLane(whole, { lane, lanes }, smallPages));
+    const made =
+      tryDecode(groupResultCodec, result.value) ?? tryDecode(gatheredCodec, result.value);
+    if (made !== null && 'patch' in made) this.host.follow(made);
+    return result;
   }
 }
 

@@ -6,6 +6,8 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
 import { gather } from '../../../../protocol/table/format.ts';
+import { unlessFailed } from '../../../../protocol/table/host.ts';
+import { readRound } from '../../../../protocol/table/messages.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
@@ -93,17 +95,13 @@ test("control: more than K liars can change a table's rows", () => {
   expect(caught(tableLaws.sequential, 3)).toBe(true);
 });
 
-/** The failure that a gather reports if each lane of the round failed at one of these parts. */
-function reportedFailure(run: typeof gather, parts: readonly number[]): string | null {
-  const host = new TableHost();
-  const values = parts.map((part) =>
+/** The values of a round in which each lane failed at one of these parts. */
+function failedLanes(host: TableHost, parts: readonly number[]): readonly Uint8Array[] {
+  return parts.map((part) =>
     host.put(
       steppedCodec.encode([{ kind: 'failed', part, failure: tableFailure(`PART_${part}`) }]),
     ),
   );
-  const input = { root: emptyTableList.cid, batch: null, isEach: false, values };
-  const { gathered } = host.run(run(input, smallPages));
-  return gathered.kind === 'failed' ? gathered.failure.code : null;
 }
 
 test.each([
@@ -111,14 +109,25 @@ test.each([
   [11, 7, 2],
   [7, 2, 11],
 ])('if lanes fail at parts %i, %i and %i, the lowest part is reported', (...parts) => {
-  expect(reportedFailure(gather, parts)).toBe('PART_2');
+  const host = new TableHost();
+  const values = failedLanes(host, parts);
+  const input = { root: emptyTableList.cid, batch: null, isEach: false, values };
+  expect(host.run(gather(input, smallPages)).gathered).toMatchObject({
+    failure: { code: 'PART_2' },
+  });
 });
 
 test('control: a gather that reports the highest failed part is caught', async () => {
-  const twin = await loadCutFile<{ gather: typeof gather }>({
+  const twin = await loadCutFile<{ readRound: typeof readRound }>({
     file: 'protocol/table/messages.ts',
     text: '.sort((a, b) => a.part - b.part);',
     by: '.sort((a, b) => b.part - a.part);',
   });
-  expect(reportedFailure(twin.gather, [2, 7, 11])).toBe('PART_11');
+  const host = new TableHost();
+  const reported = (read: typeof readRound) =>
+    host.run(unlessFailed(read(failedLanes(host, [2, 7, 11]), steppedCodec)));
+  expect([readRound, twin.readRound].map(reported)).toMatchObject([
+    { failure: { code: 'PART_2' } },
+    { failure: { code: 'PART_11' } },
+  ]);
 });
