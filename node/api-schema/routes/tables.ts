@@ -5,8 +5,9 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
+import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
-import { bytesType, latestPageOf, pageOf } from '../schemas.ts';
+import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
 import {
   isTag,
   restoreSchema,
@@ -192,10 +193,11 @@ export const tableDeclarations = {
   tablePageList: {
     method: 'get',
     path: '/v1/tables/{address}/versions/{version}/list',
-    summary: 'The list of the pages of a version, whose content id is its root',
+    summary:
+      'The list of the pages of a version, whose content id is its root; only in table format 1',
     params: ofVersion,
     answers: { 200: { description: 'The list.', content: cborContent } },
-    problems: [404, 503],
+    problems: [404, 409, 503],
   },
   tablePages: {
     method: 'get',
@@ -213,6 +215,22 @@ export const tableDeclarations = {
     params: ofVersion.extend({ index: number }),
     answers: { 200: { description: 'Lines of `[key, value]`.', content: bytesContent } },
     problems: [404, 503],
+  },
+  tableWitness: {
+    method: 'post',
+    path: '/v1/tables/{address}/versions/{version}/witness',
+    summary: 'A part of a version in table format 2, which can be checked against its root',
+    params: ofVersion,
+    body: { types: [cborType], bytesMax: queriesCodec.bytesMax },
+    changesNothing: true,
+    answers: {
+      200: {
+        description:
+          'A witness for the queries. It ends after about 1 MiB; ask again for the rest.',
+        content: cborContent,
+      },
+    },
+    problems: [404, 409, 429, 503],
   },
   restoreTableList: {
     method: 'post',

@@ -5,6 +5,8 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
+import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
+import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import type { Client } from '../http/http.ts';
 import { call, download, type PageOptions, page } from '../http/json-request.ts';
@@ -63,6 +65,10 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
     },
     list: (table: Uint8Array, version: number) =>
       download(transport, routes.tablePageList, at(table, { version }), listBlobBytesMax, asking),
+    witness: (table: Uint8Array, version: number, queries: readonly TrieQuery[]) => {
+      const request = { ...at(table, { version }), body: queriesCodec.encode(queries) };
+      return download(transport, routes.tableWitness, request, answerBytesMax, asking);
+    },
     restoreList: (table: Uint8Array, version: number, body: Uint8Array) =>
       call(transport, routes.restoreTableList, { ...at(table, { version }), body }, asking),
     restorePage: (table: Uint8Array, version: number, index: number, body: Uint8Array) =>

@@ -42,6 +42,10 @@ export type TableSettings = OwnerSettings & {
 export type NewTable = TableSettings & {
   readonly lossExponent?: number | undefined;
   readonly adversary?: TableHead['adversary'] | undefined;
+  /** Format 2 is much faster for small writes to a large table. It needs protocol version 6. Default: 1. */
+  readonly tableFormat?: 1 | 2 | undefined;
+  /** Rows whose keys are equal up to this text are stored together, in key order. It implies format 2. */
+  readonly separator?: string | undefined;
   /** A function is called once to check the rows, and again to send them. */
   readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
   readonly batchBytes?: number | undefined;
@@ -86,6 +90,8 @@ const creating: OptionNames<NewTable> = {
   ...settings,
   lossExponent: true,
   adversary: true,
+  tableFormat: true,
+  separator: true,
   rows: true,
   batchBytes: true,
   onProgress: true,

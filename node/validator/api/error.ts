@@ -40,6 +40,8 @@ const messages = {
   API_EXPIRY_NOT_REACHED: () => 'the final blocks of this node have not passed that deadline yet',
   API_EXPIRY_NOT_KEPT: () => 'this node does not have the state at that deadline',
   API_MACHINE_UNKNOWN: (detail: { address: string }) => `there is no machine at ${detail.address}`,
+  API_TABLE_FORMAT: (detail: { format: number }) =>
+    `this version has table format ${detail.format}, for which this route does not exist`,
   API_TABLE_UNKNOWN: (detail: { what: string }) => `there is ${detail.what}`,
   API_TABLE_UNAVAILABLE: (detail: { cid: string; note?: string }) =>
     `neither this node nor a holder can provide ${detail.cid}${detail.note ? `; ${detail.note}` : ''}`,
@@ -110,6 +112,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_EXPIRY_NOT_REACHED: 409,
   API_EXPIRY_NOT_KEPT: 404,
   API_MACHINE_UNKNOWN: 404,
+  API_TABLE_FORMAT: 409,
   API_TABLE_UNKNOWN: 404,
   API_TABLE_UNAVAILABLE: 503,
   API_BLOB_UNKNOWN: 404,

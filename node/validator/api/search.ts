@@ -4,8 +4,7 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
-import { rowInPage } from '../../../protocol/table/paged/page.ts';
-import { linesOfBytes, pathOf, rowKeyBytesMax, textAt } from '../../../protocol/table/row.ts';
+import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import type { SearchResult } from '../../api-schema/routes/explorer.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { safeNumber } from '../../base/printed-values.ts';
@@ -16,6 +15,7 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { json, type Route, route } from './route.ts';
 import { tableReader } from './table-pages.ts';
+import { firstKeys, readRow } from './table-row.ts';
 
 const searchCountMax = 2;
 /** The number of matches of each kind. */
@@ -44,20 +44,15 @@ export function searchRoute({ node }: ApiParts): Route {
     text: string,
     signal: AbortSignal,
   ): Promise<readonly SearchResult[]> => {
-    const { address } = table;
-    const head = headOf(node, address)!;
-    const { pages, find } = await reader.list(address, head.root, signal);
-    const sample = linesOfBytes(await reader.page(address, pages[0]!, signal));
-    const prefixes = new Set(
-      sample.flatMap((line) => /^[^/:]{1,32}[/:]/.exec(textAt(line))?.[0] ?? []),
-    );
+    const of = { table: table.address, head: headOf(node, table.address)! };
+    const sample = await firstKeys(reader, of, signal);
+    const prefixes = new Set(sample.flatMap((key) => /^[^/:]{1,32}[/:]/.exec(key)?.[0] ?? []));
     const found: SearchResult[] = [];
     const sampled = [...prefixes].slice(0, rowSearch.prefixCountMax);
     for (const prefix of new Set(['', ...ledgerPrefixes, ...sampled])) {
       const key = prefix + text;
       if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
-      const lines = await reader.page(address, pages[find(pathOf(key))]!, signal);
-      if (rowInPage(lines, key) !== null)
+      if ((await readRow(reader, { ...of, key }, signal)).value() !== 'null')
         found.push({ ...tableResult(node, table), kind: 'row', key });
     }
     return found;

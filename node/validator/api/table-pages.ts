@@ -16,8 +16,18 @@ import {
   type TablePage,
 } from '../../../protocol/table/paged/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import {
+  linesOfPage,
+  outlineQuery,
+  pageQuery,
+  pagesOfOutline,
+} from '../../../protocol/table/trie/pages.ts';
+import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
+import { withTimeout } from '../../base/async.ts';
+import type { WantedTrie } from '../runtime/tables/tables.ts';
 import { type Eviction, retiredMs } from '../storage/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -77,6 +87,7 @@ export function rootOfVersion(
 
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export function tableReader({ tables }: ApiParts['node']) {
+  const outlines = recent<readonly TablePage[]>(listCountMax);
   const lists = recent<PageList>(listCountMax);
   const resume = resumableWork<Uint8Array | null>('fetching the page', workMsMax);
   const read = async (
@@ -93,8 +104,37 @@ export function tableReader({ tables }: ApiParts['node']) {
     if (bytes !== null) return bytes;
     throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(wanted.cid) });
   };
-  return {
+  const provided = async <T>({ root }: WantedTrie, work: Promise<T | null>): Promise<T> => {
+    const found = await withTimeout(work, workMsMax, () => {
+      throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
+    });
+    if (found !== null) return found;
+    throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(root) });
+  };
+  const trie = (asked: WantedTrie, signal: AbortSignal): Promise<TrieView> =>
+    provided(asked, tables.openTrie(asked, signal));
+  const reader = {
+    trie,
+    witness: (asked: WantedTrie, signal: AbortSignal): Promise<Uint8Array> => {
+      if (!isTrieRoot(asked.root))
+        throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 1 });
+      return provided(asked, tables.witness(asked, signal));
+    },
+    /** The pages of a version in either format. */
+    pages: async (
+      table: Uint8Array,
+      root: Uint8Array,
+      signal: AbortSignal,
+    ): Promise<readonly TablePage[]> => {
+      if (!isTrieRoot(root)) return (await reader.list(table, root, signal)).pages;
+      const pages =
+        outlines.get(hex(root)) ??
+        pagesOfOutline(await trie({ table, root, queries: [outlineQuery] }, signal));
+      outlines.set(hex(root), pages);
+      return pages;
+    },
     list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal): Promise<PageList> => {
+      if (isTrieRoot(root)) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 2 });
       const known = lists.get(hex(root));
       if (known !== undefined) return known;
       const bytes = sameBytes(root, emptyTableList.cid)
@@ -105,12 +145,19 @@ export function tableReader({ tables }: ApiParts['node']) {
       lists.set(hex(root), list);
       return list;
     },
-    page: async (table: Uint8Array, { cid, prefix, bytes }: TablePage, signal: AbortSignal) =>
-      bytes === 0 ? new Uint8Array(0) : read(table, { cid, prefix, bytesMax: bytes }, signal),
+    page: async (table: Uint8Array, root: Uint8Array, page: TablePage, signal: AbortSignal) => {
+      const { cid, prefix, bytes } = page;
+      if (isTrieRoot(root))
+        return linesOfPage(await trie({ table, root, queries: [pageQuery(page)] }, signal), page);
+      return bytes === 0
+        ? new Uint8Array(0)
+        : read(table, { cid, prefix, bytesMax: bytes }, signal);
+    },
     /** Refusals, a batch or a log. */
     blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
       cid === null
         ? new Uint8Array(0)
         : read(table, { cid, prefix: null, bytesMax: roundBytesMax }, signal),
   };
+  return reader;
 }

@@ -22,12 +22,10 @@ import {
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
   issueOrderReceipt,
-  issueRowProof,
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
-import { rowInPage } from '../../../protocol/table/paged/page.ts';
-import { pathOf } from '../../../protocol/table/row.ts';
+import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import {
@@ -46,6 +44,7 @@ import { orderWaiter } from './order-waiters.ts';
 import { acceptsGzip, bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
+import { readRow } from './table-row.ts';
 import { workView } from './table-work-view.ts';
 
 /** Any reader can ask for a batch, so a larger one is not worth the processor time. */
@@ -275,12 +274,9 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       // The page must belong to the proved head, even if a later head is final by now.
       const head = state === null ? latest : headIn(state);
       if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
-      const { pages, find } = await reader.list(table, head.root, signal);
-      const index = find(pathOf(key));
-      const lines = await reader.page(table, pages[index]!, signal);
-      if (state !== null)
-        return bytesResponse(issueRowProof({ state, key, pages, index, lines }), cborType);
-      const value = parseJson(rowInPage(lines, key) ?? 'null');
+      const row = await readRow(reader, { table, head, key }, signal);
+      if (state !== null) return bytesResponse(row.proof(state), cborType);
+      const value = parseJson(row.value());
       return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
     },
   );
@@ -294,6 +290,8 @@ function headIn(state: Uint8Array): TableHead {
 
 /** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
 const comparisonMsMax = 2_000;
+/** Maximum concurrent requests for witnesses. Each buffers its body and its answer. */
+const witnessCountMax = 128;
 
 function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
   /** Adds the likely reason to the error for a missing part of an earlier version. */
@@ -310,25 +308,36 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
         : 'holders keep earlier versions for a day, or less if they run out of space';
       throw new ApiServerError({ ...error.detail, note });
     };
-  const listOf = async (
-    { address, version }: ParamsOf<typeof routes.tablePages>,
-    signal: AbortSignal,
-  ) => {
+  const rootOf = ({ address, version }: ParamsOf<typeof routes.tablePages>) => {
     const { store, table, head } = tableAt(node, address);
     const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return reader.list(table, root, signal).catch(explain({ address, version }));
+    return { table, root };
   };
+  const pagesOf = async (params: ParamsOf<typeof routes.tablePages>, signal: AbortSignal) => {
+    const { table, root } = rootOf(params);
+    return reader.pages(table, root, signal).catch(explain(params));
+  };
+  const witnessSlots = places(witnessCountMax, 'requests for witnesses');
   return [
-    route(routes.tablePageList, async ({ params, request }) =>
-      bytesResponse((await listOf(params, request.signal)).bytes, cborType),
+    route(routes.tablePageList, async ({ params, request }) => {
+      const { table, root } = rootOf(params);
+      const list = await reader.list(table, root, request.signal).catch(explain(params));
+      return bytesResponse(list.bytes, cborType);
+    }),
+    route(routes.tableWitness, ({ params, body, request }) =>
+      witnessSlots(async () => {
+        const asked = { ...rootOf(params), queries: queriesCodec.decode(await body()) };
+        const witness = await reader.witness(asked, request.signal).catch(explain(params));
+        return bytesResponse(witness, cborType);
+      }),
     ),
     route(
       routes.tablePages,
       async ({ params, query: { cursor = 0, limit }, request: { signal } }) => {
-        const { pages } = await listOf(params, signal);
+        const pages = await pagesOf(params, signal);
         const soon = AbortSignal.any([signal, AbortSignal.timeout(comparisonMsMax)]);
-        const before = await listOf({ ...params, version: params.version - 1 }, soon).then(
-          (list) => new Map(list.pages.map(({ prefix, cid }) => [prefix, hex(cid)])),
+        const before = await pagesOf({ ...params, version: params.version - 1 }, soon).then(
+          (list) => new Map(list.map(({ prefix, cid }) => [prefix, hex(cid)])),
           (error: unknown) => {
             if (error instanceof ApiServerError) return null;
             throw error;
@@ -346,9 +355,10 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
       },
     ),
     route(routes.tablePage, async ({ params, request: { signal } }) => {
-      const { pages } = await listOf(params, signal);
+      const { table, root } = rootOf(params);
+      const pages = await pagesOf(params, signal);
       const page = pages[params.index] ?? unknown(`no page ${params.index}`);
-      const bytes = await reader.page(unhex(params.address)!, page, signal).catch(explain(params));
+      const bytes = await reader.page(table, root, page, signal).catch(explain(params));
       return bytesResponse(bytes, bytesType);
     }),
   ];

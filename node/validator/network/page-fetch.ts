@@ -1,11 +1,7 @@
-/** Fetches table pages from the fastest holder, and also from the next one if the first is slow. */
-
-import { mark } from '../../../protocol/assert.ts';
-import type { Hex } from '../../../protocol/bytes.ts';
+/** Fetches table pages from their holders, as deltas where possible. */
 import { recent } from '../../../protocol/lru.ts';
-import { backoffMs, poll, withTimeout } from '../../base/async.ts';
-import { awakeDeadline, awakeMs } from '../../base/awake.ts';
-import type { Network } from '../../base/interfaces.ts';
+import { awakeMs } from '../../base/awake.ts';
+import type { AskedPeer, AskingLimits, HolderAsker } from './ask-holders.ts';
 import { NetworkError } from './error.ts';
 import {
   encodeDeltaRequest,
@@ -14,183 +10,60 @@ import {
   readDeltaAnswer,
   readPageAnswer,
 } from './page-requests.ts';
-import type { PeerKeys } from './seat-peers.ts';
-import { receivedFrom, transfer, watchSilence } from './silence.ts';
 
-/** Timeouts in milliseconds: for a silent peer, and for a new peer to identify its seat. */
-const silenceMs = 20_000;
-const introductionMs = 250;
-/** The longest round. The largest answer takes about 200 s at 256 kbit/s. */
-const askingMsMax = 600_000;
-/** Another peer is asked after this multiple of the average request time, bounded by `hedgeMs`. */
-const hedgeFactor = 2;
-const hedgeMs = { min: 2, first: 100, max: 2_000 };
-/** For a distant peer: the silence after which another is asked, and the longest wait while data arrives. */
-const distantMs = { silence: 500, max: 20_000 };
-/** Milliseconds between two rounds in which no peer had a page. */
-const roundMs = { min: 50, max: 1_000 };
-/** The latency charged for a failure or invalid data, and the half-life of a peer's latency, in ms. */
-const failureMs = 5_000;
-const forgiveMs = 60_000;
-/** Weight of the last request in a moving average. */
-const latestWeight = 0.25;
 /** Milliseconds for which a peer that refused to send deltas is only asked for whole pages. */
 const wholePagesMs = 60_000;
 const peerCountMax = 1_024;
 
-export type PageFetch = {
+export type PageFetch = AskingLimits & {
   readonly table: Uint8Array;
   /** At most as many pages as fit in one request. */
   readonly cids: readonly Uint8Array[];
   readonly bases?: PageBases;
-  /** The keys of the seats to ask first. Other peers may also have computed or held the pages. */
-  readonly holders: ReadonlySet<Hex>;
-  /** The fetch gives up at the end of the first round after this many milliseconds. */
-  readonly fetchTimeoutMs: number;
-  /** If true, the timeout only starts once a peer is connected. */
-  readonly waitsForPeers?: boolean;
-  readonly signal: AbortSignal;
 };
 
 /** Returns the verified pages, with null for each that no peer provided. @throws the signal's reason */
 export type PageFetcher = (fetch: PageFetch) => Promise<readonly (Uint8Array | null)[]>;
 
-type PeerPace = { ms: number; atMs: number; busy: number; deltasFromMs: number };
+export function pageFetcher(askHolders: HolderAsker): PageFetcher {
+  const deltasFromMs = recent<number>(peerCountMax);
 
-/** Asks for deltas where possible. Older peers refuse that, and are then asked for whole pages. */
-async function requestPages(
-  send: (body: Uint8Array) => Promise<Uint8Array>,
-  pace: PeerPace,
-  { table, cids, bases, signal }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases' | 'signal'>>,
-): Promise<readonly (Uint8Array | null)[] | null> {
-  if (bases.some((base) => base !== null) && awakeMs() >= pace.deltasFromMs) {
-    try {
-      return readDeltaAnswer(cids, bases, await send(encodeDeltaRequest(table, cids, bases)));
-    } catch (error) {
-      if (signal.aborted || (error instanceof NetworkError && error.code === 'NETWORK_TIMEOUT'))
-        return null;
-    }
-    pace.deltasFromMs = awakeMs() + wholePagesMs;
-  }
-  return readPageAnswer(cids, await send(encodePageRequest('pages', table, cids)));
-}
-
-/** @see spec/protocol/network.md W75 */
-export function pageFetcher(
-  network: Pick<Network, 'request' | 'peers' | 'line'>,
-  keysOf: PeerKeys,
-): PageFetcher {
-  const paces = recent<PeerPace>(peerCountMax);
-  /** Average duration of successful requests, bucketed by the binary logarithm of the page count. */
-  const averageMs: number[] = [];
-  const paceOf = (peer: string): PeerPace => {
-    const now = awakeMs();
-    const pace = paces.get(peer) ?? { ms: 0, atMs: now, busy: 0, deltasFromMs: 0 };
-    [pace.ms, pace.atMs] = [pace.ms * 0.5 ** ((now - pace.atMs) / forgiveMs), now];
-    paces.set(peer, pace);
-    return pace;
-  };
-  const costOf = (peer: string): number => {
-    const { ms, busy } = paceOf(peer);
-    return (ms + 1) * (busy + 1);
-  };
-
-  /** Asks one peer for the missing pages, and fills in the ones it has. */
-  const ask = async (
-    peer: string,
-    { table, cids, bases }: PageFetch,
-    pages: (Uint8Array | null)[],
-    signal: AbortSignal,
-  ): Promise<void> => {
-    const indexes = [...pages.keys()].filter((at) => pages[at] === null);
-    const wanted = indexes.map((at) => cids[at]!);
-    const pace = paceOf(peer);
-    const beganMs = awakeMs();
-    pace.busy += 1;
-    const send = (body: Uint8Array): Promise<Uint8Array> =>
-      transfer(network, peer, 'blob', body, { silenceMs, signal });
-    const found = await requestPages(send, pace, {
-      table,
-      cids: wanted,
-      bases: indexes.map((at) => bases?.[at] ?? null),
-      signal,
-    }).catch(() => null);
-    pace.busy -= 1;
-    const tookMs = awakeMs() - beganMs;
-    // If another peer was faster, the elapsed time is only a lower bound for this peer.
-    if (found === null) pace.ms = Math.max(pace.ms, signal.aborted ? tookMs : failureMs);
-    if (!found?.some((bytes) => bytes !== null)) return;
-    for (const [at, bytes] of found.entries()) pages[indexes[at]!] ??= bytes;
-    pace.ms += latestWeight * (tookMs / wanted.length - pace.ms);
-    const size = Math.clz32(wanted.length);
-    averageMs[size] = (averageMs[size] ?? tookMs) * (1 - latestWeight) + tookMs * latestWeight;
-  };
-
-  /** Waits for a request as long as the peer sends data, because a second one would share our line. */
-  const whileArriving = async (peer: string, ended: Promise<void>): Promise<void> => {
-    const silent = Promise.withResolvers<void>();
-    const received = (): number => receivedFrom(network, peer);
-    const cancel = watchSilence(received, distantMs.silence, silent.resolve);
-    await withTimeout(Promise.race([ended, silent.promise]), distantMs.max, () => undefined);
-    cancel();
-  };
-
-  const askAll = async (fetch: PageFetch, pages: (Uint8Array | null)[]): Promise<void> => {
-    const keys = await keysOf(introductionMs);
-    const rank = (peer: string): number => {
-      const key = keys.get(peer)!;
-      return key === null ? 2 : fetch.holders.has(key) ? 0 : 1;
-    };
-    const costs = new Map([...keys.keys()].map((peer) => [peer, costOf(peer)]));
-    const ranked = [...keys.keys()].sort(
-      (a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!,
-    );
-    const peers = [...ranked];
-    const average = averageMs[Math.clz32(pages.length)];
-    let delayMs =
-      average === undefined ? hedgeMs.first : Math.max(hedgeFactor * average, hedgeMs.min);
-    const overdue = awakeDeadline();
-    overdue.set(askingMsMax);
-    const over = new AbortController();
-    const signal = AbortSignal.any([fetch.signal, over.signal, overdue.signal]);
-    const running = new Map<string, Promise<void>>();
-    try {
-      while (pages.includes(null) && !signal.aborted && peers.length + running.size > 0) {
-        const peer = peers.shift();
-        if (peer === undefined) {
-          // A peer that sends very slowly must not keep the others from being asked again.
-          await withTimeout(Promise.race(running.values()), 1.5 * silenceMs, () =>
-            peers.push(...ranked.filter((one) => !running.has(one))),
-          );
-          continue;
-        }
-        const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(peer));
-        running.set(peer, asked);
-        const first = Promise.race(running.values());
-        if (network.line?.(peer)?.isDistant()) await whileArriving(peer, first);
-        await withTimeout(first, Math.min(delayMs, hedgeMs.max), () => {
-          // Back off, so that this node does not ask every peer when it is itself the slow one.
-          mark('W75');
-          delayMs *= 2;
-        });
+  /** Asks for deltas where possible. Older peers refuse that, and are then asked for whole pages. */
+  const requestPages = async (
+    send: (body: Uint8Array) => Promise<Uint8Array>,
+    { peer, signal }: AskedPeer,
+    { table, cids, bases }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases'>>,
+  ): Promise<readonly (Uint8Array | null)[] | null> => {
+    if (bases.some((base) => base !== null) && awakeMs() >= (deltasFromMs.get(peer) ?? 0)) {
+      try {
+        return readDeltaAnswer(cids, bases, await send(encodeDeltaRequest(table, cids, bases)));
+      } catch (error) {
+        if (signal.aborted || (error instanceof NetworkError && error.code === 'NETWORK_TIMEOUT'))
+          return null;
       }
-    } finally {
-      overdue.clear();
-      over.abort();
+      deltasFromMs.set(peer, awakeMs() + wholePagesMs);
     }
+    return readPageAnswer(cids, await send(encodePageRequest('pages', table, cids)));
   };
 
-  return async (fetch) => {
-    const pages: (Uint8Array | null)[] = fetch.cids.map(() => null);
-    let untilMs = awakeMs() + fetch.fetchTimeoutMs;
-    const round = async (): Promise<typeof pages | undefined> => {
-      if (fetch.waitsForPeers && network.peers().length === 0)
-        untilMs = awakeMs() + fetch.fetchTimeoutMs;
-      await askAll(fetch, pages);
-      fetch.signal.throwIfAborted();
-      return !pages.includes(null) || awakeMs() >= untilMs ? pages : undefined;
-    };
-    const intervalMs = (rounds: number): number => backoffMs(rounds, roundMs.min, roundMs.max);
-    return poll(round, { intervalMs, signal: fetch.signal });
+  return async ({ table, cids, bases, ...limits }) => {
+    const pages: (Uint8Array | null)[] = cids.map(() => null);
+    await askHolders({
+      ...limits,
+      size: cids.length,
+      isDone: () => !pages.includes(null),
+      ask: async (send, asked) => {
+        const indexes = [...pages.keys()].filter((at) => pages[at] === null);
+        const found = await requestPages(send, asked, {
+          table,
+          cids: indexes.map((at) => cids[at]!),
+          bases: indexes.map((at) => bases?.[at] ?? null),
+        });
+        if (found === null) return null;
+        for (const [at, bytes] of found.entries()) pages[indexes[at]!] ??= bytes;
+        return found.some((bytes) => bytes !== null) ? indexes.length : 0;
+      },
+    });
+    return pages;
   };
 }

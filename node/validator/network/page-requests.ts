@@ -7,6 +7,7 @@ import { blobBlockBytes, digestBytes } from '../../../protocol/params.ts';
 import type { NamedPage, TableShelf } from '../storage/page-store.ts';
 import { encodeBatchAnswer, readBatchAnswer } from './blob-batch.ts';
 import { applyPageDelta, pageDelta } from './page-delta.ts';
+import { isTrieRequest } from './trie-requests.ts';
 
 /** The first byte of each request in the `blob` protocol. Older nodes refuse these requests. */
 const marks = { pages: 3, presence: 4, seat: 5, deltas: 6 } as const;
@@ -21,7 +22,7 @@ export const askedPageCountMax = { pages: 24, presence: 1_024 } as const;
 export const seatRequest: Uint8Array = Uint8Array.of(marks.seat);
 
 export const isTableRequest = (body: Uint8Array): boolean =>
-  Object.values<number>(marks).includes(body[0]!);
+  Object.values<number>(marks).includes(body[0]!) || isTrieRequest(body);
 
 /** The number of pages whose contents a request asks for; 0 for any other request. */
 export function requestedPageCount(body: Uint8Array): number {

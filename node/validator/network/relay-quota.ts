@@ -11,6 +11,7 @@ import { isBatchRequest } from './blob-batch.ts';
 import { NetworkError } from './error.ts';
 import { answerCountMax, answerCountPerPeerMax } from './limits.ts';
 import { askedPageCountMax, requestedPageCount } from './page-requests.ts';
+import { isWitnessRequest } from './trie-requests.ts';
 
 const mebibyte = 1024 * 1024;
 
@@ -26,12 +27,13 @@ const totalQuota: ForwardLimit = { count: answerCountMax / 2, bytes: 64 * mebiby
 
 /** Bytes of an answer in addition to its blocks. */
 const headerBytesMax = 1_024;
-/** Nodes cut off a batch answer shortly after its first MiB. */
+/** Nodes cut off a batch answer or a witness shortly after its first MiB. */
 const batchAnswerBytesMax = 2 * mebibyte;
 
 /** The maximum size of the answer to a forwarded request. */
 export function answerBytesMax(protocol: StreamProtocol, request: Uint8Array): number {
-  if (protocol === 'blob' && isBatchRequest(request)) return batchAnswerBytesMax;
+  if (protocol === 'blob' && (isBatchRequest(request) || isWitnessRequest(request)))
+    return batchAnswerBytesMax;
   const blocks = protocol === 'blob' ? Math.floor(requestedPageCount(request)) : 1;
   return headerBytesMax + blobBlockBytes * Math.max(1, Math.min(blocks, askedPageCountMax.pages));
 }

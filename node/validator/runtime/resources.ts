@@ -48,6 +48,7 @@ import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
 import { createTransitionCosts, type TransitionCosts } from './stats/transition-costs.ts';
 import { type BatchGate, createBatchGate } from './tables/batch-gate.ts';
 import { openTables, type TableKeeping } from './tables/tables.ts';
+import type { TrieLimits } from './tables/trie/tries.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
@@ -87,6 +88,8 @@ export type NodeOptions = HistoryOptions & {
   readonly blobKeepMs?: number | undefined;
   /** The pause between two checks of all table pages on the disk. */
   readonly scrubIntervalMs?: number;
+  /** For tests of tables in format 2. */
+  readonly trieLimits?: TrieLimits;
   /** Set if the node's whole network runs in one process, with one client and one executor. */
   readonly embedded?: EmbeddedSeat | undefined;
   readonly fault?: FaultName | null;
@@ -230,6 +233,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     noteFolder: damage.noteFolder,
     requireDifferences: database.requireDifferences,
     scrubIntervalMs: options.scrubIntervalMs,
+    trieLimits: options.trieLimits,
     peerProof: options.peerProof,
     rules,
     keys,

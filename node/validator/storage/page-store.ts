@@ -62,6 +62,8 @@ export type Eviction = {
 
 export type TableShelf = {
   readonly has: (table: Uint8Array, cid: Uint8Array) => boolean;
+  /** Whether any lease of a table has yet to be settled. */
+  readonly hasAny: (table: Uint8Array) => boolean;
   /** The given pages that are not stored here. */
   readonly lacking: <T extends { readonly name: Hex }>(
     table: Uint8Array,
@@ -109,6 +111,8 @@ export type TableShelfOptions = {
   readonly blobs: Pick<Blobs, 'claim' | 'release'>;
   /** Size limit for all data that is only kept until an expiry time. */
   readonly retiredBytesMax: number;
+  /** How much of that limit is used outside this store. */
+  readonly otherRetiredBytes?: () => number;
   /** Limit on the number of those pages and blobs. */
   readonly retiredCountMax?: number;
   /** Called if the database of the leases was damaged. At a start, that loses all pages. */
@@ -135,6 +139,7 @@ export async function openTableShelf(
   };
   return {
     has: (table, cid) => leasesOf(table)?.all.get(leaseName(cid))?.isPage === true,
+    hasAny: (table) => (leasesOf(table)?.active.size ?? 0) > 0,
     lacking: (table, pages) => {
       const all = leasesOf(table)?.all;
       return pages.filter(({ name }) => all?.get(name)?.isPage !== true);
@@ -217,7 +222,10 @@ export async function openTableShelf(
       }),
     expire: (timeMs) =>
       inTurn(() => {
-        const ended = leases.expired(timeMs, limits);
+        const ended = leases.expired(timeMs, {
+          ...limits,
+          bytesMax: limits.bytesMax - (options.otherRetiredBytes?.() ?? 0),
+        });
         for (const { lease, limit } of ended) {
           const retiredAtMs = lease.untilMs - retiredMs;
           if (limit === null || retiredAtMs < (evicted.get(lease.table)?.timeMs ?? 0)) continue;

@@ -3,10 +3,18 @@ import { mark } from '../../assert.ts';
 import { byteText, sameBytes } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type Shape, struct, uint } from '../../codec/schema.ts';
+import { atOnce, type Resumable } from '../../steps.ts';
 import { bytesOfLines, InvalidRow, keyText, linesOfBytes, textAt } from '../row.ts';
 import { stubsOf, summariesOf, summaryLength, TrieNode, trieOf } from './node.ts';
 import { pathBytes, pathBytesMax, separatorShape, triePathOf } from './path.ts';
-import { type NodeOpener, select, type TrieQuery, TrieView } from './view.ts';
+import {
+  type NodeOpener,
+  select,
+  type TrieGap,
+  type TrieQuery,
+  type TrieSelection,
+  TrieView,
+} from './view.ts';
 
 /** Enough for the pages of a table of 100 GB. */
 export const witnessBytesMax = 128 * 1024 * 1024;
@@ -54,25 +62,40 @@ export function encodeWitness(separator: string | null, pieces: readonly TrieNod
   });
 }
 
-/**
- * The witness that answers queries, as far as the view can open its stubs.
- * @param bytesMax - Also bounds the work, however the queries overlap.
- */
-export function witnessOf(
+/** The witness that answers queries, as far as the view can open its stubs. */
+export function witnessOf(view: TrieView, queries: readonly TrieQuery[]): Uint8Array {
+  return atOnce(answerQueries(view, queries, witnessBytesMax / 2)).witness();
+}
+
+/** `gaps` are those that the view could not open before the answer was full. */
+export type QueryAnswer = { readonly witness: () => Uint8Array; readonly gaps: readonly TrieGap[] };
+
+/** @param bytesMax - Also bounds the work, however the queries overlap. */
+export function* answerQueries(
   view: TrieView,
   queries: readonly TrieQuery[],
-  bytesMax: number = witnessBytesMax / 2,
-): Uint8Array {
+  bytesMax: number,
+): Resumable<QueryAnswer> {
   const shown = new Map<TrieNode, TrieNode>();
+  const found: TrieSelection = { pieces: [], gaps: [] };
+  let gapCount = Infinity;
   let bytes = 0;
   const open: NodeOpener = (node) => {
-    const opened = ++bytes < bytesMax ? view.tryOpen(node) : null;
+    if (++bytes >= bytesMax) gapCount = Math.min(gapCount, found.gaps.length);
+    const opened = bytes < bytesMax ? view.tryOpen(node) : null;
     if (opened === null || shown.has(node)) return opened;
     shown.set(node, opened);
     bytes += opened.line === null ? summaryLength(opened.right!) : opened.bytes;
     return opened;
   };
-  for (const query of queries) select(view.top, query, open);
+  for (const query of queries) {
+    select(view.top, query, open, found);
+    yield;
+  }
+  return { witness: () => shownWitness(view, shown), gaps: found.gaps.slice(0, gapCount) };
+}
+
+function shownWitness(view: TrieView, shown: ReadonlyMap<TrieNode, TrieNode>): Uint8Array {
   const pieces: TrieNode[] = [];
   const add = (node: TrieNode): void => {
     const opened = shown.get(node);

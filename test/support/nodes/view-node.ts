@@ -73,6 +73,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     completeId: async () => [],
     tables: {
       ownParts: () => null,
+      openTrie: async () => null,
+      witness: async () => null,
       eviction: () => null,
       journal: { receipt: async () => null, input: async () => null },
       offer: async () => 'lost',

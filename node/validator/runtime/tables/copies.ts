@@ -8,11 +8,30 @@ import {
   encodePageRequest,
   readPageAnswer,
 } from '../../network/page-requests.ts';
-import { shareOf } from './holder.ts';
+import { shareOf } from './share.ts';
 import type { HeldTable, ListedPage } from './supply.ts';
 
 /** Sends a request to the seat with this key. Null if the seat does not answer. */
 export type AskSeat = (key: Hex, body: Uint8Array) => Promise<Uint8Array | null>;
+
+/** In format 2, these count buckets instead of pages. */
+export type PageCensus = {
+  /** Pages that at least one of their holders lacks, or does not answer for. */
+  underreplicated: number;
+  /** Those of them that no holder has, or whose list is unavailable. */
+  unavailable: number;
+  /** Pages that this node keeps only until their holders have them. */
+  handingOver: number;
+};
+
+/** How much of a table's current version one seat holds. Empty pages do not count. Format 2 counts buckets. */
+export type TableHolding = {
+  readonly seat: number;
+  /** The number of pages in the seat's buckets. */
+  readonly due: number;
+  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
+  readonly held: number | null;
+};
 
 export type SeatCopies = {
   /** The pages in the seat's buckets. */

@@ -13,46 +13,37 @@ import {
 } from '../../../../protocol/account/transaction.ts';
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
-import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
-import type { ChainState, LedgerRules } from '../../../../protocol/ledger/chain.ts';
+import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
-import {
-  type TableHead,
-  type TableStore,
-  tableStore,
-} from '../../../../protocol/ledger/tables/store.ts';
+import { type TableHead, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
-import { bucketOf } from '../../../../protocol/table/holders.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
-import type { TableSize } from '../../../../protocol/table/round-formats.ts';
+import { formatOf, type TableSize } from '../../../../protocol/table/round-formats.ts';
 import { leaseName } from '../../storage/page-leases.ts';
-import type { TableShelf } from '../../storage/page-store.ts';
+import type { TrieStore } from '../../storage/trie/trie-store.ts';
 import { scheduleTables } from './schedule.ts';
-import type { ListedPage, PageListing, TableSupply } from './supply.ts';
+import { isReplicated, replicatedBytesMax, type ShareParts, shareOf, storingOf } from './share.ts';
+import type { ListedPage, PageListing } from './supply.ts';
+import type { TrieKeeper } from './trie/keeper.ts';
+import type { TrieSurveyor } from './trie/survey.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have a page. */
 const fetchTimeoutMs = 1_000;
 /** Milliseconds before a `stored` transaction that is in no pool or block is signed again. */
 const repeatMs = 1_000;
 
-/** The size of a table that all seats keep, and how many of its last records are searched for a group. */
-const replicated = { bytesMax: 256 * 1024 * 1024, recordCount: 8 };
+/** What keeps the tables of format 2. */
+export type TrieHolding = Pick<TrieKeeper, 'hold'> &
+  Pick<TrieStore, 'has' | 'drop'> & { readonly survey: TrieSurveyor['look'] };
 
-/** A final chain, and the rules of the block after it. */
-export type FinalView = { readonly chain: ChainState; readonly rules: LedgerRules };
-
-export type HolderParts = {
-  readonly shelf: TableShelf;
-  readonly supply: TableSupply;
-  readonly keys: SeatKeys | null;
-  readonly final: () => FinalView;
+export type HolderParts = ShareParts & {
+  readonly tries: TrieHolding;
   readonly submit: (signed: SignedTransaction) => void;
   /** Whether a transaction is in this node's pool. */
   readonly isWaiting: (id: Hex) => boolean;
-  readonly failed: (reason: unknown) => void;
 };
 
 export type TableHolder = {
@@ -64,23 +55,6 @@ export type TableHolder = {
   readonly tick: () => void;
   readonly stop: () => Promise<void>;
 };
-
-/** The pages of a list that a seat holds. */
-export function shareOf(
-  table: Uint8Array,
-  holders: readonly (readonly number[])[],
-  seat: number | null,
-  pages: readonly ListedPage[],
-): readonly ListedPage[] {
-  const isOwn = holders.map((seats) => seat !== null && seats.includes(seat));
-  return pages.filter(({ prefix }) => isOwn[bucketOf(table, prefix)]);
-}
-
-/** The new version of a table that waits for `stored`, or null. */
-function storingOf({ chain }: FinalView, table: Uint8Array) {
-  const stage = tableStore(new StateCursor(chain.map)).run(table).get()?.stage;
-  return stage?.kind === 'storing' ? stage : null;
-}
 
 type Confirmations = {
   /** Notes that the seat holds its share of a new version, among the seats of `seatSet`. */
@@ -151,18 +125,6 @@ function hasSize({ pages, count }: PageListing, size: TableSize): boolean {
   return count === size.pages && sum('rows') === size.rows && sum('bytes') === size.bytes;
 }
 
-/** A missing page costs a group a round trip, so all seats keep all of a small table with many writers. */
-function isReplicated(
-  store: TableStore,
-  table: Uint8Array,
-  { bytes, transitions }: TableHead,
-): boolean {
-  if (bytes > replicated.bytesMax) return false;
-  for (let at = transitions - 1; at >= Math.max(0, transitions - replicated.recordCount); at--)
-    if (isGroup(store.transition(table, at).get()!)) return true;
-  return false;
-}
-
 type HeldVersion = {
   readonly all: readonly ListedPage[];
   /** The names of the version's list and of the seat's pages. */
@@ -209,11 +171,29 @@ async function holdVersion(
 
 /** @see spec/protocol/storage.md B23 */
 export function startHolder(parts: HolderParts): TableHolder {
-  const { shelf, keys } = parts;
+  const { shelf, tries, keys } = parts;
   const stopped = new AbortController();
   const confirmations = startConfirmations(parts);
   /** For each table, the epoch and roots that were last settled. */
   const settled = new Map<Hex, string>();
+
+  /** Confirms a new version of format 2 once the seat has its share. Missing buckets are copied meanwhile. */
+  const holdNextTrie = async (table: Uint8Array): Promise<void> => {
+    const final = parts.final();
+    const next = storingOf(final, table);
+    if (next === null || formatOf(next) === 1) return;
+    const isWhole = await tries.hold(table, next);
+    if (isWhole && seatIndex(final.rules.seats, keys) !== null)
+      confirmations.add(hex(table), next.root, final.rules.seatSet);
+  };
+  const holdTrie = async (table: Uint8Array, head: TableHead, isSeat: boolean): Promise<true> => {
+    settled.delete(hex(table));
+    if (!isSeat && !tries.has(table) && !shelf.hasAny(table)) return true;
+    tries.survey(table);
+    await tries.hold(table, head);
+    await holdNextTrie(table);
+    return true;
+  };
 
   /** Returns false if data is still missing that a later attempt may obtain. */
   const reconcile = async (name: Hex): Promise<boolean> => {
@@ -228,8 +208,11 @@ export function startHolder(parts: HolderParts): TableHolder {
       settled.delete(name);
       // A lane may already be working on a new table at this address.
       await shelf.drop(table, chain.header.timeMs);
+      await tries.drop(table);
       return true;
     }
+    const isSeat = seatIndex(rules.seats, keys) !== null;
+    if (formatOf(head) === 2) return holdTrie(table, head, isSeat);
     const { timeMs } = chain.header;
     const run = store.run(table).get();
     const needs = {
@@ -238,11 +221,13 @@ export function startHolder(parts: HolderParts): TableHolder {
       timeMs,
     };
     const next = storingOf(final, table);
-    const versions: readonly TableSize[] = next === null ? [head] : [next, head];
+    const isConverting = next !== null && formatOf(next) === 2;
+    // A conversion that has failed leaves a trie behind.
+    await (isConverting ? holdNextTrie(table) : tries.drop(table));
+    const versions: readonly TableSize[] = next === null || isConverting ? [head] : [next, head];
     // A group leaves held data behind, even if it changes nothing.
     const groupMs = run !== null && isGroup(run) ? run.timeMs : 0;
     const state = `${rules.epoch} ${head.transitions} ${groupMs} ${versions.map(({ root }) => hex(root))}`;
-    const isSeat = seatIndex(rules.seats, keys) !== null;
     const isNeedless = !isSeat && shelf.bytes(table).held === 0;
     const own = new Set<Hex>();
     const all = new Set<Hex>();
@@ -254,7 +239,8 @@ export function startHolder(parts: HolderParts): TableHolder {
     let isKnown = true;
     let isWhole = true;
     for (const size of versions) {
-      const keepsAll = isSeat && size === head && isReplicated(store, table, head);
+      const keepsAll =
+        isSeat && size === head && isReplicated(store, table, head, replicatedBytesMax.pages);
       const held = await holdVersion(parts, { table, head, size, keepsAll }, rules, stopped.signal);
       if (typeof held === 'string') {
         isKnown = false;

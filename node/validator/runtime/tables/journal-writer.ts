@@ -14,8 +14,8 @@ import {
   tableProofCodec,
 } from '../../../../protocol/receipt/table/proof.ts';
 import type { TableJournal } from '../../storage/table-journal.ts';
-import type { FinalView } from './holder.ts';
 import { scheduleTables, type TableSchedule } from './schedule.ts';
+import type { FinalView } from './share.ts';
 
 /** How many earlier records a new journal begins with. The state still has the others. */
 const firstRecordCount = 16;

@@ -22,6 +22,7 @@ import type { TableReply, TableRequest } from '../../../../protocol/table/host.t
 import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
+import type { TrieView } from '../../../../protocol/table/trie/view.ts';
 import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';
@@ -34,6 +35,7 @@ import { Abstention, laneFetchCountMax } from '../lanes/supply.ts';
 import { taskOutcome } from '../machines/turns.ts';
 import { readingAhead } from './read-ahead.ts';
 import type { TableSupply } from './supply.ts';
+import type { TrieKeeper } from './trie/keeper.ts';
 
 /** Milliseconds of work after which the lane yields, so that consensus can run. */
 const timeSliceMs = 8;
@@ -48,6 +50,7 @@ const timeoutMsMax = 5_000;
 export type TableLaneParts = {
   readonly shelf: TableShelf;
   readonly supply: TableSupply;
+  readonly tries: Pick<TrieKeeper, 'open' | 'offer'>;
   /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
   readonly running: Map<string, RunningTableLane>;
@@ -202,7 +205,8 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   const { shelf, supply, blobs, executor } = parts;
   const { table, job } = task;
   // A cancelled transition has no run, but its job keeps running.
-  const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
+  const state = tableStore(new StateCursor(duty.task!.map));
+  const runMs = state.run(table).get()?.timeMs ?? 0;
   const why = { runMs, isVote: task.kind === 'group' };
   const limits = {
     signal,
@@ -216,8 +220,8 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
 
   const of = { table, adversary: job.adversary };
-  const ownParts =
-    task.kind === 'step' ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
+  const isPagedStep = task.kind === 'step' && task.input.root === undefined;
+  const ownParts = isPagedStep ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
   const readPages = readingAhead(
     ownParts.filter(isShelved),
     (wanted) => supply.pages(of, wanted, limits),
@@ -270,13 +274,22 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     }
     return named.map(({ cid }) => cid);
   };
+  /** A group keeps what it has opened. A step reads each row once, and may read more than fits in memory. */
+  let groupView: TrieView | undefined;
+  const openTrie = async ({ root, queries }: Extract<TableRequest, { kind: 'trie' }>) => {
+    const view = await parts.tries.open({ ...limits, table, root, state }, queries, groupView);
+    if (view === null) throw new Abstention('unavailable');
+    if (task.kind === 'group') groupView = view;
+    return view;
+  };
   const answer = async (request: TableRequest): Promise<TableReply> => {
     switch (request.kind) {
       case 'pause':
         return undefined;
       case 'read':
-        // A group may merge pages that it has just written.
-        if (task.kind === 'group' && hasPages) await writePages().finally(writes.finish);
+        // A group may merge pages that it has just written, and a step of format 2 reads its own lists.
+        if (hasPages && task.kind !== 'gather' && !isPagedStep)
+          await writePages().finally(writes.finish);
         return read(request);
       case 'write':
         return write(request);
@@ -298,8 +311,10 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         return outcome;
       }
       case 'trie':
+        return openTrie(request);
       case 'made':
-        throw new Abstention('unavailable');
+        parts.tries.offer(request);
+        return undefined;
       default:
         return unreachable(request);
     }

@@ -9,11 +9,14 @@ import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../../protocol/merkle/blob.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
+import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import { wait } from '../../../base/async.ts';
 import { askedPageCountMax } from '../../network/page-requests.ts';
+import type { TrieStore } from '../../storage/trie/trie-store.ts';
 import type { TableIndex } from './catalog.ts';
-import { type AskSeat, classifyPages } from './copies.ts';
-import type { HolderParts } from './holder.ts';
+import { type AskSeat, classifyPages, type PageCensus } from './copies.ts';
+import type { ShareParts } from './share.ts';
+import type { TrieSurveyor } from './trie/survey.ts';
 
 /** The scrub reads about 2 MiB per second, and at most 512 KiB at once, so that votes do not wait. */
 const scrubPace = { bytesPerMs: 2_048, pageCount: 8 };
@@ -24,19 +27,8 @@ const tablePauseMs = 20;
 /** Milliseconds for which peers are asked for a missing list. */
 const fetchTimeoutMs = 1_000;
 
-export type PageCensus = {
-  /** Pages that at least one of their holders lacks, or does not answer for. */
-  underreplicated: number;
-  /** Those of them that no holder has, or whose list is unavailable. */
-  unavailable: number;
-  /** Pages that this node keeps only until their holders have them. */
-  handingOver: number;
-};
-
-export type MaintenanceParts = Pick<
-  HolderParts,
-  'shelf' | 'supply' | 'keys' | 'final' | 'failed'
-> & {
+export type MaintenanceParts = ShareParts & {
+  readonly tries: Pick<TrieSurveyor, 'scrub' | 'count'> & Pick<TrieStore, 'has'>;
   readonly index: Pick<TableIndex, 'list' | 'store'>;
   readonly ask: AskSeat;
   /** Called after pages of a table were released. */
@@ -86,12 +78,13 @@ function rotated<T>(all: readonly T[]): readonly T[] {
 
 /** Visits the tables that this node is responsible for. Returns whether every visit succeeded. */
 async function forEachTable(
-  { index, shelf, keys, final, failed, signal }: MaintenanceParts,
+  { index, shelf, tries, keys, final, failed, signal }: MaintenanceParts,
   visit: (table: Uint8Array) => Promise<void>,
 ): Promise<boolean> {
   let isComplete = true;
   for (const { address } of rotated(index.list())) {
-    if (seatIndex(final().rules.seats, keys) === null && shelf.bytes(address).held === 0) continue;
+    const isSeat = seatIndex(final().rules.seats, keys) !== null;
+    if (!isSeat && shelf.bytes(address).held === 0 && !tries.has(address)) continue;
     await visit(address).catch((reason: unknown) => {
       signal.throwIfAborted();
       isComplete = false;
@@ -104,12 +97,13 @@ async function forEachTable(
 
 /** @see spec/protocol/storage.md B30 */
 export async function scrubTable(
-  { shelf, supply, index, signal }: MaintenanceParts,
+  { shelf, supply, tries, index, signal }: MaintenanceParts,
   table: Uint8Array,
 ): Promise<void> {
   mark('B30');
-  const { root } = index.store().head(table).get()!;
-  await supply.blob(root, listBlobBytesMax, { signal, fetchTimeoutMs });
+  const head = index.store().head(table).get()!;
+  if (formatOf(head) === 2) return tries.scrub(table);
+  await supply.blob(head.root, listBlobBytesMax, { signal, fetchTimeoutMs });
   const held = rotated(shelf.held(table));
   for (let at = 0; at < held.length; at += scrubPace.pageCount) {
     const cids = held.slice(at, at + scrubPace.pageCount).map(({ name }) => unhex(name)!);
@@ -135,11 +129,12 @@ export async function takeCensus(parts: MaintenanceParts): Promise<PageCensus> {
 }
 
 async function countTable(
-  { shelf, supply, index, final, ask, released, signal }: MaintenanceParts,
+  { shelf, supply, tries, index, final, ask, released, signal }: MaintenanceParts,
   table: Uint8Array,
   census: PageCensus,
 ): Promise<void> {
   const head = index.store().head(table).get()!;
+  if (formatOf(head) === 2) return tries.count(table, ask, census);
   const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
   if (listing === null) {
     census.underreplicated += head.pages;

@@ -6,13 +6,13 @@ import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 import { retiredMs } from '../../storage/page-store.ts';
-import type { HolderParts } from './holder.ts';
+import type { ShareParts } from './share.ts';
 import type { HeldTable, WantedPage } from './supply.ts';
 
 /** The id must come from the table's state or list. A null prefix means the list itself. */
 export type OfferedPage = WantedPage & { readonly bytes: Uint8Array };
 
-type PageRestoreParts = Pick<HolderParts, 'shelf' | 'supply' | 'final'> & { readonly blobs: Blobs };
+type PageRestoreParts = Pick<ShareParts, 'shelf' | 'supply' | 'final'> & { readonly blobs: Blobs };
 
 /**
  * Stores only what no peer has, so that clients cannot fill the disk with other seats' pages.

@@ -8,6 +8,7 @@
  * - `supply.ts` gets pages and lists for both of these and for readers, through
  *   `../../network/page-fetch.ts`.
  * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
+ * - `trie/` does the same for tables of format 2, and `share.ts` has what both formats need.
  * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
  * - `restore.ts` accepts lost pages from clients.
  * - `journal-writer.ts` keeps receipts and inputs for followers, in `../../storage/table-journal.ts`.
@@ -21,13 +22,17 @@ import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { blobCid, cidCodec, isCid } from '../../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../../protocol/merkle/cid.ts';
+import { formatOf } from '../../../../protocol/table/round-formats.ts';
+import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { defaultScrubIntervalMs } from '../../../base/defaults.ts';
 import type { Network } from '../../../base/interfaces.ts';
+import { holderAsker } from '../../network/ask-holders.ts';
 import { pageFetcher } from '../../network/page-fetch.ts';
 import { answerTableRequest } from '../../network/page-requests.ts';
 import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { shortAnswer, transfer } from '../../network/silence.ts';
+import { answerTrieRequest, isTrieRequest } from '../../network/trie-requests.ts';
 import { openTableShelf, type TableShelf } from '../../storage/page-store.ts';
 import {
   openTableJournal,
@@ -37,8 +42,8 @@ import {
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
-import { type AskSeat, surveyCopies } from './copies.ts';
-import { type FinalView, startHolder } from './holder.ts';
+import { type AskSeat, surveyCopies, type TableHolding } from './copies.ts';
+import { startHolder } from './holder.ts';
 import {
   type JournalWriter,
   type JournalWriterParts,
@@ -47,7 +52,9 @@ import {
 import { ownPartsOf, type PartCount, type TableLaneParts } from './lane.ts';
 import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
 import { type OfferedPage, restorePage } from './restore.ts';
+import type { FinalView } from './share.ts';
 import { type TableSupplyParts, tableSupply } from './supply.ts';
+import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
 
 /** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
 const readTimeoutMs = 1_000;
@@ -60,13 +67,10 @@ export type WantedTableBlob = {
   readonly bytesMax: number;
 };
 
-/** How much of a table's current version one seat holds. Empty pages do not count. */
-export type TableHolding = {
-  readonly seat: number;
-  /** The number of pages in the seat's buckets. */
-  readonly due: number;
-  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
-  readonly held: number | null;
+export type WantedTrie = {
+  readonly table: Uint8Array;
+  readonly root: Uint8Array;
+  readonly queries: readonly TrieQuery[];
 };
 
 export type NodeTables = {
@@ -82,6 +86,10 @@ export type NodeTables = {
     wanted: WantedTableBlob,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
+  /** Opens a version of format 2 as far as the queries ask. Null if nobody provides that. */
+  readonly openTrie: (asked: WantedTrie, signal: AbortSignal) => Promise<TrieView | null>;
+  /** A witness of limited size, which may answer only a part of the queries. */
+  readonly witness: (asked: WantedTrie, signal: AbortSignal) => Promise<Uint8Array | null>;
   /** Asks every seat. Null if the table is unknown or its list is unavailable. */
   readonly holdings: (
     table: Uint8Array,
@@ -130,6 +138,7 @@ export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
   readonly noteFolder: (directory: string) => void;
   readonly requireDifferences?: (() => Promise<void>) | undefined;
   readonly scrubIntervalMs?: number | undefined;
+  readonly trieLimits?: TrieLimits | undefined;
   /** The genesis rules. */
   readonly rules: LedgerRules;
   readonly keys: SeatKeys | null;
@@ -146,13 +155,16 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const stopped = new AbortController();
   let damaged = 0;
   let maintenance: PageMaintenance;
+  let tries: NodeTries | undefined;
+  const noteDamage = (table: Uint8Array): void => {
+    damaged++;
+    holder.doubt(table);
+  };
   const shelf = await openTableShelf({
     ...parts,
+    otherRetiredBytes: () => tries?.retiredBytes() ?? 0,
     discarded: () => parts.noteFolder(parts.directory),
-    damaged: (table) => {
-      damaged++;
-      holder.doubt(table);
-    },
+    damaged: noteDamage,
   });
   let journalWriter: JournalWriter | undefined;
   const journal = await openTableJournal({
@@ -173,13 +185,37 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   let restored: readonly Uint8Array[] = [];
   let proof = parts.peerProof;
   const keysOf = peerKeys(network, parts.rules);
+  const askHolders = holderAsker(network, keysOf);
   const supply = tableSupply({
     ...parts,
     shelf,
-    fetchPages: pageFetcher(network, keysOf),
+    fetchPages: pageFetcher(askHolders),
     rules: () => final.rules,
   });
-  const shared = { shelf, supply, index, keys, failed, blobs: parts.blobs, final: () => final };
+  const answer: TableKeeping['answer'] = (body) =>
+    isTrieRequest(body)
+      ? answerTrieRequest(shared.tries, body)
+      : answerTableRequest(
+          shelf,
+          () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
+          body,
+        );
+  const seats = seatRequests(parts, keysOf, answer);
+  const common = { shelf, supply, keys, failed, final: () => final };
+  tries = await openTries({
+    ...parts,
+    ...common,
+    limits: parts.trieLimits,
+    askHolders,
+    ask: seats.asker(stopped.signal),
+    damaged: noteDamage,
+    copied: (table) => holder.look(table),
+    signal: stopped.signal,
+  }).catch(async (error: unknown) => {
+    await shelf.close().finally(journal.close);
+    throw error;
+  });
+  const shared = { ...common, tries, index, blobs: parts.blobs };
   const holder = startHolder({
     ...shared,
     submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
@@ -211,13 +247,12 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     if (state === 'restored') holder.doubt(table);
     return state;
   };
-  const answer: TableKeeping['answer'] = (body) =>
-    answerTableRequest(
-      shelf,
-      () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
-      body,
-    );
-  const seats = seatRequests(parts, keysOf, answer);
+  const trieRead = (asked: WantedTrie, signal: AbortSignal) => ({
+    ...asked,
+    state: index.store(),
+    signal,
+    fetchTimeoutMs: readTimeoutMs,
+  });
   const running: TableLaneParts['running'] = new Map();
 
   return {
@@ -225,15 +260,17 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       list: index.list,
       addresses: index.addresses,
       read,
+      openTrie: (asked, signal) => tries.open(trieRead(asked, signal), asked.queries),
+      witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
       holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
       offer,
       health: () => ({ ...maintenance.report(), damaged }),
       ownParts: (job) => ownPartsOf(running, job),
-      eviction: shelf.eviction,
+      eviction: (table) => tries.eviction(table) ?? shelf.eviction(table),
       journal,
-      bytes: shelf.bytes,
+      bytes: (table) => (tries.has(table) ? tries : shelf).bytes(table),
     },
-    lane: { shelf, supply, wrote: holder.look, running },
+    lane: { shelf, supply, tries, wrote: holder.look, running },
     noteKey: index.noteKey,
     restore: (chain) => {
       final = { chain, rules: parts.rules };
@@ -278,9 +315,14 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     answer,
     stop: async () => {
       stopped.abort();
-      await Promise.all([holder.stop(), maintenance?.stopped, journalWriter?.drained()]);
+      await Promise.all([
+        holder.stop(),
+        tries.drained(),
+        maintenance?.stopped,
+        journalWriter?.drained(),
+      ]);
     },
-    close: () => shelf.close().finally(journal.close),
+    close: () => shelf.close().finally(journal.close).finally(tries.close),
   };
 }
 
@@ -340,13 +382,24 @@ function seatRequests(
 }
 
 async function holdingsOf(
-  { index, supply, final }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'>,
+  {
+    index,
+    supply,
+    tries,
+    final,
+  }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'> & {
+    readonly tries: NodeTries;
+  },
   seats: SeatRequests,
   table: Uint8Array,
   signal: AbortSignal,
 ): Promise<readonly TableHolding[] | null> {
   const { rules } = final();
   const head = index.store().head(table).get();
+  if (head !== null && formatOf(head) === 2) {
+    await seats.peers(true);
+    return tries.holdings(table, seats.asker(signal));
+  }
   const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
   if (head === null || listing === null) return null;
   const peers = await seats.peers(true);

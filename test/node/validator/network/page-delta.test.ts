@@ -2,6 +2,7 @@
 // a node accept another page.
 // Method: seeded edits and arbitrary bytes; answers that are changed at every byte; a peer that refuses.
 import { expect, test } from 'vitest';
+import { holderAsker } from '../../../../node/validator/network/ask-holders.ts';
 import {
   applyPageDelta,
   isDeltaOf,
@@ -108,7 +109,7 @@ test('a request has 1 to 24 pairs of digests, and a relay reserves room for each
 
 test('a peer that refuses deltas is asked for whole pages at once, and from then on', async () => {
   const kinds: number[] = [];
-  const fetch = pageFetcher(
+  const askHolders = holderAsker(
     {
       peers: () => ['old'],
       request: (_peer, _protocol, body) => {
@@ -118,6 +119,7 @@ test('a peer that refuses deltas is asked for whole pages at once, and from then
     },
     async () => new Map([['old', null]]),
   );
+  const fetch = pageFetcher(askHolders);
   const { signal } = new AbortController();
   const wanted = { table, cids: [page.cid], bases: [base], fetchTimeoutMs: 0, signal };
   for (const _ of [1, 2])

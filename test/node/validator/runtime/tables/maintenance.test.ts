@@ -47,6 +47,7 @@ async function formerHolder(roles: readonly string[] = []) {
     shelf,
     supply: { blob: async () => null, list: async () => ({ pages: [page] }) } as never,
     index: { list: () => [{ ...world.head(table), address: table }], store: () => world.store },
+    tries: { has: () => false } as never,
     keys: null,
     final: () => ({ chain: world.tip, rules }),
     ask: async (key, body) => {

@@ -9,6 +9,7 @@ import { afterAll, expect, test } from 'vitest';
 import { fired } from '../../../../../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../../../../../node/base/crypto.ts';
 import type { Network } from '../../../../../node/base/interfaces.ts';
+import { holderAsker } from '../../../../../node/validator/network/ask-holders.ts';
 import { pageFetcher } from '../../../../../node/validator/network/page-fetch.ts';
 import {
   answerTableRequest,
@@ -135,7 +136,7 @@ function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
   };
   const network = { peers: () => kinds, request };
   const keys = peerKeys(network, rules);
-  const fetcher = pageFetcher(network, keys);
+  const fetcher = pageFetcher(holderAsker(network, keys));
   const fetch = (holders: readonly number[]) =>
     fetcher({
       table,

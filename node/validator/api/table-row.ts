@@ -1,0 +1,70 @@
+/** Reads one row of a table's head for the API, in either format. */
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { issueRowProof, issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { rowInPage } from '../../../protocol/table/paged/page.ts';
+import { formatOf } from '../../../protocol/table/round-formats.ts';
+import { linesOfBytes, pathOf, quoted, textAt } from '../../../protocol/table/row.ts';
+import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
+import { allPaths, triePathOf } from '../../../protocol/table/trie/path.ts';
+import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.ts';
+import { witnessOf } from '../../../protocol/table/trie/witness.ts';
+import type { tableReader } from './table-pages.ts';
+
+const sampledKeyCount = 256;
+
+type TableReader = ReturnType<typeof tableReader>;
+type WantedRow = { readonly table: Uint8Array; readonly head: TableHead; readonly key: string };
+/** The value is JSON. `state` is a proof of the head. */
+type FoundRow = { readonly value: () => string; readonly proof: (state: Uint8Array) => Uint8Array };
+
+async function pagedRow(
+  reader: TableReader,
+  { table, head: { root }, key }: WantedRow,
+  signal: AbortSignal,
+): Promise<FoundRow> {
+  const { pages, find } = await reader.list(table, root, signal);
+  const index = find(pathOf(key));
+  const lines = await reader.page(table, root, pages[index]!, signal);
+  return {
+    value: () => rowInPage(lines, key) ?? 'null',
+    proof: (state) => issueRowProof({ state, key, pages, index, lines }),
+  };
+}
+
+async function trieRow(
+  reader: TableReader,
+  { table, head: { root, separator = null }, key }: WantedRow,
+  signal: AbortSignal,
+): Promise<FoundRow> {
+  const path = triePathOf(key, separator);
+  const queries = [pathQuery(path)];
+  const view = await reader.trie({ table, root, queries }, signal);
+  return {
+    value: () => valueOfLine(view.find(path).row?.line, quoted(key)),
+    proof: (state) => issueTrieRowProof(state, key, witnessOf(view, queries)),
+  };
+}
+
+export function readRow(
+  reader: TableReader,
+  wanted: WantedRow,
+  signal: AbortSignal,
+): Promise<FoundRow> {
+  return (formatOf(wanted.head) === 2 ? trieRow : pagedRow)(reader, wanted, signal);
+}
+
+/** The keys of the first rows, which their hashes make a random sample. */
+export async function firstKeys(
+  reader: TableReader,
+  { table, head }: Omit<WantedRow, 'key'>,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { root } = head;
+  if (formatOf(head) === 1) {
+    const [page] = await reader.pages(table, root, signal);
+    return linesOfBytes(await reader.page(table, root, page!, signal)).map((line) => textAt(line));
+  }
+  const query = spanQuery(grains.rows, allPaths, sampledKeyCount);
+  const view = await reader.trie({ table, root, queries: [query] }, signal);
+  return view.pieces(query).map(({ line }) => textAt(line!));
+}

@@ -1,0 +1,251 @@
+/** Brings the buckets that a node keeps to a later version, by applying the patches that lead to it. */
+import { mark } from '../../../../../protocol/assert.ts';
+import { hex, sameBytes } from '../../../../../protocol/bytes.ts';
+import { tryDecode } from '../../../../../protocol/codec/codec.ts';
+import { recent } from '../../../../../protocol/lru.ts';
+import { cidCodec, isCid, rawCodec } from '../../../../../protocol/merkle/cid.ts';
+import { bucketCount } from '../../../../../protocol/table/holders.ts';
+import type { TableRequest } from '../../../../../protocol/table/host.ts';
+import { sum } from '../../../../../protocol/table/messages.ts';
+import { InvalidRow } from '../../../../../protocol/table/row.ts';
+import { type RowChange, withChanges } from '../../../../../protocol/table/trie/changes.ts';
+import { isSameTrie, TrieNode } from '../../../../../protocol/table/trie/node.ts';
+import {
+  type ChangeList,
+  changesIn,
+  patchCodec,
+  type TablePatch,
+} from '../../../../../protocol/table/trie/patch.ts';
+import { allPaths, bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
+import { grains, select, spanQuery } from '../../../../../protocol/table/trie/view.ts';
+import { viewOfWitness } from '../../../../../protocol/table/trie/witness.ts';
+import { runInSlices, turns } from '../../../../base/async.ts';
+import { askedPageCountMax } from '../../../network/page-requests.ts';
+import { unlessLost } from '../../../storage/trie/chunks.ts';
+import {
+  type Buckets,
+  bucketsOf,
+  type StoredVersion,
+  type TrieVersions,
+} from '../../../storage/trie/versions.ts';
+import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
+
+/** A node that is further behind copies its buckets instead: in versions, and in multiples of the table. */
+const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
+/** The number of changes, or of relocated chunks, between two chances for other work. */
+const sliceCount = 256;
+const cachedCount = 8;
+
+export type MadeTrie = Extract<TableRequest, { kind: 'made' }>;
+
+/** A version in the state, with the patch that led to it. */
+export type PatchedVersion = {
+  readonly root: Uint8Array;
+  readonly rows: number;
+  readonly patch?: Uint8Array | null;
+};
+
+export type Following = HeldTable &
+  FetchTimeouts & {
+    readonly versions: TrieVersions;
+    /** The buckets to keep. */
+    readonly wanted: readonly number[];
+  };
+
+type PatchStep = TablePatch & { readonly root: Uint8Array };
+
+export type TrieFollower = {
+  /**
+   * Applies as many patches as are available. The caller checks which buckets it then has.
+   * @param isThorough - Follows the patches back however far, because no peer has the buckets.
+   */
+  readonly reach: (of: Following, target: PatchedVersion, isThorough?: boolean) => Promise<void>;
+  /** Keeps the trie that a group has made here, until its version is reached. */
+  readonly offer: (made: MadeTrie) => void;
+};
+
+/** @see spec/protocol/storage.md B42 */
+export function trieFollower(supply: TableSupply): TrieFollower {
+  const { exclusive } = turns();
+  const patches = recent<TablePatch>(cachedCount);
+  const offered = recent<MadeTrie | null>(cachedCount);
+  /** The copies from which no patches lead to the present version. */
+  const stranded = new WeakSet<TrieNode>();
+
+  const patchAt = async (of: Following, cid: Uint8Array): Promise<TablePatch | null> => {
+    const known = patches.get(hex(cid));
+    if (known !== undefined || !isCid(cid)) return known ?? null;
+    const [bytes] =
+      cidCodec(cid) === rawCodec
+        ? await supply.pages(of, [{ cid, prefix: null }], of)
+        : [await supply.blob(cid, patchCodec.bytesMax, of)];
+    const patch = bytes ? tryDecode(patchCodec, bytes) : null;
+    if (patch !== null) patches.set(hex(cid), patch);
+    return patch;
+  };
+
+  /** The patches since the last version in which this node had each bucket, newest first. */
+  const stepsTo = async (of: Following, target: PatchedVersion, isThorough: boolean) => {
+    const { versions } = of;
+    const lacksIn = (root: Uint8Array) => (bucket: number) =>
+      !versions.has(versions.get(root), bucket);
+    const canFollow = (bucket: number): boolean => {
+      const copy = versions.copies[bucket]!;
+      return isThorough || (copy !== null && versions.isIntact(copy) && !stranded.has(copy));
+    };
+    const steps: PatchStep[] = [];
+    let lacking = of.wanted.filter(lacksIn(target.root));
+    let rowsLeft = lagMax.tables * target.rows + lagMax.rows;
+    for (let { root, patch: cid } = target; lacking.length > 0 && cid; ) {
+      if (!isThorough && (steps.length === lagMax.versions || rowsLeft < 0)) break;
+      const patch = await patchAt(of, cid);
+      if (patch === null) break;
+      steps.push({ ...patch, root });
+      rowsLeft -= sum(patch.lists, ({ rows }) => rows);
+      root = patch.base;
+      cid = patch.previous;
+      // The first patch is always fetched, because it has the buckets that are not kept.
+      lacking = lacking.filter(canFollow).filter(lacksIn(root));
+    }
+    for (const bucket of steps.length > 0 ? lacking : [])
+      if (versions.copies[bucket]) stranded.add(versions.copies[bucket]);
+    return steps;
+  };
+
+  /** Returns false if a list is unavailable. */
+  const apply = async (of: Following, step: PatchStep, isTarget: boolean): Promise<boolean> => {
+    const { versions } = of;
+    const outline = viewOfWitness(step.root, step.buckets);
+    const query = spanQuery(grains.buckets);
+    if (outline?.separator !== versions.separator || outline.gaps([query]).length > 0) return false;
+    const target = bucketsOf(outline.pieces(query).map((piece) => TrieNode.stub(piece)));
+    const base = versions.get(step.base);
+    const known = versions.get(step.root);
+    const due = of.wanted.filter((one) => versions.has(base, one) && !versions.has(known, one));
+    if (due.length === 0) {
+      if (isTarget && known === null) versions.put(step.root, target);
+      return true;
+    }
+    const draft = new VersionDraft(versions, base!, due);
+    const changed = due.filter((bucket) => !isSameTrie(base!.buckets[bucket]!, target[bucket]!));
+    const made = offered.get(hex(step.root));
+    if (made) offered.set(hex(step.root), null);
+    if (made && made.base.top === base!.top)
+      await runInSlices(draft.take(made, changed), of.signal);
+    else if (!(await applyLists(supply, of, draft, step.lists, changed))) return false;
+    await runInSlices(draft.relocate(), of.signal);
+    versions.put(step.root, draft.matching(target));
+    return true;
+  };
+
+  return {
+    offer: (made) => offered.set(hex(made.root), made),
+    reach: async (of, target, isThorough = false) => {
+      const version = of.versions.get(target.root);
+      if (of.wanted.every((bucket) => of.versions.has(version, bucket))) return;
+      await exclusive(hex(of.table), async () => {
+        mark('B42');
+        for (const step of (await stepsTo(of, target, isThorough)).reverse())
+          if (!(await apply(of, step, sameBytes(step.root, target.root)))) return;
+      });
+    },
+  };
+}
+
+/** Fetches only the lists that can have rows of these buckets. */
+async function applyLists(
+  supply: TableSupply,
+  of: Following,
+  draft: VersionDraft,
+  all: readonly ChangeList[],
+  buckets: readonly number[],
+): Promise<boolean> {
+  const lists = all.filter(({ first }, at) => {
+    const next = all[at + 1];
+    const last = next === undefined ? bucketCount - 1 : bucketIndexOf(next.first);
+    return buckets.some((bucket) => bucket >= bucketIndexOf(first) && bucket <= last);
+  });
+  for (let at = 0; at < lists.length; at += askedPageCountMax.pages) {
+    const wanted = lists
+      .slice(at, at + askedPageCountMax.pages)
+      .map(({ cid }) => ({ cid, prefix: null }));
+    for (const blob of await supply.pages(of, wanted, of)) {
+      if (blob === null) return false;
+      try {
+        await runInSlices(draft.applyList(blob, buckets), of.signal);
+      } catch (error) {
+        if (error instanceof InvalidRow) return false;
+        throw error;
+      }
+    }
+  }
+  return true;
+}
+
+/** The buckets of the next version, while they are written. A bucket with a lost chunk drops out. */
+class VersionDraft {
+  readonly #versions: TrieVersions;
+  readonly #base: StoredVersion;
+  readonly #buckets = new Map<number, TrieNode | null>();
+  readonly #firstCount: number;
+
+  constructor(versions: TrieVersions, base: StoredVersion, due: readonly number[]) {
+    this.#versions = versions;
+    this.#base = base;
+    this.#firstCount = versions.chunks.writeCount;
+    for (const bucket of due) this.#buckets.set(bucket, base.buckets[bucket]!);
+  }
+
+  #change(bucket: number, work: (stub: TrieNode | null) => TrieNode | null): void {
+    const before = this.#buckets.get(bucket);
+    if (before === undefined) return;
+    const after = unlessLost(() => {
+      const node = work(before);
+      return node && this.#versions.chunks.save(node);
+    });
+    if (after !== undefined) this.#buckets.set(bucket, after);
+    else {
+      this.#buckets.delete(bucket);
+      this.#versions.distrust(this.#base.buckets[bucket] ?? before!);
+    }
+  }
+
+  *take({ base, top }: MadeTrie, changed: readonly number[]): Generator<void, void> {
+    const made = bucketsOf(select(top, spanQuery(grains.buckets), base.open).pieces);
+    for (const bucket of changed) yield this.#change(bucket, () => made[bucket]!);
+  }
+
+  *applyList(blob: Uint8Array, changed: readonly number[]): Generator<void, void> {
+    const { separator, chunks } = this.#versions;
+    const reading = changesIn(blob, separator, allPaths);
+    let next = reading.next();
+    for (; !next.done; next = reading.next()) yield;
+    const byBucket = Map.groupBy(next.value, ({ path }: RowChange) => bucketIndexOf(path));
+    for (const [bucket, own] of byBucket)
+      for (let at = 0; changed.includes(bucket) && at < own.length; at += sliceCount) {
+        const changes = own.slice(at, at + sliceCount);
+        yield this.#change(bucket, (stub) => withChanges(stub, changes, chunks.open));
+      }
+  }
+
+  /** Moves old chunks in proportion to those just written, so that garbage cannot outgrow the rows. */
+  *relocate(): Generator<void, void> {
+    const { chunks } = this.#versions;
+    const offset = this.#versions.relocationOffset([...this.#buckets.values()]);
+    const countMax = chunks.writeCount + 2 * (chunks.writeCount - this.#firstCount) + sliceCount;
+    for (const bucket of offset > 0 ? [...this.#buckets.keys()] : [])
+      for (let count = -1; count !== chunks.writeCount && chunks.writeCount < countMax; ) {
+        count = chunks.writeCount;
+        const sliceMax = count + sliceCount;
+        yield this.#change(bucket, (stub) => stub && chunks.relocate(stub, offset, sliceMax));
+      }
+  }
+
+  /** The target's buckets, with places for those that have come out the same here. */
+  matching(target: Buckets): Buckets {
+    return target.map((stub, bucket) => {
+      const own = this.#buckets.get(bucket);
+      return own !== undefined && isSameTrie(own, stub) ? own : stub;
+    });
+  }
+}

@@ -1,0 +1,256 @@
+/**
+ * The append-only files of one table's trie. Together they form one sequence of bytes.
+ *
+ * Each *segment* is named after the offset of its first byte. A process never appends to a segment that an
+ * earlier process wrote, so a torn end needs no repair. Beside each segment, a *roots file* lists the
+ * versions that are stored in it. An entry is written only after the bytes that it names are flushed.
+ * Reads and appends block, because a trie is walked one small chunk at a time.
+ */
+import { closeSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
+import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { cidBytes } from '../../../../protocol/params.ts';
+import { flushFolder } from '../../../base/folders.ts';
+import { systemCode } from '../../../base/system-error.ts';
+
+/** Appended bytes are collected up to this size. */
+const pendingBytesMax = 1024 * 1024;
+const openFileCountMax = 256;
+/** A root, the offset and length of its version, and a checksum. */
+const entryBytes = cidBytes + 6 + 4 + 4;
+
+export type Extent = { readonly offset: number; readonly length: number };
+export type RootEntry = Extent & { readonly root: Uint8Array };
+type Segment = { readonly start: number; end: number };
+
+/** The open files of all tables of a node. */
+export class OpenFiles {
+  readonly #descriptors = new Map<string, number>();
+
+  get(path: string, flags: 'r+' | 'w+' = 'r+'): number {
+    let descriptor = this.#descriptors.get(path);
+    if (descriptor !== undefined) return descriptor;
+    if (this.#descriptors.size === openFileCountMax)
+      this.close(this.#descriptors.keys().next().value!);
+    descriptor = openSync(path, flags, 0o600);
+    this.#descriptors.set(path, descriptor);
+    return descriptor;
+  }
+
+  /** Closes the files whose paths begin with this one. */
+  close(front = ''): void {
+    for (const [path, descriptor] of this.#descriptors) {
+      if (!path.startsWith(front)) continue;
+      this.#descriptors.delete(path);
+      closeSync(descriptor);
+    }
+  }
+}
+
+export class Segments {
+  /** In ascending order. The last one grows if it is `#growing`. */
+  readonly #all: (Segment & { readonly path: string })[] = [];
+  readonly #folder: string;
+  readonly #files: OpenFiles;
+  /** The size at which a new segment begins. */
+  segmentBytes: number;
+  #growing: Segment | null = null;
+  #pending: Uint8Array[] = [];
+  #pendingBytes = 0;
+  readonly #unflushed = new Set<string>();
+  #flushed: Promise<void> = Promise.resolve();
+  #hasNewFile = false;
+
+  constructor(folder: string, files: OpenFiles, segmentBytes: number) {
+    this.#folder = folder;
+    this.#files = files;
+    this.segmentBytes = segmentBytes;
+  }
+
+  get start(): number {
+    return this.#all[0]?.start ?? 0;
+  }
+
+  get end(): number {
+    return this.#all.at(-1)?.end ?? 0;
+  }
+
+  /** The end of the last segment that lies below an offset, or else `start`. The last one never counts. */
+  endBelow(offset: number): number {
+    return this.#all.findLast(({ start }) => start <= offset)?.start ?? this.start;
+  }
+
+  #add(start: number, end: number): Segment {
+    const path = join(this.#folder, `${String(start).padStart(16, '0')}.trie`);
+    this.#all.push({ start, end, path });
+    return this.#all.at(-1)!;
+  }
+
+  /** Finds the existing segments, and returns their intact entries, oldest first. */
+  async load(): Promise<readonly RootEntry[]> {
+    const entries: RootEntry[] = [];
+    const names = (await readdir(this.#folder)).filter((name) => /^\d{16}\.trie$/.test(name));
+    for (const name of names.sort()) {
+      const path = join(this.#folder, name);
+      const start = Number.parseInt(name, 10);
+      // An empty file still takes its name.
+      this.#add(start, start + Math.max(1, (await stat(path)).size));
+      const bytes = await readFile(rootsPath(path)).catch(nullIfLost);
+      for (let at = 0; bytes !== null && at + entryBytes <= bytes.length; at += entryBytes) {
+        const entry = decodeEntry(bytes.subarray(at, at + entryBytes));
+        if (entry === null) continue;
+        entries.push(entry);
+        // A truncated file must not give its offsets to other bytes.
+        const segment = this.#all.at(-1)!;
+        segment.end = Math.max(segment.end, entry.offset + entry.length);
+      }
+    }
+    return entries;
+  }
+
+  /** Returns the offset. */
+  append(bytes: Uint8Array): number {
+    const isFull = (segment: Segment): boolean => segment.end - segment.start >= this.segmentBytes;
+    if (this.#growing === null || isFull(this.#growing)) this.#rotate();
+    if (this.#pendingBytes >= pendingBytesMax) this.#drain();
+    this.#pending.push(bytes);
+    this.#pendingBytes += bytes.length;
+    this.#growing!.end += bytes.length;
+    return this.end - bytes.length;
+  }
+
+  /** Makes the next append begin a segment. The last one may have been deleted or damaged. */
+  seal(): void {
+    this.#drain();
+    this.#growing = null;
+  }
+
+  #rotate(): void {
+    this.seal();
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    const segment = this.#add(this.end, this.end);
+    try {
+      this.#files.get(this.#all.at(-1)!.path, 'w+');
+    } catch (error) {
+      this.#all.pop();
+      throw error;
+    }
+    this.#growing = segment;
+    this.#hasNewFile = true;
+  }
+
+  /** After a failure, such as a full disk, the same bytes are written again. */
+  #drain(): void {
+    if (this.#pendingBytes === 0) return;
+    const { path, start, end } = this.#all.at(-1)!;
+    const bytes = Buffer.concat(this.#pending);
+    const position = end - start - bytes.length;
+    this.#unflushed.add(path);
+    for (let at = 0; at < bytes.length; )
+      at += writeSync(this.#files.get(path), bytes, at, bytes.length - at, position + at);
+    this.#pending = [];
+    this.#pendingBytes = 0;
+  }
+
+  #segmentAt(offset: number) {
+    return this.#all.findLast(({ start }) => start <= offset);
+  }
+
+  /** Returns false if the disk has lost the bytes. They are not verified. */
+  read({ offset, length }: Extent, into: Uint8Array): boolean {
+    if (offset + length > this.end - this.#pendingBytes) this.#drain();
+    const segment = this.#segmentAt(offset);
+    if (segment === undefined) return false;
+    try {
+      const descriptor = this.#files.get(segment.path);
+      return readSync(descriptor, into, 0, length, offset - segment.start) === length;
+    } catch (error) {
+      return nullIfLost(error) ?? false;
+    }
+  }
+
+  /** Makes later reads notice files that were deleted while they were open. */
+  reopen(): void {
+    this.#drain();
+    this.#files.close(this.#folder);
+  }
+
+  /**
+   * Flushes everything that was appended, and then these entries. After a failed flush, all later ones
+   * fail too, because the system may have discarded the unwritten data.
+   * @returns False if a file has disappeared.
+   */
+  async flush(entries: readonly RootEntry[]): Promise<boolean> {
+    this.#drain();
+    const paths = [...this.#unflushed];
+    this.#unflushed.clear();
+    const before = this.#flushed;
+    const synced = before.then(() => Promise.all(paths.map(flushFile)));
+    this.#flushed = synced.then(() => {});
+    await this.#flushed;
+    if ((await synced).includes(false)) return false;
+    const bySegment = Map.groupBy(entries, ({ offset }) => this.#segmentAt(offset)?.path);
+    for (const [path, own] of bySegment) if (path !== undefined) await appendEntries(path, own);
+    if (this.#hasNewFile && entries.length > 0) {
+      this.#hasNewFile = false;
+      const folders = [this.#folder, dirname(this.#folder), dirname(dirname(this.#folder))];
+      for (const folder of folders) await flushFolder(folder);
+    }
+    return true;
+  }
+
+  /** Deletes the oldest segment, which must not be the last. */
+  async removeOldest(): Promise<void> {
+    const { path } = this.#all.shift()!;
+    this.#files.close(path);
+    this.#unflushed.delete(path);
+    await rm(rootsPath(path), { force: true });
+    await rm(path, { force: true });
+  }
+}
+
+const rootsPath = (segmentPath: string): string => segmentPath.replace(/trie$/, 'roots');
+
+/** Other errors, such as a missing permission, do not mean that the data is gone. */
+function nullIfLost(error: unknown): null {
+  if (['ENOENT', 'EIO'].includes(systemCode(error))) return null;
+  throw error;
+}
+
+async function flushFile(path: string): Promise<boolean> {
+  const handle = await open(path, 'r+').catch(nullIfLost);
+  await handle?.datasync().finally(() => handle.close());
+  return handle !== null;
+}
+
+async function appendEntries(segmentPath: string, entries: readonly RootEntry[]): Promise<void> {
+  const handle = await open(rootsPath(segmentPath), 'a', 0o600);
+  try {
+    // A failed write may have left a part of an entry.
+    const { size } = await handle.stat();
+    const padding = Buffer.alloc((entryBytes - (size % entryBytes)) % entryBytes);
+    await handle.writeFile(Buffer.concat([padding, ...entries.map(encodeEntry)]));
+    await handle.datasync();
+  } finally {
+    await handle.close();
+  }
+}
+
+function encodeEntry({ root, offset, length }: RootEntry): Buffer {
+  const bytes = Buffer.alloc(entryBytes);
+  bytes.set(root);
+  const end = bytes.writeUInt32BE(length, bytes.writeUIntBE(offset, cidBytes, 6));
+  bytes.writeUInt32BE(crc32(bytes.subarray(0, end)), end);
+  return bytes;
+}
+
+function decodeEntry(bytes: Buffer): RootEntry | null {
+  const end = entryBytes - 4;
+  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32BE(end)) return null;
+  return {
+    root: bytes.subarray(0, cidBytes),
+    offset: bytes.readUIntBE(cidBytes, 6),
+    length: bytes.readUInt32BE(cidBytes + 6),
+  };
+}

@@ -1,0 +1,216 @@
+/**
+ * The versions of one table that this node stores. It has each bucket of a version completely, or not at all.
+ *
+ * A version is stored as a chunk with the stubs of its buckets. Nothing counts references: old chunks that
+ * are still needed are copied to the end, and a segment is *retired* once no needed version reaches it.
+ */
+import { byteText, sameBytes } from '../../../../protocol/bytes.ts';
+import { recent } from '../../../../protocol/lru.ts';
+import { bucketCount } from '../../../../protocol/table/holders.ts';
+import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../protocol/table/trie/node.ts';
+import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
+import { TrieView } from '../../../../protocol/table/trie/view.ts';
+import { turns } from '../../../base/async.ts';
+import { Chunks, placeOfStub, unlessLost } from './chunks.ts';
+import type { Extent, RootEntry, Segments } from './segments.ts';
+
+/** The state has the roots of half as many versions. */
+const indexedCountMax = 16_384;
+const decodedCountMax = 8;
+/** The needed chunks may be spread over this many times their size, plus two segments. */
+const spreadMax = 2;
+/** They fill about this many segments. */
+const segmentCount = 16;
+
+/** For each bucket its stub, which has a place if it is stored here, or null if it is empty. */
+export type Buckets = readonly (TrieNode | null)[];
+export type StoredVersion = {
+  readonly root: Uint8Array;
+  readonly buckets: Buckets;
+  readonly top: TrieNode | null;
+};
+
+export function bucketsOf(pieces: readonly TrieNode[]): Buckets {
+  const buckets = new Array<TrieNode | null>(bucketCount).fill(null);
+  for (const piece of pieces) buckets[bucketIndexOf(piece.prefix)] = piece;
+  return buckets;
+}
+
+const isStub = (stub: TrieNode | null): stub is TrieNode => stub !== null;
+
+export class TrieVersions {
+  readonly separator: string | null;
+  readonly segments: Segments;
+  readonly chunks: Chunks;
+  /** The last stored copy of each bucket that this node keeps, from whichever version. */
+  readonly copies = new Array<TrieNode | null>(bucketCount).fill(null);
+  /** The roots that are needed now. Their segments are kept, and so are those of the last flush. */
+  needed: readonly Uint8Array[] = [];
+  readonly #segmentBytesMin: number;
+  readonly #damaged: () => void;
+  readonly #empty: StoredVersion;
+  readonly #index = new Map<string, Extent>();
+  readonly #decoded = recent<StoredVersion>(decodedCountMax);
+  /** For each bucket, the offset below which its copies have a lost chunk. */
+  readonly #trustedFrom = new Array<number>(bucketCount).fill(0);
+  readonly #flushes = turns();
+  #unflushed: RootEntry[] = [];
+  #flushedOffset = 0;
+
+  /** @param entries - Those that the segments had when they were loaded. */
+  constructor(
+    segments: Segments,
+    separator: string | null,
+    entries: readonly RootEntry[],
+    damaged: () => void,
+  ) {
+    this.separator = separator;
+    this.segments = segments;
+    this.chunks = new Chunks(segments, separator);
+    this.#segmentBytesMin = segments.segmentBytes;
+    this.#damaged = damaged;
+    this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
+    for (const entry of entries) this.#noteEntry(entry);
+    const last = entries.findLast((entry) => this.#read(entry.root, entry) !== null);
+    if (last !== undefined) this.#noteCopies(this.#read(last.root, last)!.copies);
+  }
+
+  #noteEntry({ root, offset, length }: RootEntry): void {
+    this.#index.delete(byteText(root));
+    this.#index.set(byteText(root), { offset, length });
+    if (this.#index.size > indexedCountMax) this.#index.delete(this.#index.keys().next().value!);
+  }
+
+  #noteCopies(buckets: Buckets): void {
+    for (const [bucket, stub] of buckets.entries())
+      if (stub === null || stub.place !== null) this.copies[bucket] = stub;
+  }
+
+  /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */
+  #read(root: Uint8Array, extent: Extent): (StoredVersion & { readonly copies: Buckets }) | null {
+    const chunk = unlessLost(() => this.chunks.read(extent));
+    if (chunk === undefined) return null;
+    const own = chunk.stubs.slice(0, Number(chunk.text));
+    const top = trieOf(own);
+    // The table may have been deleted, and created again with another separator.
+    if (!sameBytes(trieRoot(this.separator, top), root)) return null;
+    return { root, top, buckets: bucketsOf(own), copies: bucketsOf(chunk.stubs) };
+  }
+
+  get(root: Uint8Array): StoredVersion | null {
+    if (sameBytes(root, this.#empty.root)) return this.#empty;
+    const name = byteText(root);
+    const extent = this.#index.get(name);
+    const version = this.#decoded.get(name) ?? (extent && this.#read(root, extent));
+    if (version) this.#decoded.set(name, version);
+    return version ?? null;
+  }
+
+  /** Whether all rows of a bucket are here, as far as is known. */
+  has(version: StoredVersion | null, bucket: number): boolean {
+    return version !== null && this.isIntact(version.buckets[bucket]!);
+  }
+
+  isIntact(stub: TrieNode | null): boolean {
+    if (stub === null) return true;
+    const place = placeOfStub(stub);
+    if (place === null || place.oldest < this.segments.start) return false;
+    return place.offset >= this.#trustedFrom[bucketIndexOf(stub.prefix)]!;
+  }
+
+  /** Stores a version. Where a bucket has no place, it keeps the copy that it had. */
+  put(root: Uint8Array, given: Buckets): StoredVersion {
+    const before = this.get(root);
+    const buckets = given.map((stub, bucket) =>
+      stub?.place === null && this.has(before, bucket) ? before!.buckets[bucket]! : stub,
+    );
+    return this.#store(root, buckets, given);
+  }
+
+  #store(root: Uint8Array, buckets: Buckets, copies: Buckets): StoredVersion {
+    const own = buckets.filter(isStub);
+    if (own.length === 0) return this.#empty;
+    this.#noteCopies(copies);
+    const others = this.copies.filter((_, bucket) => buckets[bucket]?.place === null);
+    const stubs = [...own, ...others.filter(isStub)];
+    const entry = { root, ...this.chunks.write({ stubs, text: `${own.length}` }) };
+    this.#noteEntry(entry);
+    this.#unflushed.push(entry);
+    const version = { root, buckets, top: trieOf(own) };
+    this.#decoded.set(byteText(root), version);
+    return version;
+  }
+
+  /** Makes a version the latest, even if its root was stored long ago. */
+  renew(version: StoredVersion): void {
+    const copies = version.buckets.map((stub) =>
+      stub === null || this.isIntact(stub) ? stub : TrieNode.stub(stub),
+    );
+    this.#noteCopies(copies);
+  }
+
+  /** Stops keeping buckets, from this version on. */
+  release(version: StoredVersion, released: readonly number[]): void {
+    for (const bucket of released) this.copies[bucket] = null;
+    const buckets = version.buckets.map(
+      (stub, bucket) => stub && (released.includes(bucket) ? TrieNode.stub(stub) : stub),
+    );
+    this.#store(version.root, buckets, buckets);
+  }
+
+  /** Call this when a chunk under a bucket's stub is lost. No copy from before counts any longer. */
+  distrust(stub: TrieNode): void {
+    if (!this.isIntact(stub)) return;
+    this.#trustedFrom[bucketIndexOf(stub.prefix)] = this.segments.end;
+    this.segments.seal();
+    this.#damaged();
+  }
+
+  /** Opens as much of a version as is here, even of a damaged bucket. */
+  view({ top, buckets }: StoredVersion): TrieView {
+    return new TrieView(this.separator, top, (stub) => {
+      const bucket = bucketIndexOf(stub.prefix);
+      const copy = this.copies[bucket]!;
+      const stored = stub.place === null && isSameTrie(stub, copy) ? copy! : stub;
+      if (stored.place === null) return null;
+      const opened = unlessLost(() => this.chunks.open(stored));
+      if (opened === undefined) this.distrust(buckets[bucket]!);
+      return opened ?? null;
+    });
+  }
+
+  /** The offset below which chunks should be relocated; 0 if there is little garbage. */
+  relocationOffset(buckets: Buckets): number {
+    const places = buckets.flatMap((stub) => (stub && placeOfStub(stub)) ?? []);
+    const total = places.reduce((sum, place) => sum + place.total, 0);
+    const oldest = Math.min(...places.map((place) => place.oldest));
+    const { segments } = this;
+    segments.segmentBytes = Math.max(this.#segmentBytesMin, total / segmentCount);
+    const spread = segments.end - oldest;
+    // A large step, because the chunks above those that move are written again too.
+    return spread > spreadMax * total + 2 * segments.segmentBytes ? oldest + spread / 4 : 0;
+  }
+
+  #neededOffset(): number {
+    const stubs = [this.copies, ...this.needed.map((root) => this.get(root)?.buckets ?? [])].flat();
+    const offsets = stubs.map((stub) => (stub && placeOfStub(stub)?.oldest) ?? Infinity);
+    return Math.min(this.segments.end, ...offsets.filter((one) => one >= this.segments.start));
+  }
+
+  /** The end of the segments that no needed version reaches. */
+  retiredEnd(): number {
+    return this.segments.endBelow(Math.min(this.#flushedOffset, this.#neededOffset()));
+  }
+
+  /** Makes all versions so far survive a power failure. */
+  flush(): Promise<void> {
+    return this.#flushes.exclusive('', async () => {
+      const entries = [...this.#unflushed];
+      const offset = this.#neededOffset();
+      if (!(await this.segments.flush(entries)))
+        for (const stub of this.copies.filter(isStub)) this.distrust(stub);
+      this.#unflushed = this.#unflushed.slice(entries.length);
+      this.#flushedOffset = offset;
+    });
+  }
+}
