@@ -118,8 +118,9 @@ export const tableStatements = defineCommand({
       );
       if (saved !== null && !sameBytes(saved.table, tables.address(table))) throw other;
       const { provableVersion } = await import('../../client/tables/many-rows.ts');
+      const { openVersion } = await import('../../client/tables/version.ts');
       const version =
-        archived ?? (await provableVersion(session, tables.address(table), requested));
+        archived ?? (await provableVersion(session, tables.address(table), requested, openVersion));
       if (saved !== null && saved.version !== version.version) throw other;
       const made = await writeStatements(context, session, version, folder);
       const kept =

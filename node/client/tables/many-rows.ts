@@ -1,32 +1,21 @@
-/** Reads several rows of one version, with a proof that the client assembles from their pages. */
+/** Reads several rows of one version, with a proof that the client assembles. */
 import { hex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { isAboutRow, tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import {
   auditRowsProof,
-  issueRowsProof,
   type ProvedRows,
-  pagesOfKeys,
   provedKeyCountMax,
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { mapLimit } from '../../base/async.ts';
 import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../verifier/tables/pages.ts';
-import {
-  nullIfUnavailable,
-  provedRecord,
-  provedRoot,
-  provedVersion,
-  type TableVersion,
-  wrongAnswer,
-} from './read.ts';
+import { nullIfUnavailable, provedRecord, provedRoot, wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
-
-const concurrentPageCount = 8;
+import { openRows, type VersionName, type VersionPages, type VersionRows } from './version.ts';
 
 /** Rows in the order of their keys, with null for one that does not exist. `proof` is for `anwansi verify`. */
 export type ManyRows<Value = unknown> = {
@@ -47,21 +36,25 @@ export function checkKeys(keys: readonly string[]): void {
 export const stateProofIn = (proof: Uint8Array): Uint8Array => tableProofCodec.decode(proof).state;
 
 /** A version with one or two state proofs: of its root, and of a later time at which it was current. */
-export type ProvableVersion = Pick<TableVersion, 'version' | 'pages' | 'page'> & {
+export type ProvableVersion<Reader = VersionPages> = Reader & {
   readonly table: Uint8Array;
+  readonly version: number;
   readonly states: readonly Uint8Array[];
 };
 
-export async function provableVersion(
+/** @param open - `openRows` for a few rows, or `openVersion` for all. */
+export async function provableVersion<Reader>(
   session: TableSession,
   table: Uint8Array,
-  at?: number | 'before',
-): Promise<ProvableVersion & Freshness> {
-  const { proof, ...opened } = await provedVersion(session, table, at);
+  at: number | 'before' | undefined,
+  open: (session: TableSession, table: Uint8Array, name: VersionName) => Promise<Reader>,
+): Promise<ProvableVersion<Reader> & Freshness> {
+  const { proof, root, version, blockTimeMs, staleWarning } = await provedRoot(session, table, at);
+  const reader = await open(session, table, { version, root });
   const { state, about } = tableProofCodec.decode(proof);
-  if (about.kind === 'row' || !opened.version) return { ...opened, table, states: [state] };
-  const origin = await originProof(session, table, opened.version);
-  return { ...opened, table, states: origin === null ? [state] : [origin, state] };
+  const origin = isAboutRow(about) || !version ? null : await originProof(session, table, version);
+  const states = origin === null ? [state] : [origin, state];
+  return { ...reader, table, version, states, blockTimeMs, staleWarning };
 }
 
 /**
@@ -100,20 +93,10 @@ export async function freshStates(
 /** Makes a proof, and returns only what its audit shows. */
 export async function proveRows<Value>(
   { trust, suite }: Pick<TableSession, 'trust' | 'suite'>,
-  { table, version, pages, page, states: [state, later] }: ProvableVersion,
+  { table, version, proofOf, states: [state, later] }: ProvableVersion<VersionRows>,
   keys: readonly string[],
 ): Promise<ManyRows<Value> & { readonly proved: ProvedRows }> {
-  const indexes = pagesOfKeys(pages, keys);
-  const found = await mapLimit(indexes, concurrentPageCount, (index) => page(index));
-  const linesOf = (index: number): Uint8Array => found[indexes.indexOf(index)]!;
-  const proof = issueRowsProof({
-    state: state!,
-    later: later ?? null,
-    keys,
-    tableVersion: version,
-    pages,
-    linesOf,
-  });
+  const proof = await proofOf({ state: state!, later: later ?? null, keys, tableVersion: version });
   const { proved, code, findings } = auditRowsProof(proof, trust, { suite, nowMs: Date.now() });
   if (proved === null)
     throw new TableError(code!, findings.find((one) => one.code === code)!.because);
@@ -133,7 +116,7 @@ export async function earlierRow<Value>(
   at: number | 'before',
 ) {
   checkKeys([key]);
-  const opened = await provableVersion(session, table, at);
+  const opened = await provableVersion(session, table, at, openRows);
   const { rows, proved, ...version } = await proveRows<Value>(session, opened, [key]);
   const { blockTimeMs, staleWarning } = opened;
   const loss = `1e-${proved.entry.lossExponent}`;

@@ -7,7 +7,7 @@ import {
   tableKeys,
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
-import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import {
@@ -17,20 +17,17 @@ import {
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
-import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/paged/page.ts';
-import { InvalidRow, linesOfBytes } from '../../../protocol/table/row.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
-import { cidView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
-import { TableError } from '../../verifier/tables/error.ts';
+import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import { ApiError } from '../http/error.ts';
 import { latestOf } from '../http/latest.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
+import { openVersion, type TableVersion } from './version.ts';
 
-export function wrongAnswer(what: string): TableError {
-  return new TableError('TABLE_ANSWER_WRONG', `the node sent ${what}`);
-}
+export { openVersion, type TableVersion, wrongAnswer };
 
 /** For optional data: turns a missing or wrong response into null, and rethrows other errors. */
 export function nullIfUnavailable(error: unknown): null {
@@ -148,49 +145,6 @@ export function refusalsIn(
     const [key, line, reason] = JSON.parse(text);
     return { key, line: line === 0 ? null : lineOf(line), reason };
   });
-}
-
-/** One version of a table, whose pages are checked against its root. */
-export type TableVersion = {
-  readonly version: number;
-  readonly root: string;
-  readonly pages: readonly TablePage[];
-  /** The index of the page that contains a path. */
-  readonly find: (path: Uint8Array) => number;
-  readonly page: (index: number) => Promise<Uint8Array>;
-};
-
-export async function openVersion(
-  { ask }: Pick<TableSession, 'ask'>,
-  table: Uint8Array,
-  { version, root }: Pick<TableHead, 'version' | 'root'>,
-): Promise<TableVersion> {
-  const list = await ask.list(table, version);
-  if (verifyListBlob(root, list) === null) throw wrongAnswer('a list that does not match the root');
-  const pages = pagesOfList(root, list);
-  const page = async (index: number): Promise<Uint8Array> => {
-    const { cid, rows } = pages[index]!;
-    const bytes = rows === 0 ? new Uint8Array(0) : await ask.page(table, version, index);
-    if (!sameBytes(blobCid(bytes), cid))
-      throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
-    if (!hasLines(bytes, rows))
-      throw new TableError(
-        'TABLE_DAMAGED',
-        `page ${index} of version ${version} matches the table's root, but cannot be read`,
-      );
-    return bytes;
-  };
-  return { version, root: cidView(root), pages, find: pageFinder(pages), page };
-}
-
-/** False only for a page that colluding validators wrote. */
-function hasLines(page: Uint8Array, count: number): boolean {
-  try {
-    return linesOfBytes(page).length === count;
-  } catch (error) {
-    if (error instanceof InvalidRow) return false;
-    throw error;
-  }
 }
 
 type RootProof = Freshness & { readonly proof: Uint8Array; readonly name: string };

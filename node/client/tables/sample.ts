@@ -6,18 +6,17 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
-import { rowInPage } from '../../../protocol/table/paged/page.ts';
 import {
   byteFuel,
   callBaseFuel,
   messageFuelMax,
   type RoundInput,
 } from '../../../protocol/table/round-formats.ts';
-import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
+import { linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { openVersion } from './read.ts';
 import type { TableSession } from './session.ts';
+import { openRows } from './version.ts';
 
 /** Number of messages sampled per round. Each may need a page. */
 const sampleCount = 16;
@@ -64,17 +63,13 @@ export async function forecastOf(
   session: TableSession,
   { table, head, batch, each, rounds: roundsMax }: SampledWork,
 ): Promise<TransitionForecast> {
-  const version = await openVersion(session, table, head);
-  const fetched = new Map<number, Promise<Uint8Array>>();
-  const pageAt = (index: number): Promise<Uint8Array> =>
-    fetched.get(index) ?? fetched.set(index, version.page(index)).get(index)!;
+  const version = await openRows(session, table, head);
   let sample = batch === null ? [] : [...sampleOf(batch)];
   if (each !== null && head.rows > 0) {
-    // The rows of one page are already a random sample.
-    const lines = linesOfBytes(await pageAt(version.pages.findIndex(({ rows }) => rows > 0)));
-    const indexes = spread(lines.length);
+    const keys = await version.someKeys();
+    const indexes = spread(keys.length);
     const one = { message: `[0,${each}]`, weight: head.rows / indexes.length };
-    sample.push(...indexes.map((at) => ({ ...one, key: textAt(lines[at]!) })));
+    sample.push(...indexes.map((at) => ({ ...one, key: keys[at]! })));
   }
   const rounds: TransitionForecast['rounds'][number][] = [];
   let fuel = 0n;
@@ -87,10 +82,10 @@ export async function forecastOf(
       const bytes = sum(({ key, message }) => key.length + message.length + 4);
       rounds.push({ messages: sum(() => 1), bytes });
       const input = { table, writer: session.account, timeMs: Date.now(), round };
-      const pages = await Promise.all(sample.map(({ key }) => pageAt(version.find(pathOf(key)))));
+      const values = await version.valuesOf(sample.map(({ key }) => key));
       const sent: Sampled[] = [];
       for (const [at, { key, message, weight }] of sample.entries()) {
-        const before = rowInPage(pages[at]!, key);
+        const before = values[at];
         const ran = await program.step(key, before ?? 'null', message, input);
         if (ran.fuel > fuel) fuel = ran.fuel;
         growth += weight * Math.max(0, ran.value.length - (before?.length ?? -key.length - 6));

@@ -5,6 +5,7 @@ import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { InvalidRow } from '../../../protocol/table/row.ts';
 import { type BuiltVersion, buildVersion } from '../../client/feed/replica.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../../client/tables/many-rows.ts';
+import { pagedVersion } from '../../client/tables/paged-version.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { MirrorDatabase } from './database.ts';
@@ -135,7 +136,8 @@ export async function openArchived(
   const page = async (index: number): Promise<Uint8Array> =>
     blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
   const states = [state, later?.proof].flatMap((proof) => (proof ? [new Uint8Array(proof)] : []));
-  const opened = { table: unhex(address) ?? new Uint8Array(0), version, pages, page, states };
+  const table = unhex(address) ?? new Uint8Array(0);
+  const opened = { ...pagedVersion({ pages, page }), table, version, states };
   const prove = async (keys: readonly string[]): Promise<ManyRows> => {
     const { proved, ...rows } = await proveRows(request, opened, keys);
     const { entry, fromMs, untilMs } = proved;

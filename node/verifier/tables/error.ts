@@ -25,3 +25,7 @@ export class TableError extends ProtocolError<TableErrorDetail> {
 export function quoted(text: string): string {
   return withoutControls(JSON.stringify(cutText(text, 200)));
 }
+
+export function wrongAnswer(what: string): TableError {
+  return new TableError('TABLE_ANSWER_WRONG', `the node sent ${what}`);
+}

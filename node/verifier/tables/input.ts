@@ -23,7 +23,11 @@ import {
 import { textEnd } from '../../../protocol/json.ts';
 import { listBlob, listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { isTableProof, tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import {
+  isAboutRow,
+  isTableProof,
+  tableProofCodec,
+} from '../../../protocol/receipt/table/proof.ts';
 import {
   pageCodec,
   pageLimits,
@@ -144,7 +148,7 @@ export function saveVersions(
   const tables = versions.map(({ proof, pages }) => {
     const { state, about } = tableProofCodec.decode(proof);
     return {
-      proof: about.kind === 'row' ? state : proof,
+      proof: isAboutRow(about) ? state : proof,
       list: listBlob(pages.map(pageCodec.encode)).bytes,
     };
   });

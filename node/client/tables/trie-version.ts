@@ -1,0 +1,145 @@
+/** Reads a version of a table in format 2, through witnesses. */
+import { byteText } from '../../../protocol/bytes.ts';
+import { recent } from '../../../protocol/lru.ts';
+import { issueTrieRowsProof } from '../../../protocol/receipt/table/rows-proof.ts';
+import type { TablePage } from '../../../protocol/table/paged/page.ts';
+import { quoted, textAt } from '../../../protocol/table/row.ts';
+import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
+import {
+  linesOfPage,
+  outlineQuery,
+  pageQuery,
+  pagesOfOutline,
+} from '../../../protocol/table/trie/pages.ts';
+import { pathBytes, sideOf, triePathOf } from '../../../protocol/table/trie/path.ts';
+import {
+  grains,
+  pathQuery,
+  spanQuery,
+  type TrieQuery,
+  type TrieView,
+} from '../../../protocol/table/trie/view.ts';
+import {
+  answerBytes,
+  queryCountMax,
+  viewOfWitness,
+  witnessOf,
+} from '../../../protocol/table/trie/witness.ts';
+import { fillView } from '../../program/local-tries.ts';
+import { wrongAnswer } from '../../verifier/tables/error.ts';
+import type { TableEndpoints } from './endpoints.ts';
+import type { VersionName, VersionPages, VersionRows } from './version.ts';
+
+/** About what a row adds to an answer besides its line. It only decides how many pages share a request. */
+const rowOverheadBytes = 100;
+const cachedRequestCount = 8;
+const sampledKeyCount = 16;
+
+/**
+ * Returns a view that can answer the queries.
+ * @param view - A view that an earlier call has returned, to add to. Default: a new one.
+ */
+export type TrieOpener = (queries: readonly TrieQuery[], view?: TrieView) => Promise<TrieView>;
+
+export function remoteTrie(
+  ask: Pick<TableEndpoints, 'witness'>,
+  table: Uint8Array,
+  { version, root }: VersionName,
+): TrieOpener {
+  const source = (queries: readonly TrieQuery[]) => ask.witness(table, version, queries);
+  return async (queries, known) => {
+    const view = known ?? viewOfWitness(root, await source(queries.slice(0, queryCountMax)));
+    if (view !== null && (await fillView(view, queries, source))) return view;
+    throw wrongAnswer(`a witness that does not show the requested rows of version ${version}`);
+  };
+}
+
+export function trieRows(open: TrieOpener): VersionRows {
+  /** Paths depend on the separator, which every witness shows. */
+  let top: TrieView | undefined;
+  const openKeys = async (keys: readonly string[]) => {
+    const known = (top ??= await open([]));
+    const queries = keys.map((key) => pathQuery(known.pathOf(key)));
+    return { view: await open(queries, known), queries };
+  };
+  return {
+    valuesOf: async (keys) => {
+      const { view } = await openKeys(keys);
+      return keys.map((key) => {
+        const { row } = view.find(view.pathOf(key));
+        return row && valueOfLine(row.line, quoted(key));
+      });
+    },
+    someKeys: async () => {
+      // Evenly spaced, because adjacent rows can all be of one partition.
+      const queries = Array.from({ length: sampledKeyCount }, (_, at) => {
+        const from = at === 0 ? '' : String.fromCharCode((256 * at) / sampledKeyCount);
+        return spanQuery(grains.rows, { from, to: null }, 1);
+      });
+      const view = (top = await open(queries, top));
+      const rows = queries.flatMap((query) => view.pieces(query));
+      return [...new Set(rows.map(({ line }) => textAt(line!)))];
+    },
+    proofOf: async (fields) => {
+      const { view, queries } = await openKeys(fields.keys);
+      return issueTrieRowsProof({ ...fields, witness: witnessOf(view, queries) });
+    },
+  };
+}
+
+/** For each page, the run of adjacent pages that are fetched together. */
+function requestsOf(pages: readonly TablePage[]): readonly (readonly number[])[] {
+  let request: number[] = [];
+  let total = 0;
+  return pages.map(({ rows, bytes }, index) => {
+    const size = bytes + rowOverheadBytes * rows;
+    if (total + size > answerBytes) [request, total] = [[], 0];
+    total += size;
+    request.push(index);
+    return request;
+  });
+}
+
+export async function trieVersion(open: TrieOpener): Promise<VersionPages> {
+  const outline = await open([outlineQuery]);
+  const { separator } = outline;
+  const pages = pagesOfOutline(outline);
+  const stubs = outline.pieces(outlineQuery);
+  const requests = requestsOf(pages);
+  const fetched = recent<{ lines?: Promise<readonly Uint8Array[]> }>(cachedRequestCount);
+  const fetchPages = async (indexes: readonly number[]): Promise<readonly Uint8Array[]> => {
+    // A view of its own, so that only a few pages are in memory.
+    const view = await open(indexes.map((index) => pageQuery(pages[index]!)));
+    return indexes.map((index) => linesOfPage(view, pages[index]!));
+  };
+  return {
+    ...trieRows(open),
+    pages,
+    trie: { separator, open },
+    pathOf: (key) => pathBytes(triePathOf(key, separator)),
+    find: (bytes) => {
+      const path = byteText(bytes);
+      for (let low = 0, high = stubs.length; low < high; ) {
+        const middle = (low + high) >> 1;
+        const side = sideOf(path, stubs[middle]!);
+        if (side === 0) return middle;
+        if (side > 0) low = middle + 1;
+        else high = middle;
+      }
+      return -1;
+    },
+    page: async (index) => {
+      const indexes = requests[index]!;
+      const first = indexes[0]!;
+      const request = fetched.get(`${first}`) ?? {};
+      fetched.set(`${first}`, request);
+      try {
+        return (await (request.lines ??= fetchPages(indexes)))[index - first]!;
+      } catch (error) {
+        // The caller may try again.
+        delete request.lines;
+        throw error;
+      }
+    },
+  };
+}
