@@ -41,7 +41,10 @@ export function bitAt(path: string, bit: number): number {
 export function sharedBits(a: string, b: string, bitsMax: number): number {
   for (let at = 0; 8 * at < bitsMax; at++) {
     const difference = a.charCodeAt(at) ^ b.charCodeAt(at);
-    if (difference !== 0) return Math.min(8 * at + Math.clz32(difference) - 24, bitsMax);
+    if (difference === 0) continue;
+    let bits = 8 * at + 8;
+    for (let rest = difference; rest > 0; rest >>= 1) bits--;
+    return Math.min(bits, bitsMax);
   }
   return bitsMax;
 }
