@@ -22,7 +22,7 @@ import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
 import { statementTypes } from '../../support/spec/statement-types.ts';
-import { tableTypes } from '../../support/spec/table-cases.ts';
+import { tableTypes, trieTypes } from '../../support/spec/table-cases.ts';
 import {
   fourTypes,
   sealedBlock,
@@ -84,6 +84,7 @@ const wireTypes = [
   }),
   ...attestTypes,
   ...statementTypes,
+  ...trieTypes,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -136,14 +137,16 @@ test('every codec that the core exports is listed as a wire type', async () => {
 });
 
 /** Variants of an array of fewer than 24 entries that are valid CBOR but that we reject. */
-function otherForms(bytes: Uint8Array): readonly Uint8Array[] {
+function otherForms(bytes: Uint8Array, name: string): readonly Uint8Array[] {
+  // A further null would make the result of a group in table format 2.
+  const extra = name === 'group result' ? 0xf4 : 0xf6;
   const [head = 0, ...rest] = bytes;
   const count = head - 0x80;
   return [
     Uint8Array.from([0x98, count, ...rest]), // a head that is longer than needed
     Uint8Array.from([0x9f, ...rest, 0xff]), // indefinite length.
     Uint8Array.from([0xc1, ...bytes]), // a tag
-    Uint8Array.from([head + 1, ...rest, 0xf6]), // an extra field.
+    Uint8Array.from([head + 1, ...rest, extra]), // an extra field.
     Uint8Array.from([0x81, ...bytes]), // wrapped in an extra array.
   ];
 }
@@ -168,7 +171,7 @@ describe.each(wireTypes)('$name', ({ name, codec, value }) => {
       expect(refused(bytes.subarray(0, cut)), `case ${index} cut to ${cut}`).toBe(true);
       expect(refused(concatBytes(bytes, Uint8Array.of(index & 255))), `case ${index}`).toBe(true);
       if (index % 16 === 0)
-        for (const [form, other] of otherForms(bytes).entries())
+        for (const [form, other] of otherForms(bytes, name).entries())
           expect(refused(other), `case ${index}, form ${form}`).toBe(true);
       // Flipping a bit gives a different value or an error, never the same value.
       const at = (index * 7) % bytes.length;

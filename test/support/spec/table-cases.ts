@@ -1,6 +1,7 @@
 /** Generates reproducible values of the table types. */
 
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
+import { byteText } from '../../../protocol/bytes.ts';
 import { adversaryWords } from '../../../protocol/job/job.ts';
 import { tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
 import { type OrderEntry, orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
@@ -22,6 +23,8 @@ import {
   steppedCodec,
 } from '../../../protocol/table/round-formats.ts';
 import { patchCodec } from '../../../protocol/table/trie/patch.ts';
+import { steppedTrieCodec, triePartCodec } from '../../../protocol/table/trie/round-formats.ts';
+import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { type Draw, type WireType, wireType } from './wire-cases.ts';
 
 const tokens = 2n ** 64n - 1n;
@@ -229,7 +232,17 @@ export const provedTableTypes: readonly WireType[] = [
   ),
 ];
 
-/** What rules 6 add. They are not part of the conformance digests, because they may still change. */
+const path = (d: Draw) => byteText(d.bytes(d.below(40)));
+const span = (d: Draw) => ({ from: path(d), to: d.maybe(() => path(d)) });
+const changeLists = (d: Draw) =>
+  d.many(3, () => ({
+    first: path(d),
+    cid: cid(d),
+    rows: d.int(2 ** 18, 1),
+    bytes: d.int(2 ** 18, 1),
+  }));
+
+/** The types that rules 6 add or extend. */
 export const trieTypes: readonly WireType[] = [
   wireType(
     tableHeadCodec,
@@ -258,8 +271,32 @@ export const trieTypes: readonly WireType[] = [
     base: cid(d),
     previous: d.maybe(() => cid(d)),
     buckets: d.bytes(8),
-    lists: d.many(3, () => ({ first: 'a', cid: cid(d), rows: d.int(9, 1), bytes: d.int(99, 1) })),
+    lists: changeLists(d),
   })),
+  wireType(triePartCodec, (d) => ({ ...span(d), messages: d.bytes(8), lists: changeLists(d) })),
+  wireType(steppedTrieCodec, (d) =>
+    d.many(
+      3,
+      () => {
+        const part = stepped(d);
+        if (part.kind === 'failed') return part;
+        const { pages: _, ...output } = part;
+        return { ...output, lists: changeLists(d), pieces: d.maybe(() => d.bytes(8)) };
+      },
+      1,
+    ),
+  ),
+  wireType(queriesCodec, (d) =>
+    d.many(
+      3,
+      () => ({
+        ...span(d),
+        grain: { rows: count(d), bytes: count(d), bits: d.int(1_864) },
+        count: count(d),
+      }),
+      1,
+    ),
+  ),
 ];
 
 export const tableTypes: readonly WireType[] = [
