@@ -5,6 +5,10 @@ import type { TableOutcomeSize } from './round-formats.ts';
 /** `name` and `value` are JSON. The value includes the changes so far, and is `null` without a row. */
 export type GroupRow = { readonly key: string; readonly name: string; value: string };
 
+export type ReadCost = { readonly fuel: bigint; readonly pages: number };
+/** The rows in the order in which the program gets them; null if their cost exceeds the allowance. */
+export type RowsRead = ReadCost & { readonly rows: readonly GroupRow[] | null };
+
 export type GroupRows = {
   /** The bytes that the group handles whichever rows it touches. */
   readonly listBytes: number;
@@ -12,13 +16,14 @@ export type GroupRows = {
   /** What each row adds to the table's weight, apart from its bytes. */
   readonly rowWeight: number;
   /**
-   * Returns the rows in the order in which the program gets them, and the fuel for reading them.
+   * Reads no further than the allowance pays for.
    * @param bytesOf - The size of a row as the present order has left it.
    */
   read(
     keys: readonly string[],
+    allowance: ReadCost,
     bytesOf: (row: GroupRow) => number,
-  ): TableWork<{ readonly rows: readonly GroupRow[]; readonly fuel: bigint }>;
+  ): TableWork<RowsRead>;
   set(row: GroupRow, value: string): void;
   /** Stores the changes, and describes the new version. */
   write(): TableWork<TableOutcomeSize>;

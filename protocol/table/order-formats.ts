@@ -32,6 +32,7 @@ export const orderGrowthMax = 2 * orderMessageCountMax * rowValueBytesMax;
 export const largeOrderLimits = {
   bytes: 48_640,
   messages: 8_192,
+  pages: 4_096,
   fuel: 2n ** 33n,
   rowBytes: 16 * 1024 * 1024,
 } as const;

@@ -53,7 +53,11 @@ class History:
         need(all((era.origin == 'program') == (era.program is not None) for era in summary.eras),
              'Z83: an origin that does not fit its program')
         ends = [era.version - 1 for era in summary.eras[1:]] + [summary.version]
-        return [(era.version, end, era.program) for era, end in zip(summary.eras, ends)]
+        eras = [(era.version, end, era.program) for era, end in zip(summary.eras, ends)]
+        if not hasattr(summary, 'converted'):
+            return eras
+        at = summary.converted
+        return [*within(eras, 0, at - 1), (at, at, CONVERSION), *within(eras, at + 1, summary.version)]
 
     def walk(self, records, eras):
         """Z56, Z57: yields (first version, last version, program or None) for known origins."""

@@ -419,9 +419,9 @@ order = union(
         record=transition, place=uint(255), count=uint(256, 1),
         log=maybe(struct(cid=cid, bytes=uint(2**20, 1))),
         cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large))
-table_eras = struct(next=count, version=count, eras=many(struct(
+table_eras = extended(dict(next=count, version=count, eras=many(struct(
     version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
-    root=maybe(cid)), 64))
+    root=maybe(cid)), 64)), dict(converted=count))
 carried_state = data(9 * 2**20 + 2**18, 0)
 table_history = extended(dict(
     magic=text(21), version=uint(2, 1), since=count, programs=many(cid, 64), head=carried_state,

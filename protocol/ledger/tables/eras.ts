@@ -5,7 +5,7 @@
 import { mark } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
-import { list, nullable, oneOf, type ShapeOf, struct } from '../../codec/schema.ts';
+import { extended, list, nullable, oneOf, type ShapeOf, struct } from '../../codec/schema.ts';
 import { isConversion } from '../../table/change.ts';
 import { cidShape, countShape } from '../../table/round-formats.ts';
 import type { StateCursor } from '../state.ts';
@@ -25,12 +25,14 @@ const eraShape = struct({
 });
 export type TableEra = ShapeOf<typeof eraShape>;
 
-const erasShape = struct({
+const summaryFields = {
   /** The number of the next record to summarize, and the last version of the last era. */
   next: countShape,
   version: countShape,
   eras: list(eraShape, eraCountMax),
-});
+};
+/** `converted` is the version that the last conversion made. It lies in an era, but changed no row. */
+const erasShape = extended(summaryFields, { converted: countShape });
 export type TableEras = ShapeOf<typeof erasShape>;
 export const tableErasCodec: Codec<TableEras> = /* @__PURE__ */ codec(
   'table eras',
@@ -68,12 +70,15 @@ export function eraOf({ version, isEdit, program, root }: TransitionRecord): Tab
   return { version: version + 1, origin: isEdit ? 'edit' : 'program', program, root };
 }
 
-function withRecord({ version, eras }: TableEras, record: TransitionRecord): TableEras {
+function withRecord(summary: TableEras, record: TransitionRecord): TableEras {
+  const { version, eras } = summary;
   const isDone = record.outcome.kind === 'done';
   // Only a deletion makes a version without a record.
   const deletion = { version: version + 1, origin: 'deletion', program: null, root: null } as const;
   const before = record.version > version ? withEra(eras, deletion) : eras;
   return {
+    ...summary,
+    ...(isDone && isConversion(record) && { converted: record.version + 1 }),
     next: record.number + 1,
     version: record.version + Number(isDone),
     eras: isDone && !isConversion(record) ? withEra(before, eraOf(record)) : before,

@@ -185,6 +185,14 @@ export function auditedRecords({
   return records.filter(({ outcome, version }) => outcome.kind === 'done' && version >= since);
 }
 
+/** Leaves out a version at either end of a range if the conversion made it. */
+function besideConversion(summary: TableHistory['eras'], first: number, last: number) {
+  return {
+    version: first + Number(first === summary?.converted),
+    lastVersion: last - Number(last === summary?.converted),
+  };
+}
+
 /** The parts of the eras that lie within the versions from `first` to `last`. */
 function eraSpans(
   summary: TableHistory['eras'],
@@ -196,8 +204,11 @@ function eraSpans(
     .map(({ origin, program, version }, at) => ({
       origin,
       program,
-      version: Math.max(version, first),
-      lastVersion: Math.min((eras[at + 1]?.version ?? end + 1) - 1, last),
+      ...besideConversion(
+        summary,
+        Math.max(version, first),
+        Math.min((eras[at + 1]?.version ?? end + 1) - 1, last),
+      ),
     }))
     .filter(({ version, lastVersion }) => version <= lastVersion);
 }
@@ -221,8 +232,10 @@ function unrecordedFaults(
   first: number,
   last: number,
 ): readonly HistoryFault[] {
-  const gap = (version: number, lastVersion: number): readonly HistoryFault[] =>
-    version > lastVersion ? [] : [{ kind: 'gap', version, lastVersion, program: null }];
+  const gap = (from: number, to: number): readonly HistoryFault[] => {
+    const range = besideConversion(history.eras, from, to);
+    return range.version > range.lastVersion ? [] : [{ kind: 'gap', ...range, program: null }];
+  };
   const spans = eraSpans(history.eras, first, last);
   if (spans.length === 0) return gap(first, last);
   return [

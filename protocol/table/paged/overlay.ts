@@ -1,10 +1,9 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
 import { groupBy } from '../../group-by.ts';
 import { TableFault, tableFailure } from '../failure.ts';
-import type { GroupRows } from '../group-rows.ts';
+import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { sum } from '../messages.ts';
-import { notSmallCode } from '../order-formats.ts';
 import { byteFuel, listEntryCost, pageCountMax, type TableSize } from '../round-formats.ts';
 import { compareKeys, lineAt, type PageText, pageText, pathOf, quoted, textAt } from '../row.ts';
 import { replacePages } from './gather.ts';
@@ -23,9 +22,6 @@ import { type PlacedRow, placeOf, withRows } from './step.ts';
 
 /** `page` is an index into the page list. `value` includes the changes so far. */
 type OverlaidRow = PlacedRow & { readonly page: number };
-
-/** A group never has more pages in memory. Only a large order can reach this. */
-const readPageCountMax = 4_096;
 
 export class PageOverlay implements GroupRows {
   readonly rowWeight = 0;
@@ -53,19 +49,17 @@ export class PageOverlay implements GroupRows {
   }
 
   /** Returns the rows in page order and then key order, including those that do not exist. */
-  *read(keys: readonly string[]): ReturnType<GroupRows['read']> {
-    const unknown = keys.filter((key) => !this.#rows.has(key));
-    const byPage = groupBy(unknown, (key) => this.#find(pathOf(key)));
+  *read(keys: readonly string[], allowance: ReadCost): TableWork<RowsRead> {
+    const byPage = groupBy(keys, (key) => this.#rows.get(key)?.page ?? this.#find(pathOf(key)));
+    const bytes = sum([...byPage.keys()], (page) => this.#pages[page]!.bytes);
+    const cost = { fuel: byteFuel * BigInt(bytes), pages: byPage.size };
+    if (cost.fuel > allowance.fuel || cost.pages > allowance.pages) return { ...cost, rows: null };
     const unread = [...byPage.keys()].filter((page) => !this.#texts.has(page));
-    if (this.#texts.size + unread.length > readPageCountMax)
-      throw new TableFault(tableFailure(notSmallCode));
     const blobs = yield* readPageBytes(unread.map((page) => this.#pages[page]!));
     for (const [at, page] of unread.entries()) this.#texts.set(page, pageText(blobs[at]!));
     for (const [page, own] of byPage)
-      for (const key of own) this.#rows.set(key, this.#locate(page, key));
-    const rows = keys.map((key) => this.#rows.get(key)!).sort(inPageOrder);
-    const pages = [...new Set(rows.map(({ page }) => page))];
-    return { rows, fuel: byteFuel * BigInt(sum(pages, (page) => this.#pages[page]!.bytes)) };
+      for (const key of own) if (!this.#rows.has(key)) this.#rows.set(key, this.#locate(page, key));
+    return { ...cost, rows: keys.map((key) => this.#rows.get(key)!).sort(inPageOrder) };
   }
 
   #locate(page: number, key: string): OverlaidRow {

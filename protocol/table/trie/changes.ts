@@ -44,21 +44,22 @@ export function withChanges(
     if (node.rows === 1) return trieOf(rowsOf(changes, from, to));
     const opened = open(node);
     const middle = search(from, to, (path) => bitAt(path, node.bits) === 0);
-    const left = change(opened.left!, from, middle);
-    const right = change(opened.right!, middle, to);
+    const left = change(opened.left!, from, middle, node.bits);
+    const right = change(opened.right!, middle, to, node.bits);
     return left === null || right === null ? (left ?? right) : TrieNode.branch(left, right);
   };
-  const change = (node: TrieNode, from: number, to: number): TrieNode | null => {
+  const change = (node: TrieNode, from: number, to: number, known: number): TrieNode | null => {
     if (from === to) return node;
-    if (sideOf(changes[from]!.path, node) === 0 && sideOf(changes[to - 1]!.path, node) === 0)
+    const side = (path: string): number => sideOf(path, node, known);
+    if (side(changes[from]!.path) === 0 && side(changes[to - 1]!.path) === 0)
       return changeWithin(node, from, to);
-    const first = search(from, to, (path) => sideOf(path, node) < 0);
-    const end = search(first, to, (path) => sideOf(path, node) === 0);
+    const first = search(from, to, (path) => side(path) < 0);
+    const end = search(first, to, (path) => side(path) === 0);
     const inner = changeWithin(node, first, end) ?? [];
     return trieOf(rowsOf(changes, from, first).concat(inner, rowsOf(changes, end, to)));
   };
   if (top === null) return trieOf(rowsOf(changes, 0, changes.length));
-  return change(top, 0, changes.length);
+  return change(top, 0, changes.length, 0);
 }
 
 /** Like {@link withChanges}, with pauses. The result is hashed. */

@@ -74,7 +74,7 @@ export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWo
     : trieSize(separator, top);
   const round = isLast
     ? { parts: [], messages: 0, partBytes: 0 }
-    : yield* divideRound({ ...input, root }, messages, lists);
+    : yield* divideRound({ ...input, root }, messages, lists, meter);
   return { kind: 'done', ...size, ...round, ...(yield* gatherRefusals(done)) };
 }
 
@@ -108,6 +108,7 @@ function* divideRound(
   { root, isEach, fuel }: TrieGatherInput,
   lines: readonly string[],
   lists: readonly ChangeList[],
+  meter: GatherMeter,
 ): TableWork<Pick<Extract<Gathered, { kind: 'done' }>, 'parts' | 'messages' | 'partBytes'>> {
   mark('Z109');
   const view = yield* openTrie(root, []);
@@ -115,6 +116,7 @@ function* divideRound(
   const eachGrain = { ...grains.whole, rows: Math.max(1, Math.floor(rows / eachItemCount)) };
   const query = spanQuery(eachGrain);
   const subtrees = isEach ? (yield* openTrie(root, [query])).pieces(query) : [];
+  meter.bytes += listEntryCost * subtrees.length;
   const messageCost = rowCost + fuel;
   const itemOf = (path: string, size: Omit<ChangeList, 'first' | 'cid'>, cost: bigint) => ({
     path,

@@ -1,6 +1,7 @@
 /** The rows of a group on a table of format 2. Changes stay in memory until the group ends. */
 import { mark } from '../../assert.ts';
-import type { GroupRow, GroupRows } from '../group-rows.ts';
+import { minBigInt } from '../../machine/value.ts';
+import type { GroupRow, GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, rowWeight, type TableOutcomeSize } from '../round-formats.ts';
 import { quoted } from '../row.ts';
@@ -10,7 +11,9 @@ import { inPathOrder } from './path.ts';
 import { grains, pathQuery, spanQuery, type TrieView } from './view.ts';
 
 /** The fuel for each level of the trie on the way to a row. */
-export const levelFuel = 8_192n;
+export const levelFuel = 8_192;
+const usualRowFuel = BigInt(32 * levelFuel);
+const fetchedRowCountMax = 1_024n;
 
 /** `start` and `depth` describe the row at the start of the group. */
 type TrieRow = GroupRow & {
@@ -45,26 +48,41 @@ export class TrieOverlay implements GroupRows {
 
   *read(
     keys: readonly string[],
+    allowance: ReadCost,
     bytesOf: (row: GroupRow) => number,
-  ): ReturnType<GroupRows['read']> {
+  ): TableWork<RowsRead> {
     mark('Z108');
-    const unknown = keys
-      .filter((key) => !this.#rows.has(key))
-      .map((key) => ({ key, path: this.#pathOf(key) }));
-    if (unknown.length > 0) {
-      const queries = unknown.map(({ path }) => pathQuery(path));
-      const view = yield* openTrie(this.#root, queries);
-      for (const { key, path } of unknown) {
-        const { row, depth } = view.find(path);
-        const name = quoted(key);
-        const value = valueOfLine(row?.line, name);
-        this.#rows.set(key, { key, name, value, path, start: value, depth });
+    const rows: TrieRow[] = [];
+    let fuel = 0n;
+    while (rows.length < keys.length) {
+      // How many rows are fetched together has no effect on the result.
+      const count = minBigInt((allowance.fuel - fuel) / usualRowFuel + 1n, fetchedRowCountMax);
+      const fetched = keys.slice(rows.length, rows.length + Number(count));
+      yield* this.#fetch(fetched.filter((key) => !this.#rows.has(key)));
+      for (const key of fetched) {
+        const row = this.#rows.get(key)!;
+        fuel += BigInt(levelFuel * (row.depth + 1)) + byteFuel * BigInt(bytesOf(row));
+        if (fuel > allowance.fuel) return { rows: null, fuel, pages: 0 };
+        rows.push(row);
       }
     }
-    const rows = keys.map((key) => this.#rows.get(key)!).sort(inPathOrder);
-    const levels = rows.reduce((sum, { depth }) => sum + depth + 1, 0);
-    const bytes = rows.reduce((sum, row) => sum + bytesOf(row), 0);
-    return { rows, fuel: levelFuel * BigInt(levels) + byteFuel * BigInt(bytes) };
+    return { rows: rows.sort(inPathOrder), fuel, pages: 0 };
+  }
+
+  *#fetch(keys: readonly string[]): TableWork<void> {
+    if (keys.length === 0) return;
+    const paths = keys.map(this.#pathOf);
+    const view = yield* openTrie(
+      this.#root,
+      paths.map((path) => pathQuery(path)),
+    );
+    for (const [at, key] of keys.entries()) {
+      const path = paths[at]!;
+      const { row, depth } = view.find(path);
+      const name = quoted(key);
+      const value = valueOfLine(row?.line, name);
+      this.#rows.set(key, { key, name, value, path, start: value, depth });
+    }
   }
 
   set(row: GroupRow, value: string): void {

@@ -37,9 +37,9 @@ export function bitAt(path: string, bit: number): number {
   return (path.charCodeAt(bit >> 3) >> (7 - (bit & 7))) & 1;
 }
 
-/** The number of leading bits that two paths share, up to `bitsMax`. */
-export function sharedBits(a: string, b: string, bitsMax: number): number {
-  for (let at = 0; 8 * at < bitsMax; at++) {
+/** The number of leading bits that two paths share, up to `bitsMax`. They share at least `knownBits`. */
+export function sharedBits(a: string, b: string, bitsMax: number, knownBits = 0): number {
+  for (let at = knownBits >> 3; 8 * at < bitsMax; at++) {
     const difference = a.charCodeAt(at) ^ b.charCodeAt(at);
     if (difference === 0) continue;
     let bits = 8 * at + 8;
@@ -56,8 +56,8 @@ export function prefixOf(path: string, bits: number): string {
 }
 
 /** 0 if a path begins with a prefix, -1 if it is below all such paths, and 1 if it is above them. */
-export function sideOf(path: string, { prefix, bits }: PathPrefix): number {
-  const shared = sharedBits(path, prefix, bits);
+export function sideOf(path: string, { prefix, bits }: PathPrefix, knownBits = 0): number {
+  const shared = sharedBits(path, prefix, bits, knownBits);
   return shared === bits ? 0 : 2 * bitAt(path, shared) - 1;
 }
 

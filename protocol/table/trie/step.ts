@@ -8,7 +8,7 @@ import { partBytesMax, type RoundInput } from '../round-formats.ts';
 import { compareKeys, InvalidRow, linesOfBytes, quoted, textAt, utf8Length } from '../row.ts';
 import { applyChanges, type RowChange } from './changes.ts';
 import { summariesOf, TrieNode, trieOf } from './node.ts';
-import { valueOfLine } from './overlay.ts';
+import { levelFuel, valueOfLine } from './overlay.ts';
 import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
 import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
 import {
@@ -22,12 +22,17 @@ import { grains, pathQuery, select, spanQuery, TrieView } from './view.ts';
 /** The number of rows that are in memory at once. A call never includes rows from two slices. */
 const sliceRowCount = 1_024;
 
-/** The messages of one row, as `[from, message]`. `line` is the row, if it has been read already. */
+/** The depth that the fixed charge for a row covers. Only chosen keys go beyond it. */
+const usualDepthMax = 128;
+
+type FoundRow = ReturnType<TrieView['find']>;
+
+/** The messages of one row, as `[from, message]`. `found` is set if the row exists and gets `each`. */
 type RowInbox = {
   readonly path: string;
   readonly key: string;
   readonly messages: string[];
-  readonly line?: string;
+  readonly found?: FoundRow;
 };
 
 type TrieStep = {
@@ -108,12 +113,13 @@ function* stepEachRow(
   const { root, each } = step.round;
   for (let from: string | null = span.from; from !== null; ) {
     const query = spanQuery(grains.rows, { from, to: span.to }, sliceRowCount);
-    const rows: readonly TrieNode[] = (yield* openTrie(root, [query])).pieces(query);
+    const view: TrieView = yield* openTrie(root, [query]);
+    const rows = view.pieces(query);
     from = rows.length < sliceRowCount ? null : spanOf(rows.at(-1)!).to;
     const inboxes = new Map(takeInboxes(from ?? span.to).map((inbox) => [inbox.path, inbox]));
     for (const { prefix: path, line } of rows) {
       const messages = [`[0,${each}]`].concat(inboxes.get(path)?.messages ?? []);
-      inboxes.set(path, { path, key: textAt(line!), messages, line: line! });
+      inboxes.set(path, { path, key: textAt(line!), messages, found: view.find(path) });
     }
     yield* stepSegment(step, yield* sortedBy([...inboxes.values()], inPathOrder), []);
   }
@@ -142,20 +148,24 @@ function* stepSlice(
   inboxes: readonly RowInbox[],
   earlier: ReadonlyMap<string, RowChange>,
 ): TableWork<readonly RowChange[]> {
-  const knownLine = ({ path, line }: RowInbox) => line ?? earlier.get(path)?.line;
-  const unknown = round.isEdit ? [] : inboxes.filter((inbox) => knownLine(inbox) === undefined);
+  const isUnread = ({ path, found }: RowInbox): boolean =>
+    !round.isEdit && found === undefined && !earlier.has(path);
+  const unknown = inboxes.filter(isUnread);
   const queries = unknown.map(({ path }) => pathQuery(path));
   const view = queries.length === 0 ? null : yield* openTrie(round.root, queries);
   const work = { bytes: rowWorkBytes * inboxes.length, messages: 0, eachRows: 0 };
   const rows = inboxes.map((inbox): AddressedRow => {
     const { key, path, messages } = inbox;
     const name = quoted(key);
-    const line = round.isEdit ? null : (knownLine(inbox) ?? view!.find(path).row?.line);
+    const found = isUnread(inbox) ? view!.find(path) : inbox.found;
+    const line = round.isEdit ? null : (earlier.get(path) ?? found?.row)?.line;
+    if (found !== undefined && found.depth > usualDepthMax)
+      tally.fuel += BigInt(levelFuel * (found.depth - usualDepthMax));
     const value = valueOfLine(line, name);
     if (value !== 'null') work.bytes += utf8Length(line!) + 1;
     for (const message of messages) work.bytes += utf8Length(message);
     work.messages += messages.length;
-    work.eachRows += Number(inbox.line !== undefined);
+    work.eachRows += Number(inbox.found !== undefined);
     return { key, name, value, messages };
   });
   const before = rows.map(({ value }) => value);

@@ -65,10 +65,13 @@ export function select(
   const from = trimmedPath(query.from);
   const to = query.to === null ? null : trimmedPath(query.to);
   let { count } = query;
-  const visit = (node: TrieNode): void => {
+  /** A bound is null once the nodes are known to be on its inner side. */
+  const visit = (node: TrieNode, low: string | null, high: string | null, known: number): void => {
     const { prefix, bits, rows, bytes } = node;
-    if (count <= 0 || (to !== null && prefix >= to) || sideOf(from, node) > 0) return;
-    const isInside = prefix >= from && (to === null || sideOf(to, node) > 0);
+    const lowSide = low === null ? -1 : sideOf(low, node, known);
+    const highSide = high === null ? 1 : sideOf(high, node, known);
+    if (count <= 0 || lowSide > 0 || highSide < 0 || (highSide === 0 && prefix >= high!)) return;
+    const isInside = highSide > 0 && (lowSide < 0 || prefix >= low!);
     const fits = rows <= grain.rows && (rows === 1 || bytes <= grain.bytes) && bits >= grain.bits;
     const opened = isInside && fits ? node : open(node);
     if (opened === null) {
@@ -79,11 +82,13 @@ export function select(
       found.pieces.push(opened);
       count -= rows;
     } else {
-      visit(opened.left!);
-      visit(opened.right!);
+      const nextLow = lowSide === 0 ? low : null;
+      const nextHigh = highSide === 0 ? high : null;
+      visit(opened.left!, nextLow, nextHigh, bits);
+      visit(opened.right!, nextLow, nextHigh, bits);
     }
   };
-  if (top !== null) visit(top);
+  if (top !== null) visit(top, from, to, 0);
   return found;
 }
 
@@ -140,8 +145,13 @@ export class TrieView {
   /** The row with a path, or null, and the number of branches on the way. Its query must have no gaps. */
   find(path: string): { readonly row: TrieNode | null; readonly depth: number } {
     let depth = 0;
-    for (let node = this.top; node !== null && sideOf(path, node) === 0; depth++) {
+    for (
+      let node = this.top, known = 0;
+      node !== null && sideOf(path, node, known) === 0;
+      depth++
+    ) {
       const opened = this.open(node);
+      known = node.bits;
       if (opened.line !== null) return { row: opened, depth };
       node = bitAt(path, opened.bits) === 0 ? opened.left : opened.right;
     }

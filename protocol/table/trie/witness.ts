@@ -63,8 +63,12 @@ export function encodeWitness(separator: string | null, pieces: readonly TrieNod
 }
 
 /** The witness that answers queries, as far as the view can open its stubs. */
-export function witnessOf(view: TrieView, queries: readonly TrieQuery[]): Uint8Array {
-  return atOnce(answerQueries(view, queries, witnessBytesMax / 2)).witness();
+export function witnessOf(
+  view: TrieView,
+  queries: readonly TrieQuery[],
+  bytesMax: number = witnessBytesMax / 2,
+): Uint8Array {
+  return atOnce(answerQueries(view, queries, bytesMax)).witness();
 }
 
 /** `gaps` are those that the view could not open before the answer was full. */

@@ -216,6 +216,22 @@ describe('bulk batches', () => {
     expect(starts).toEqual(['', ...paths.slice(1)]);
   });
 
+  test('deep rows need more fuel per message than ordinary ones', () => {
+    const { rows } = deepChain();
+    const keys = [...rows.keys()].slice(-4);
+    const { host, root } = hostWith(rows, '/');
+    host.program = () => ({ kind: 'ok', value: utf8('=1\n'.repeat(keys.length)), fuel: 7n });
+    const failureOf = (front: string, fuel: bigint) => {
+      const lines = keys.map((key) => [front + key.slice(0, -2) + key.at(-1), 0]);
+      return transit(host, root, lines, { fuel }).failure?.code;
+    };
+    expect([failureOf('a', 10n), failureOf('', 10n), failureOf('', 2n ** 24n)]).toEqual([
+      undefined,
+      'STEP_OUT_OF_FUEL',
+      undefined,
+    ]);
+  });
+
   test('a conversion gives the root of the same rows', () => {
     const wide = numberedRows(rounds(40_000, 3_000), 'x'.repeat(90));
     const drawn = [0, 1, 2, 5, 300].map((count) => drawRows(stream(hash('dev', count)), count));
@@ -352,6 +368,40 @@ describe('groups', () => {
     );
     host.view = () => view;
     expect(group(host, root, orders)).toEqual(sparse);
+  });
+
+  test('an order reads no more rows than its limit pays for', () => {
+    const { host, root, view } = hostWith(numberedRows(2_000, account));
+    let asked = 0;
+    host.view = (_, queries) => {
+      asked += queries.length;
+      return view;
+    };
+    const lines = [...numberedRows(2_000, 0)];
+    const { results } = group(host, root, [orderOf(lines, { fuelMax: 1_000_000n })]);
+    expect(results).toMatchObject([{ failure: { code: 'TABLE_NOT_SMALL' }, fuel: 1_000_000n }]);
+    expect(asked).toBeLessThan(20);
+  });
+
+  test('in format 1, the limits on pages are those of each order, and stop it before it reads', () => {
+    const host = new TableHost();
+    const rows = [...numberedRows(20_000, account)];
+    const { root } = transit(host, emptyTableList.cid, rows, { isEdit: true });
+    host.program = (input) => {
+      const count = new TextDecoder().decode(input).split('\n=').length - 1;
+      return { kind: 'ok', value: utf8('=null\n'.repeat(count)), fuel: 1n };
+    };
+    const keys = (from: number, to: number) => rows.slice(from, to).map(([key]) => [key, 0]);
+    const run = (...orders: readonly TableOrder[]) => {
+      const terms = { table: zero, root, version: 0, timeMs: 0, rate: 0n, price: 0n, room: 0 };
+      return codesOf(
+        host.run(runGroup({ terms: { ...terms, format: 1, patch: null }, orders }, smallPages)),
+      );
+    };
+    const short = (from: number, to: number, more = {}) => orderOf(keys(from, to), more);
+    expect(run(short(0, 2_000), short(2_000, 6_000))).toEqual([null, null]);
+    // Had the first order read its pages, the group would not start the second.
+    expect(run(short(0, 4_000, { fuelMax: 1n }), short(0, 1))).toEqual(['TABLE_NOT_SMALL', null]);
   });
 
   test('the nodes that a group opens grow with its rows, and hardly with the table', () => {

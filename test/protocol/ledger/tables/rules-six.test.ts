@@ -167,6 +167,17 @@ describe('format 2', () => {
     expect(world.head(table).patch).toHaveLength(36);
   });
 
+  test('the holders of a group get the same time, however large the table is', () => {
+    begin({ separator: null, lossExponent: 1 }, { admits: false, tableBytes: 2 ** 44 }, 40);
+    world.forge = (_, value) =>
+      groupResultCodec.encode({ ...groupResultCodec.decode(value), bytes: 2 ** 40 });
+    world.step(order(1, deposits(), large));
+    world.settle(table, 'storing');
+    const { stage } = world.store.run(table).get()!;
+    const seconds = ('untilMs' in stage ? stage.untilMs - world.tip.header.timeMs : 0) / 1_000;
+    expect(Math.abs(seconds - (120 + 32))).toBeLessThanOrEqual(1);
+  });
+
   test('a deleted table is created again in either format, and no version has two roots', () => {
     begin({ separator: '/' });
     load();
@@ -212,6 +223,16 @@ describe('a conversion', () => {
     expect([faultsSince(1), faultsSince(1, [])]).toEqual([[], []]);
     world.apply(table, [['k0', null]], { isEdit: true });
     expect([faultsSince(1), faultsSince(1, [])]).toEqual([['edit 5-5'], ['edit 5-5']]);
+  });
+
+  test.each([true, false])('is no fault without its record, after an edit: %s', (isLoaded) => {
+    if (isLoaded) load();
+    const since = world.head(table).version;
+    send(0, world.conversion(table));
+    ends();
+    apply(order(1));
+    expect(faultsSince(since, [])).toEqual([]);
+    expect(faultsSince(0, [])).toEqual(isLoaded ? ['edit 1-1'] : []);
   });
 
   test('of an empty table needs no patch', () => {
