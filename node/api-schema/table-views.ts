@@ -10,6 +10,7 @@ import {
   transitionCountMax,
 } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import type { TableSize } from '../../protocol/table/round-formats.ts';
 import { spanText } from '../base/text.ts';
 import { freshnessFields } from './schemas.ts';
@@ -19,6 +20,7 @@ const amount = z.string().regex(/^\d{1,20}$/);
 const cid = z.string().regex(/^b[a-z2-7]{58}$/);
 const count = z.number().int().min(0);
 
+/** `pages` is 0 in table format 2. */
 const size = { root: cid, pages: count, rows: count, bytes: count };
 const batch = {
   writer: address,
@@ -31,6 +33,8 @@ const batch = {
   roundsMax: count,
   /** True for several orders that run together. `writer` is then no account, and `batch` is their log. */
   group: z.boolean().optional(),
+  /** True for a conversion to table format 2, which changes no row. */
+  conversion: z.boolean().optional(),
 };
 const requestFields = { ...batch, expected: count.nullable(), budget: amount };
 const tally = { round: count, messages: count, refused: count };
@@ -71,6 +75,9 @@ export const tableSchema = z
       .optional(),
     loss: z.string(),
     adversary: z.enum(adversaryWords),
+    /** This field and the next are missing in older nodes, whose tables all have format 1. */
+    tableFormat: z.number().int().min(1).optional(),
+    separator: z.string().nullable().optional(),
     version: count,
     ...size,
     deposit: amount,
@@ -180,6 +187,7 @@ export const tablePageSchema = z
   .object({
     index: count,
     prefix: z.string().regex(/^[01]*$/),
+    /** In table format 2, this has the digest of the page's subtree, and not that of its bytes. */
     cid,
     rows: count,
     bytes: count,
@@ -193,8 +201,8 @@ export const tableHoldingSchema = z
   .object({
     seat: count,
     /**
-     * The number of pages in the seat's buckets. `held` is how many of them the seat claims to have, or
-     * null if it does not respond.
+     * The number of pages in the seat's buckets, or in format 2 of its buckets that have rows. `held` is
+     * how many of them the seat claims to have, or null if it does not respond.
      */
     due: count,
     held: count.nullable(),
@@ -214,9 +222,10 @@ function batchView(of: Omit<TransitionRequest, 'expected' | 'budget'>) {
     tag: `${of.tag}`,
     batch: of.batch && { cid: cidView(of.batch.cid), bytes: of.batch.bytes },
     each: of.each,
-    edit: of.isEdit,
+    edit: of.isEdit && !isConversion(of),
     fuel: `${of.fuel}`,
     roundsMax: of.rounds,
+    ...(isConversion(of) && { conversion: true }),
     ...(isGroup(of) && { group: true }),
   };
 }

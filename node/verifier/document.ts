@@ -9,6 +9,7 @@ import { assuranceSentence } from '../../protocol/receipt/job/assurance.ts';
 import type { Question } from '../../protocol/receipt/job/question.ts';
 import type { Signers } from '../../protocol/receipt/signers.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import type { SqlQuestion } from '../engines/sql/question.ts';
 import { commandDocument } from '../engines/wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';
@@ -159,7 +160,10 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
   const plain = (_: string, value: unknown): unknown =>
     value instanceof Uint8Array ? idText(value) : typeof value === 'bigint' ? `${value}` : value;
   const { kind: _, ...fields } = JSON.parse(JSON.stringify(proved, plain));
-  if (proved.kind === 'transition') return fields;
+  if (proved.kind === 'transition')
+    return isConversion(proved.record)
+      ? { ...fields, record: { ...fields.record, isEdit: false, isConversion: true } }
+      : fields;
   return { ...fields, value: proved.value === null ? null : parseJson(proved.value) };
 }
 

@@ -10,6 +10,7 @@ import {
   type ProvedOrder,
 } from '../../protocol/receipt/table/audit.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import { counted, oneLine } from '../base/text.ts';
 import type { Fact, PartAccount } from './evidence.ts';
 import { accountText } from './submitters.ts';
@@ -88,7 +89,9 @@ function transitionTexts(record: TransitionRecord): Readonly<Record<string, stri
     return {
       ...start,
       after: `version ${version + 1}, root ${idText(outcome.root)}, ${counted(outcome.rows, 'row')}`,
-      messages: `${record.messages.toLocaleString('en')} in ${counted(record.round, 'round')}, ${record.refused.toLocaleString('en')} refused`,
+      ...(!isConversion(record) && {
+        messages: `${record.messages.toLocaleString('en')} in ${counted(record.round, 'round')}, ${record.refused.toLocaleString('en')} refused`,
+      }),
     };
   const { code, detail, key, line } = outcome.failure;
   const words = [

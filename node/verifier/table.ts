@@ -12,6 +12,7 @@ import {
   tableTerms,
 } from '../../protocol/receipt/table/audit.ts';
 import { holds } from '../../protocol/receipt/verdict.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import { counted } from '../base/text.ts';
 import { VerifyError } from './error.ts';
 import {
@@ -71,9 +72,8 @@ type TableCopies = {
 
 type ProgramHolder = {
   readonly program: Uint8Array | null;
-  readonly isEdit?: boolean;
   readonly isUnknown?: boolean;
-};
+} & Partial<Pick<TransitionRecord, 'isEdit' | 'batch' | 'each'>>;
 
 const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
 
@@ -139,12 +139,15 @@ export function compareBlob(
 }
 
 function programRow(
-  { program, isEdit = false, isUnknown = false }: ProgramHolder,
+  { program, isEdit = false, batch = null, each = null, isUnknown = false }: ProgramHolder,
   details: readonly string[],
   copy: BuiltProgram | undefined,
 ): Fact | Dependency {
+  const withoutProgram = isConversion({ isEdit, batch, each })
+    ? 'none: the table was converted to format 2, which changes no row'
+    : 'none: the owner edited the rows directly';
   const description = isEdit
-    ? 'none: the owner edited the rows directly'
+    ? withoutProgram
     : program === null
       ? isUnknown
         ? 'not shown by this proof'
@@ -217,7 +220,9 @@ function tableOutcome(
   }
   const applied = isGroup(proved.record)
     ? 'ran this group of orders'
-    : 'applied this batch to the table atomically';
+    : isConversion(proved.record)
+      ? 'converted the table to format 2 with the same rows'
+      : 'applied this batch to the table atomically';
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
     : `The network ${applied}, which created version ${proved.record.version + 1}.`;

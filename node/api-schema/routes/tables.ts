@@ -76,9 +76,9 @@ export const tableDeclarations = {
   tableHoldings: {
     method: 'get',
     path: '/v1/tables/{address}/holdings',
-    summary: 'Asks each holder of a table how many of its pages it has',
+    summary: 'Asks each holder of a table how many of its pages it has, or buckets in format 2',
     params: ofTable,
-    answers: jsonAnswer('The page counts that the holders report.', pageOf(tableHoldingSchema)),
+    answers: jsonAnswer('The counts that the holders report.', pageOf(tableHoldingSchema)),
     problems: [404, 503],
   },
   tableChanges: {

@@ -78,7 +78,7 @@ function appliedLines(
   ];
 }
 
-function costLine(cost: BatchCost | null): string {
+export function costLine(cost: BatchCost | null): string {
   if (cost === null) return 'cost unknown';
   const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
   const deposit = tokens(cost.deposit);

@@ -80,6 +80,7 @@ export function withTables(
       signal,
       priceLimit: priceLimitOf(values),
       onLowBalance: context.output.warn,
+      onAdvice: context.output.note,
       retryPolicy: waitNotes(node.url, context),
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,

@@ -16,6 +16,7 @@ import { systemCode, systemReason } from '../../base/system-error.ts';
 import type { ManyRows } from '../../client/tables/many-rows.ts';
 import {
   batchText,
+  formatText,
   howMany,
   otherRowsWarnings,
   redrawText,
@@ -295,6 +296,7 @@ export function tableLines(view: TableView): readonly string[] {
     ...ownerLines(view),
     `writers  ${writers === null ? 'anybody' : [view.control ? 'the owners' : 'the owner', ...writers].join(', ')}`,
     `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
+    `format   ${formatText(view)}`,
     `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
     `root     ${view.root}`,
     ...(run === null
@@ -309,14 +311,14 @@ export function tableLines(view: TableView): readonly string[] {
   ];
 }
 
-function holdingLine({ seat, due, held }: TableHoldingView): string {
+function holdingLine({ seat, due, held }: TableHoldingView, { tableFormat }: TableView): string {
   const has = held === null ? 'did not respond when asked about' : `has ${held} of`;
-  return `holder   seat ${seat} ${has} its ${howMany(due, 'page')}`;
+  return `holder   seat ${seat} ${has} its ${howMany(due, tableFormat === 2 ? 'bucket' : 'page')}`;
 }
 
 const status = defineCommand({
   name: 'table status',
-  summary: 'Show a table, its running and queued batches, and which validators store its pages.',
+  summary: 'Show a table, its running and queued batches, and which validators store its rows.',
   examples: [['anwansi table status bank', 'Asks each holder.']],
   arguments: { table },
   options: tableOptions,
@@ -328,7 +330,9 @@ const status = defineCommand({
         context.output.warn(`its holders are not known: ${error.message}`);
         return null;
       });
-      const holders = (holdings ?? []).filter(({ due }) => due > 0).map(holdingLine);
+      const holders = (holdings ?? [])
+        .filter(({ due }) => due > 0)
+        .map((one) => holdingLine(one, view));
       printResult(context, { ...view, holdings }, [...tableLines(view), ...holders]);
     }),
 });

@@ -9,7 +9,7 @@ import { codeEntry } from '../../base/codes.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import { plainText, shellWord } from '../../base/text.ts';
 import { checkRows } from '../../client/tables/check-rows.ts';
-import type { TableSettings } from '../../client/tables/tables.ts';
+import type { NewTable, TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import { accountKey, keyForms, priceLimit } from '../account/keys.ts';
@@ -19,10 +19,12 @@ import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { tableApply } from './apply.ts';
 import { readingsOf } from './backup.ts';
+import { tableConvert } from './convert.ts';
 import { tableMirror, tableWatch } from './follow.ts';
 import { rowsIn } from './initial-rows.ts';
 import { inputFileOptions, openInputFile, openRowsFile } from './input-file.ts';
 import {
+  countOption,
   printResult,
   tableArgument as table,
   tableArgument,
@@ -101,6 +103,16 @@ const create = defineCommand({
     ...inputFileOptions,
     writers,
     ...ownerOptions,
+    tableFormat: countOption(
+      'N',
+      'Storage format, 1 or 2. Format 2 suits small writes to a large table, and needs rules 6.',
+      1,
+      2,
+    ),
+    separator: textOption(
+      'TEXT',
+      'Store rows together whose keys are equal up to this text, such as /. Implies format 2.',
+    ),
     loss: {
       ...textOption('P', 'Maximum error probability over the table’s lifetime.'),
       default: defaultLoss,
@@ -115,6 +127,8 @@ const create = defineCommand({
       const share = values.adversary === undefined ? null : parseAdversary(values.adversary);
       const requested = {
         ...(await ownerSettings(values, genesis)),
+        tableFormat: values.tableFormat as NewTable['tableFormat'],
+        separator: values.separator,
         lossExponent: parseLoss(values.loss),
         adversary: adversaryWords.find((word) => adversaryDenominator(word) === share),
         writers: await writersOf(values.writers, genesis),
@@ -249,6 +263,7 @@ export const tableCommands = [
   tableMirror,
   restore,
   configure,
+  tableConvert,
   cancel,
   remove,
 ];

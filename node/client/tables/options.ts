@@ -17,6 +17,7 @@ import {
 import type { TrustOption } from '../trust-option.ts';
 import type { ApplyProgress, TransitionOptions } from './apply.ts';
 import type { TableAuditOptions } from './audit.ts';
+import type { FormatOptions } from './formats.ts';
 import type { OwnerSettings } from './owners.ts';
 import type { WriteDeadline } from './write-deadline.ts';
 
@@ -28,6 +29,8 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   readonly executor?: (() => Promise<FiledExecutor>) | undefined;
   /** Called at most once an hour while the account's tokens are running out. Default: `console.warn`. */
   readonly onLowBalance?: ((warning: string) => void) | undefined;
+  /** Called once for a large table that gets small writes, and should be converted. Default: `console.warn`. */
+  readonly onAdvice?: ((advice: string) => void) | undefined;
 };
 
 /** The settings of a table, such as its program and its writers. */
@@ -39,18 +42,15 @@ export type TableSettings = OwnerSettings & {
 };
 
 /** The options for creating a table. */
-export type NewTable = TableSettings & {
-  readonly lossExponent?: number | undefined;
-  readonly adversary?: TableHead['adversary'] | undefined;
-  /** Format 2 is much faster for small writes to a large table. It needs protocol version 6. Default: 1. */
-  readonly tableFormat?: 1 | 2 | undefined;
-  /** Rows whose keys are equal up to this text are stored together, in key order. It implies format 2. */
-  readonly separator?: string | undefined;
-  /** A function is called once to check the rows, and again to send them. */
-  readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
-  readonly batchBytes?: number | undefined;
-  readonly onProgress?: (progress: ApplyProgress, rows: LoadedRows) => void;
-};
+export type NewTable = TableSettings &
+  FormatOptions & {
+    readonly lossExponent?: number | undefined;
+    readonly adversary?: TableHead['adversary'] | undefined;
+    /** A function is called once to check the rows, and again to send them. */
+    readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
+    readonly batchBytes?: number | undefined;
+    readonly onProgress?: (progress: ApplyProgress, rows: LoadedRows) => void;
+  };
 export type LoadedRows = { readonly done: number; readonly total: number };
 
 const opening: OptionNames<TablesOptions> = {
@@ -61,6 +61,7 @@ const opening: OptionNames<TablesOptions> = {
   retryPolicy: true,
   patience: true,
   onLowBalance: true,
+  onAdvice: true,
 };
 const deadline: OptionNames<WriteDeadline> = { timeoutMs: true, signal: true };
 const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
@@ -129,6 +130,7 @@ const calls = {
   'writer.send': [deadline, allSafeguards],
   'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent']],
   'tables.configure': [settings, [...adminSafeguards, 'lossExponent']],
+  'tables.convert': [{ onProgress: true }, adminSafeguards],
   'tables.cancel': [{}, adminSafeguards],
   'tables.delete': [{}, adminSafeguards],
   'tables.watch': [watching, []],

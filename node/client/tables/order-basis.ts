@@ -8,6 +8,7 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { rulesOf } from '../http/catch-up.ts';
 import type { Status } from '../http/http.ts';
+import { suggestConversion } from './formats.ts';
 import { type AuditedOrder, latestHead } from './read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from './session.ts';
 
@@ -62,11 +63,13 @@ function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasi
 
 /** A receipt has passed the reader's policy too, and gives the chain time for the next order. */
 export function keepBasis(
-  { orderBases }: TableSession,
+  session: TableSession,
   table: Uint8Array,
   basis: OrderBasis,
   { blockTimeMs }: AuditedOrder,
 ): void {
+  suggestConversion(session, table, basis);
+  const { orderBases } = session;
   const kept = orderBases.get(hex(table));
   const newer = kept !== undefined && kept.readMs > basis.readMs ? kept : basis;
   const status = { ...newer.status, final: { ...newer.status.final, timeMs: blockTimeMs } };

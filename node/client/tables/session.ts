@@ -47,6 +47,8 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
   readonly executor: () => Promise<FiledExecutor>;
   readonly onLowBalance?: ((warning: string) => void) | undefined;
+  /** Passes on each text only once. */
+  readonly advise?: (advice: string) => void;
   /** Set if `signal` belongs to one call. Work that calls share must not end with that call. */
   readonly parent?: TableSession | undefined;
 };

@@ -1,5 +1,6 @@
 /** Formats tables and their transitions for the command line and the explorer. */
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
+import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
 
@@ -12,7 +13,13 @@ export function versionText({
   rows,
   pages,
 }: NonNullable<TransitionView['after']>): string {
-  return `version ${version}, ${howMany(rows, 'row')} in ${howMany(pages, 'page')}`;
+  const stored = formatOf({ pages }) === 1 ? ` in ${howMany(pages, 'page')}` : '';
+  return `version ${version}, ${howMany(rows, 'row')}${stored}`;
+}
+
+export function formatText(table: Pick<TableView, 'pages' | 'separator'>): string {
+  const { separator } = table;
+  return `${formatOf(table)}${separator ? `, with the separator ${JSON.stringify(separator)}` : ''}`;
 }
 
 export function stageText({
@@ -23,12 +30,12 @@ export function stageText({
   orders,
   progress,
 }: NonNullable<TableView['run']>): string {
-  if (stage === 'storing') return `storing the new pages: ${howMany(stored ?? 0, 'seat')} done`;
+  if (stage === 'storing') return `storing the new version: ${howMany(stored ?? 0, 'seat')} done`;
   if (orders !== undefined)
     return orders === 0 ? 'waiting to start' : `running ${howMany(orders, 'order')}`;
   if (stage === 'step')
     return `round ${round}: running ${howMany(parts ?? 0, 'part')}${partsDoneText(progress)}`;
-  return round === 0 ? 'sorting the batch by page' : `round ${round}: collecting the results`;
+  return round === 0 ? 'dividing the work into parts' : `round ${round}: collecting the results`;
 }
 
 /** A lane is accepted only as a whole, so the node's own count shows the progress in between. */
@@ -52,8 +59,10 @@ export function batchText({
   batch,
   each,
   group,
+  conversion,
 }: TableView['queue'][number] | TransitionView) {
   if (group) return 'group of orders';
+  if (conversion) return 'conversion to format 2';
   const parts = [batch && howMany(batch.bytes, 'byte'), each && `each ${cutText(each, 60)}`];
   return `${edit ? 'edit' : 'batch'} of ${parts.filter(Boolean).join(' and ')}`;
 }
@@ -67,8 +76,9 @@ export function tallyText({
 }
 
 export function endText(transition: TransitionView): string {
-  const { after, failure } = transition;
-  if (failure === null) return `version ${after?.version}: ${tallyText(transition)}`;
+  const { after, failure, conversion } = transition;
+  if (failure === null)
+    return `version ${after?.version}: ${conversion ? 'no row changed' : tallyText(transition)}`;
   const { code, key, line, detail } = failure;
   const place = [line && ` in message ${line}`, key && ` at ${JSON.stringify(key)}`].filter(
     Boolean,

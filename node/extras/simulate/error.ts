@@ -3,7 +3,10 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 
 /** The error for a scenario that is invalid, does not end, or is not deterministic. */
 export class SimulationError extends ProtocolError {
-  constructor(code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'UNREPEATABLE'}`, message: string) {
+  constructor(
+    code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'TABLE_FORMAT' | 'UNREPEATABLE'}`,
+    message: string,
+  ) {
     super({ code }, message);
   }
 }

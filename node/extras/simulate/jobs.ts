@@ -1,6 +1,6 @@
 /** Runs the jobs of `compute` and of tables in this process, each as one lane, on blobs in memory. */
 
-import { unreachable } from '../../../protocol/assert.ts';
+import { AssertionError, unreachable } from '../../../protocol/assert.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { foldFuelOf } from '../../../protocol/job/paid-fuel.ts';
@@ -96,8 +96,8 @@ export class SimulatedJobs {
           demand(program, 'the snapshot has a table that the scenario does not declare');
           return program.call(request);
         case 'trie':
-          return demand(false, 'the simulator has no tables of format 2') as undefined;
         case 'made':
+          throw new AssertionError('no simulation creates or loads a table of format 2');
         case 'pause':
           return undefined;
         default:

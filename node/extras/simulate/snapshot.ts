@@ -1,6 +1,7 @@
 /** The state of simulated machines between two blocks, and its serialization as a string. */
 import { z } from 'zod';
-import { hex, unhex } from '../../../protocol/bytes.ts';
+import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
+import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import {
   emptyMap,
@@ -9,6 +10,8 @@ import {
   mapUpdate,
   type StateMap,
 } from '../../../protocol/merkle/map.ts';
+import { digestBytes } from '../../../protocol/params.ts';
+import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { demand, SimulationError } from './error.ts';
 
 export type BlockState = {
@@ -49,6 +52,11 @@ export function formatSnapshot(
   });
 }
 
+function isTableOfFormat2({ key, value }: Record<'key' | 'value', Uint8Array>): boolean {
+  const isHead = sameBytes(key, tableKeys.head(key.subarray(-digestBytes)));
+  return isHead && formatOf(tableHeadCodec.decode(value)) === 2;
+}
+
 /** Adds the snapshot's blobs to `store`. */
 export function parseSnapshot(
   text: string,
@@ -58,6 +66,8 @@ export function parseSnapshot(
   try {
     const { rules, root, entries, blobs, ...block } = snapshotSchema.parse(JSON.parse(text));
     const map = mapUpdate(emptyMap, entries);
+    if (entries.some(isTableOfFormat2))
+      throw new SimulationError('SIMULATION_TABLE_FORMAT', 'the snapshot has a table of format 2');
     demand(rules === version, `the snapshot uses protocol version ${rules}, not ${version}`);
     demand(hex(mapRoot(map)) === root, 'the snapshot is damaged');
     for (const [cid, blob] of Object.entries(blobs)) {

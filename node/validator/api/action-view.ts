@@ -8,6 +8,7 @@ import {
 } from '../../../protocol/ledger/tables/owners.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import { digestBytes } from '../../../protocol/params.ts';
+import { conversionRequest } from '../../../protocol/table/change.ts';
 
 function plain(value: unknown, name = ''): unknown {
   if (typeof value === 'bigint') return `${value}`;
@@ -32,9 +33,11 @@ export function actionView(action: Action): Record<string, unknown> {
   const isDecision =
     decisionKinds.some((kind) => kind === change.kind) &&
     (change.kind !== 'apply' || change.isEdit);
+  const decision = change.kind === 'convert' ? conversionRequest(change) : change;
   return {
     ...Object(plain(change)),
+    ...('separator' in change && { tableFormat: 2 }),
     kind: `table ${change.kind}`,
-    ...(isDecision && { decision: hex(decisionId(change as Decision)) }),
+    ...(isDecision && { decision: hex(decisionId(decision as Decision)) }),
   };
 }

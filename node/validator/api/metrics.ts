@@ -145,17 +145,17 @@ function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
   return [
     {
       name: 'anwansi_table_pages_underreplicated',
-      help: 'Table pages with at least one holder that lacks them or is unreachable.',
+      help: 'Table pages, or buckets in format 2, with at least one holder that lacks them or is unreachable.',
       read: () => tables.health().underreplicated,
     },
     {
       name: 'anwansi_table_pages_unavailable',
-      help: 'Table pages that no reachable holder has.',
+      help: 'Table pages, or buckets in format 2, that no reachable holder has.',
       read: () => tables.health().unavailable,
     },
     {
       name: 'anwansi_table_pages_handing_over',
-      help: 'Table pages that this node keeps until their holders have them.',
+      help: 'Table pages, or buckets in format 2, that this node keeps until their holders have them.',
       read: () => tables.health().handingOver,
     },
     {
@@ -183,7 +183,7 @@ function countExcesses({ exceeded }: MetricsParts, registry: Registry): void {
 function countDamagedPages({ tables }: AnwansiNode, registry: Registry): void {
   const damaged: Counter = new Counter({
     name: 'anwansi_table_pages_damaged_total',
-    help: 'Table pages that were found damaged or missing on this disk.',
+    help: 'Table pages, or buckets in format 2, that were found damaged or missing on this disk.',
     registers: [registry],
     collect: () => {
       damaged.reset();

@@ -25,6 +25,7 @@ import {
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
+import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
@@ -132,6 +133,8 @@ function tableView({
     }),
     loss: `1e-${head.lossExponent}`,
     adversary: head.adversary,
+    tableFormat: formatOf(head),
+    separator: head.separator ?? null,
     version: head.version,
     ...sizeView(head),
     deposit: `${head.deposit}`,

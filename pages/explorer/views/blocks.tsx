@@ -230,7 +230,7 @@ export function TransactionPage({ id }: { readonly id: string }) {
             {('actions' in one ? one.actions : []).map((action, at) => (
               <Card key={at} title={`Action ${at + 1}: ${oneLine(`${action.kind}`)}`}>
                 <ActionFacts action={action} />
-                {/^table (order|apply)$/.test(`${action.kind}`) && (
+                {/^table (order|apply|convert)$/.test(`${action.kind}`) && (
                   <p class="hint">
                     Accepting a write only queues it. Its outcome is in the table’s versions.
                   </p>

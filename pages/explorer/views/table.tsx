@@ -191,6 +191,7 @@ export function TablePage({ address, from }: { readonly address: string; readonl
                       <Accounts ids={table.writers} />
                     ),
                   Program: table.program === null ? 'none' : <Id id={table.program} />,
+                  Format: <bdi>{oneLine(table.format)}</bdi>,
                   Size: howMany(table.bytes, 'byte'),
                   'Error probability': `at most 1e-${table.lossExponent}`,
                   'As of': <Time ms={table.blockTimeMs} />,
@@ -220,6 +221,11 @@ export function TablePage({ address, from }: { readonly address: string; readonl
 }
 
 type Given = NonNullable<TableView['approvals']>;
+
+const effectTexts: Partial<Record<Given[number]['kind'], string>> = {
+  delete: 'It would delete the table',
+  convert: 'It would convert the table to format 2, and change no row',
+};
 
 function Approval({ table, given }: { readonly table: TableView; readonly given: Given }) {
   const { id, kind, untilMs } = given[0]!;
@@ -259,7 +265,7 @@ function Approval({ table, given }: { readonly table: TableView; readonly given:
           Id: <Id id={id} />,
         }}
       />
-      <h3>{kind === 'delete' ? 'It would delete the table' : 'What it would change'}</h3>
+      <h3>{effectTexts[kind] ?? 'What it would change'}</h3>
       <Loaded from={change}>
         {(action) =>
           action === null ? (

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { retentionText, type TransitionView } from '../../../node/api-schema/table-views.ts';
 import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
-import { endText, howMany, outcomeOfMessage } from '../../../node/client/tables/text.ts';
+import { batchText, endText, howMany, outcomeOfMessage } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
@@ -35,6 +35,7 @@ const senderOf = ({ group, writer }: TransitionView) =>
 
 function summaryOf(one: TransitionView): string {
   if (one.failure !== null) return oneLine(endText(one));
+  if (one.conversion) return batchText(one);
   return `${one.edit ? 'edit of ' : ''}${howMany(one.messages, one.edit ? 'row' : 'message')}${one.refused > 0 ? `, ${figure(one.refused)} refused` : ''}`;
 }
 

@@ -5,6 +5,7 @@ import { cidView } from '../../../node/api-schema/table-views.ts';
 import { versionDetails } from '../../../node/client/feed/one-version.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
+import { formatText } from '../../../node/client/tables/text.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
@@ -47,6 +48,7 @@ const tasks = {
       name,
       version,
       lossExponent,
+      format: formatText(head),
       rowCount: head.rows,
       bytes: head.bytes,
       owners: (control?.owners ?? [head.owner]).map(hex),

@@ -1,0 +1,48 @@
+// Goal: a table's format is validated, and a conversion is suggested only where it is possible and useful.
+// Method: tables of options and of heads, on both sides of each limit.
+import { expect, test } from 'vitest';
+import {
+  chosenFormat,
+  type FormatOptions,
+  suggestConversion,
+} from '../../../../node/client/tables/formats.ts';
+import type { OrderBasis } from '../../../../node/client/tables/session.ts';
+import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+
+test.each<[FormatOptions, number, string | null]>([
+  [{}, 1, null],
+  [{ tableFormat: 1, separator: null }, 1, null],
+  [{ tableFormat: 2 }, 2, null],
+  [{ separator: '/' }, 2, '/'],
+  [{ tableFormat: 2, separator: 'éééé' }, 2, 'éééé'],
+])('%j gives format %i', (options, tableFormat, separator) => {
+  expect(chosenFormat(options)).toEqual({ tableFormat, separator });
+});
+
+test.each<[object, string]>([
+  [{ tableFormat: 3 }, '1 or 2'],
+  [{ tableFormat: '2' }, '1 or 2'],
+  [{ separator: '' }, '1 to 8 bytes'],
+  [{ separator: 'éééé/' }, '1 to 8 bytes'],
+  [{ separator: '\ud800' }, '1 to 8 bytes'],
+  [{ separator: 7 }, '1 to 8 bytes'],
+  [{ tableFormat: 1, separator: '/' }, 'needs table format 2'],
+])('%j is rejected', (options, text) => {
+  expect(() => chosenFormat(options)).toThrow(text);
+});
+
+test.each([
+  [6, { pages: 64 }, 1],
+  [6, { pages: 64, control: { threshold: 2 } }, 1],
+  [6, { pages: 63 }, 0],
+  [6, { pages: 0 }, 0],
+  [6, { pages: 64, control: { threshold: null } }, 0],
+  [5, { pages: 64 }, 0],
+])('under rules %i, a table of %j gets %i suggestions', (version, head, count) => {
+  const table = new Uint8Array(32);
+  const genesis = devGenesis({ seats: 4, nonce: table, timeMs: 0, version });
+  const given: string[] = [];
+  const basis = { head, status: {} } as OrderBasis;
+  suggestConversion({ genesis, advise: (text) => given.push(text) }, table, basis);
+  expect(given).toHaveLength(count);
+});
