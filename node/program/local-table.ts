@@ -3,6 +3,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
 import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
 import { emptyTableList } from '../../protocol/table/paged/page.ts';
+import type { TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
 import type { CallOutcome } from '../base/interfaces.ts';
 import { fillView, type LocalTries, type WitnessSource } from './local-tries.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -46,6 +47,8 @@ export type MemoryTableHost = {
   readonly tries?: LocalTries;
   /** Provides the parts of that version that are missing. */
   readonly witness?: WitnessSource;
+  /** Replaces both for reading, in a host that stores that version itself. */
+  readonly openTrie?: (queries: readonly TrieQuery[]) => Promise<TrieView>;
   /** Called after each call with its fuel, its time, and where it failed. */
   readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
 };
@@ -81,6 +84,7 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       return [blobs.put(bytes, cid)];
     }
     case 'trie': {
+      if (host.openTrie !== undefined) return host.openTrie(request.queries);
       const view = host.tries?.get(request.root);
       const source = host.witness ?? (async () => new Uint8Array(0));
       if (view !== undefined && (await fillView(view, request.queries, source))) return view;

@@ -1,26 +1,27 @@
 /**
  * Follows a table: yields each version in order, with its orders and the rows that it changed.
  *
- * The follower keeps a copy of the pages. It takes the table's *records* by their numbers, which are
+ * The follower keeps a copy of the rows. It takes the table's *records* by their numbers, which are
  * consecutive, so a node cannot leave one out. It runs each completed transition again, and must arrive at
  * the root in the record's receipt. A node can only stall the feed, which the time of its head reveals.
  *
  * - `source.ts` makes the requests, and verifies each response.
- * - `replica.ts` holds the pages, fetches those that a transition reads, and compares two versions.
+ * - `replica.ts` holds the rows, fetches those that a transition reads, and compares two versions. It
+ *   uses `paged-replica.ts` for table format 1 and `trie-replica.ts` for format 2.
  * - `replay.ts` runs a transition, which gives the outcome of each order and the rows that it wrote.
  * - `start.ts` finds the record at which to begin.
  * - `one-version.ts` replays a single version, for `table log` and the explorer.
  * - `watch.ts` is the public form of the feed, with parsed values. The mirror uses the text directly.
  *
- * Failed transitions make no version. A deletion makes one without a record (Z57).
+ * Failed transitions make no version. A deletion makes one without a record (Z57), and so does creating
+ * the table again in format 2 (Z112).
  */
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { wait } from '../../base/async.ts';
-import type { TableBlobs } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { wrongAnswer } from '../tables/read.ts';
 import type { TableSession } from '../tables/session.ts';
+import { emptyVersion } from './format-replica.ts';
 import {
   netChanges,
   programLoader,
@@ -28,7 +29,7 @@ import {
   type ReplayParts,
   replayRecord,
 } from './replay.ts';
-import { Replica } from './replica.ts';
+import { type BuiltVersion, Replica } from './replica.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError, isGap } from './source.ts';
 import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
 
@@ -49,8 +50,8 @@ export type FeedVersion = FeedPosition &
   };
 
 export type FeedOptions = {
-  /** The last version that the caller has, with any of its pages. */
-  readonly after?: (FeedPosition & { readonly blobs?: TableBlobs | undefined }) | undefined;
+  /** The last version that the caller has, with its rows if it has them. */
+  readonly after?: (FeedPosition & { readonly built?: BuiltVersion | undefined }) | undefined;
   /** Without `after`, the feed begins with a snapshot of this version. Default: the latest. */
   readonly snapshot?: ProvedPosition | undefined;
   /** Replaces the versions that the node no longer has with one snapshot of the net changes. */
@@ -68,9 +69,9 @@ export async function* followFeed(
   table: Uint8Array,
   source: FeedSource,
   options: FeedOptions,
-): AsyncGenerator<FeedVersion> {
+): AsyncGenerator<FeedVersion & { readonly separator: string | null | undefined }> {
   const { signal } = session;
-  const replica = new Replica(source, options.after?.blobs);
+  const replica = new Replica(source, options.after?.built);
   const programs = programLoader(session, source);
   const parts = { table, source, replica, sandboxFor: programs.sandboxFor };
   let position: FeedPosition | undefined = options.after;
@@ -94,7 +95,7 @@ export async function* followFeed(
           position = { version: step.version, root: step.root, next: step.next };
           if (step.kind === 'failed') continue;
           await replica.keepOnly(position);
-          yield step;
+          yield { ...step, separator: await replica.separatorAt(position) };
         }
       } catch (error) {
         if (!isGap(error)) throw error;
@@ -126,7 +127,7 @@ async function snapshotStep(
 ): Promise<FeedVersion> {
   if (from !== undefined && to.version <= from.version)
     throw wrongAnswer('a head that is older than an earlier one');
-  const changes = await replica.compare(from ?? { version: 0, root: emptyTableList.cid }, to);
+  const changes = await replica.compare(from ?? emptyVersion, to);
   return { ...to, kind: 'snapshot', orders: [], changes };
 }
 
@@ -140,9 +141,13 @@ async function nextStep(
   if (next === unknownRecord) throw gapError(`a record of version ${version}`);
   const found: FeedRecord | null = next < head.transitions ? await parts.source.record(next) : null;
   if (found === null && next < head.transitions) throw gapError(`the record of transition ${next}`);
-  // Between two consecutive records, only deletions make versions.
-  if ((found?.record ?? head).version > version) {
-    const deleted = { version: version + 1, root: emptyTableList.cid, next };
+  // Between two consecutive records, all new versions are empty. Only the last one has a known root.
+  const later = found?.record ?? head;
+  if (later.version > version) {
+    const { root: emptyRoot } = later.version === version + 1 ? later : emptyVersion;
+    const deleted = { version: version + 1, root: emptyRoot, next };
+    if (!(await parts.replica.isEmpty(deleted)))
+      throw wrongAnswer(`a version ${later.version} that has rows, but no transition`);
     return { ...deleted, kind: 'delete', timeMs: null, proof: null, orders: [], changes: [] };
   }
   const { record, proof } = found!;

@@ -1,14 +1,17 @@
 /** Finds out what one version of a table did, for people to read. */
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
 import { type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { TableSession } from '../tables/session.ts';
+import type { TextChange } from './format-replica.ts';
 import { netChanges, programLoader, type ReplayedVersion, replayRecord } from './replay.ts';
-import { Replica, type TextChange } from './replica.ts';
+import { Replica } from './replica.ts';
 import { gapError, isGap, nodeSource } from './source.ts';
 import { positionAt } from './start.ts';
 import { messagesOf, type WatchedMessage } from './watch.ts';
 
-/** A larger transition would read most pages of a large table. This covers the largest group. */
+/** A larger batch would read most pages of a large table. The rules already limit what a group reads. */
 const messageCountMax = 8_192;
 
 /** `message` is JSON. `failure` is the code of an order that had no effect. */
@@ -18,10 +21,10 @@ export type SentMessage = WatchedMessage<string> & {
   readonly failure: string | null;
 };
 
-/** Everything in it is verified. */
+/** Everything in it is verified, but a conversion only by its receipt. */
 export type VersionDetails = {
   readonly version: number;
-  /** The transition that made it; null for version 0, and for a deletion. */
+  /** The transition that made it; null for version 0, and for a deletion or a new creation. */
   readonly transition: TransitionView | null;
   readonly messages: readonly SentMessage[];
   readonly changes: readonly TextChange[];
@@ -50,7 +53,9 @@ export async function versionDetails(
   if (found?.record.version !== version - 1 || found.record.outcome.kind !== 'done') return empty;
   const { record } = found;
   const known = { ...empty, transition: transitionView(record) };
-  if (record.messages > messageCountMax)
+  // The rules let it change no row, and repeating it would download the whole table.
+  if (isConversion(record)) return known;
+  if (record.messages > messageCountMax && !isGroup(record))
     return {
       ...known,
       omitted: `it has more than ${messageCountMax.toLocaleString('en')} messages`,

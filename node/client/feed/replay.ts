@@ -1,8 +1,9 @@
-/** Finds out what a completed transition did, by running it again on the follower's pages. */
+/** Finds out what a completed transition did, by running it again on the follower's rows. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { loneOrderLog } from '../../../protocol/receipt/table/rerun.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
 import {
@@ -16,7 +17,8 @@ import { TableHostError, type TableSandbox } from '../../program/local-table.ts'
 import { TableError } from '../../verifier/tables/error.ts';
 import { refusalsIn, type TableRefusal } from '../tables/read.ts';
 import type { TableSession } from '../tables/session.ts';
-import type { Replica, TextChange } from './replica.ts';
+import type { TextChange } from './format-replica.ts';
+import type { Replica } from './replica.ts';
 import type { FeedSource } from './source.ts';
 
 /** `lines` are its messages, or null for an edit. */
@@ -32,7 +34,7 @@ export type TextOrder = {
 };
 
 export type ReplayedVersion = {
-  readonly kind: 'orders' | 'batch' | 'edit';
+  readonly kind: 'orders' | 'batch' | 'edit' | 'conversion';
   readonly orders: readonly TextOrder[];
   readonly changes: Iterable<TextChange>;
 };
@@ -60,12 +62,7 @@ export async function replayRecord(
   if (input === null || (record.program !== null && sandbox === null)) return null;
   const run = { ...parts, record, root, input, sandbox };
   try {
-    // A record does not say whether a small batch was an order, which can call the program differently.
-    const mayBeOrder = !record.isEdit && record.each === null && input.length <= orderBytesMax;
-    const made = isGroup(record)
-      ? await replayOrders(run, groupLogCodec.decode(input))
-      : ((mayBeOrder ? await replayOrders(run, loneOrderLog(run, input)) : null) ??
-        (await replayBatch(run)));
+    const made = await replay(run);
     if (made !== null) return made;
   } catch (cause) {
     if (!(cause instanceof TableHostError)) throw cause;
@@ -83,6 +80,20 @@ type RecordRun = ReplayParts & {
   readonly input: Uint8Array;
   readonly sandbox: TableSandbox | null;
 };
+
+/** Null if the result is not that of the record. */
+async function replay(run: RecordRun): Promise<ReplayedVersion | null> {
+  const { replica, record, root, input } = run;
+  if (isGroup(record)) return replayOrders(run, groupLogCodec.decode(input));
+  if (isConversion(record)) {
+    const hasSameRows = sameBytes(await replica.convert(record), root);
+    return hasSameRows ? { kind: 'conversion', orders: [orderOf(record)], changes: [] } : null;
+  }
+  // A record does not say whether a small batch was an order, which can call the program differently.
+  const mayBeOrder = !record.isEdit && record.each === null && input.length <= orderBytesMax;
+  const asOrder = mayBeOrder ? await replayOrders(run, loneOrderLog(run, input)) : null;
+  return asOrder ?? replayBatch(run);
+}
 
 function refusalsAt({ blobs }: Replica, cid: Uint8Array | null): readonly TableRefusal[] {
   return cid === null ? [] : refusalsIn(blobs.get(cid)!);
@@ -145,9 +156,13 @@ export async function netChanges(
   record: TransitionRecord,
   root: Uint8Array,
 ): Promise<ReplayedVersion> {
-  const { version, isEdit, writer, tag, each } = record;
+  const { version, isEdit } = record;
   const changes = await replica.compare(record, { version: version + 1, root });
-  const order = {
+  return { kind: isEdit ? 'edit' : 'batch', orders: [orderOf(record)], changes };
+}
+
+function orderOf({ isEdit, writer, tag, each }: TransitionRecord): TextOrder {
+  return {
     place: 0,
     writer: hex(writer),
     tag: `${tag}`,
@@ -156,7 +171,6 @@ export async function netChanges(
     failure: null,
     refusals: [],
   };
-  return { kind: isEdit ? 'edit' : 'batch', orders: [order], changes };
 }
 
 /** Keeps the current program in the sandbox's files. */

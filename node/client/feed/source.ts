@@ -11,6 +11,8 @@ import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
 import type { TablePage } from '../../../protocol/table/paged/page.ts';
+import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
+import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { stateProofIn } from '../tables/many-rows.ts';
@@ -34,6 +36,12 @@ export type FeedSource = {
   readonly program: (record: TransitionRecord) => Promise<Uint8Array | null>;
   readonly list: (version: number, root: Uint8Array) => Promise<Uint8Array | null>;
   readonly page: (version: number, index: number, page: TablePage) => Promise<Uint8Array | null>;
+  /** It matches the root, but may answer only some of the queries. */
+  readonly witness: (
+    version: number,
+    root: Uint8Array,
+    queries: readonly TrieQuery[],
+  ) => Promise<TrieView | null>;
 };
 
 const missingCodes = ['API_TABLE_UNKNOWN', 'API_TABLE_UNAVAILABLE', 'TABLE_NOT_RUN'];
@@ -105,5 +113,11 @@ export function nodeSource(session: TableSession, table: Uint8Array): FeedSource
       throw wrongAnswer('a list that does not match the root');
     },
     page: (version, index, { cid }) => blob('a page', cid, () => ask.page(table, version, index)),
+    witness: async (version, root, queries) => {
+      const bytes = await optional(() => ask.witness(table, version, queries));
+      const view = bytes && viewOfWitness(root, bytes);
+      if (bytes === null || view !== null) return view;
+      throw wrongAnswer('a witness that does not match the root');
+    },
   };
 }

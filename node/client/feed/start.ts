@@ -2,7 +2,7 @@
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { VersionName } from './replica.ts';
+import type { VersionName } from '../tables/version.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';
 
 /** `next` is the number of the first record that has not been taken into account. */
@@ -55,7 +55,7 @@ export async function positionAt(source: FeedSource, version: number): Promise<P
   if (after?.record.version === version)
     return { version, root: after.record.root, next, timeMs: null, proof: after.proof };
   if (head.version === version) return positionOf(latest);
-  // Both neighbors are known, so a deletion has made this version.
+  // Both neighbors are known, so the table is empty. If it had format 2, nothing shows its root any more.
   if (before !== null || next === 0)
     return { version, root: emptyTableList.cid, next, timeMs: null, proof: null };
   throw gapError(`a record of version ${version}`);

@@ -1,5 +1,6 @@
 /** The public form of a table's feed. */
 import { parseJson } from '../../../protocol/json.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import {
   checkedKey,
@@ -9,17 +10,18 @@ import {
 } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { TableSession } from '../tables/session.ts';
+import type { VersionName } from '../tables/version.ts';
 import { type FeedVersion, followFeed } from './feed.ts';
 import type { TextOrder } from './replay.ts';
-import { buildVersion } from './replica.ts';
-import { nodeSource } from './source.ts';
+import { type BuiltVersion, buildVersion } from './replica.ts';
+import { type FeedSource, gapError, nodeSource } from './source.ts';
 import { positionAt } from './start.ts';
 
 /** The options for following a table. */
 export type WatchOptions = {
   /** The last version that you have processed. Without it, the feed begins with a snapshot. */
   readonly since?: number | undefined;
-  /** All rows of version `since`, so that the node need not have its pages any more. */
+  /** All rows of version `since`, so that the node need not have them any more. */
   readonly rows?: Streamed<TableRow> | undefined;
   /** Replaces the versions that the node no longer has with a snapshot, instead of failing. */
   readonly skipGaps?: boolean | undefined;
@@ -54,7 +56,7 @@ export type WatchedOrder = Pick<TextOrder, 'place' | 'writer' | 'tag' | 'failure
   readonly messages: Iterable<WatchedMessage>;
 };
 
-/** One version of a table. A `delete` removes all rows, and lists no changes. */
+/** One version of a table. A `delete` removes all rows, and lists no changes. A `conversion` has none. */
 export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs'> & {
   readonly root: string;
   readonly orders: readonly WatchedOrder[];
@@ -106,6 +108,21 @@ async function* linesOfRows(rows: Streamed<TableRow>): AsyncGenerator<readonly s
     yield [`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`];
 }
 
+async function builtFrom(
+  source: FeedSource,
+  { version, root }: VersionName,
+  rows: Streamed<TableRow>,
+): Promise<BuiltVersion> {
+  // The head has the right separator, unless the table has been deleted since.
+  const { separator } = isTrieRoot(root)
+    ? ((await source.witness(version, root, [])) ?? (await source.head()).head)
+    : { separator: null };
+  if (separator === undefined) throw gapError(`the separator of version ${version}`);
+  const built = await buildVersion(linesOfRows(rows), root, separator);
+  if (built !== null) return built;
+  throw new TableError('TABLE_MALFORMED', `the rows are not those of version ${version}`);
+}
+
 export async function* watchTable(
   session: TableSession,
   table: Uint8Array,
@@ -116,11 +133,8 @@ export async function* watchTable(
     throw new TableError('TABLE_MALFORMED', 'rows need their version in since');
   const source = nodeSource(session, table);
   const position = since === undefined ? undefined : await positionAt(source, since);
-  const built = rows && (await buildVersion(linesOfRows(rows), position!.root));
-  if (built === null)
-    throw new TableError('TABLE_MALFORMED', `the rows are not those of version ${since}`);
   const feed = followFeed(session, table, source, {
-    after: position && { ...position, blobs: built?.blobs },
+    after: position && { ...position, built: rows && (await builtFrom(source, position, rows)) },
     skipGaps,
     once,
     onHead: ({ head: { version }, timeMs }) => onHead?.({ version, timeMs }),

@@ -2,14 +2,17 @@
 import { unhex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
-import { InvalidRow } from '../../../protocol/table/row.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { unpackingView } from '../../client/feed/packed-trie.ts';
 import { type BuiltVersion, buildVersion } from '../../client/feed/replica.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../../client/tables/many-rows.ts';
 import { pagedVersion } from '../../client/tables/paged-version.ts';
 import type { TableSession } from '../../client/tables/session.ts';
+import { trieVersion } from '../../client/tables/trie-version.ts';
+import type { VersionPages } from '../../client/tables/version.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { MirrorDatabase } from './database.ts';
-import { findEntry } from './schema.ts';
+import { findEntry, storedSeparator } from './schema.ts';
 
 /** The number of rows that one query returns. */
 const readCount = 20_000;
@@ -73,19 +76,32 @@ async function* linesAt(
 
 /** @throws TableError MIRROR_DAMAGED */
 export async function rebuild(
+  database: MirrorDatabase,
+  prefix: string,
   lines: AsyncIterable<readonly string[]>,
   { version, root }: MirroredVersion,
 ): Promise<BuiltVersion> {
-  const built = await buildVersion(lines, parseCid(root) ?? new Uint8Array(0)).catch(
-    (error: unknown) => {
-      if (error instanceof TableError) throw error;
-      if ([InvalidRow, SyntaxError, ProtocolError].some((kind) => error instanceof kind))
-        return null;
-      throw error;
-    },
-  );
+  const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> =>
+    cid &&
+    buildVersion(
+      lines,
+      cid,
+      isTrieRoot(cid) ? await storedSeparator(database, prefix, version) : null,
+    );
+  const built = await build(parseCid(root)).catch((error: unknown) => {
+    if (error instanceof TableError) throw error;
+    if (error instanceof SyntaxError || error instanceof ProtocolError) return null;
+    throw error;
+  });
   if (built === null) throw damaged(`the rows do not match the root of version ${version}`);
   return built;
+}
+
+async function readerOf(built: BuiltVersion): Promise<VersionPages> {
+  if ('trie' in built) return trieVersion(async (_, view) => view ?? unpackingView(built.trie));
+  const { blobs, pages } = built;
+  const page = async (index: number) => blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
+  return pagedVersion({ pages, page });
 }
 
 /** A version whose root is proved. `prove` can be called for any number of rows. */
@@ -124,7 +140,8 @@ export async function openArchived(
   const { version, root } = stored;
   // After a gap or a deletion, the next row does not show when this version ended.
   const next = await numbered(version + 1);
-  const following = next && ['orders', 'batch', 'edit'].includes(next.kind) ? next : undefined;
+  const following =
+    next && ['orders', 'batch', 'edit', 'conversion'].includes(next.kind) ? next : undefined;
   const later = following ?? (await select('heads where version = ? order by time desc', version));
   if (date !== null && (later === undefined || new Date(later.time!) < at!))
     throw unknown(`the mirror has no proof that version ${version} was still current at ${date}`);
@@ -132,12 +149,10 @@ export async function openArchived(
   if (!state)
     throw unknown(`the mirror has no proof of version ${version}, in which the table is empty`);
 
-  const { blobs, pages } = await rebuild(linesAt(database, prefix, version), stored);
-  const page = async (index: number): Promise<Uint8Array> =>
-    blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
+  const built = await rebuild(database, prefix, linesAt(database, prefix, version), stored);
   const states = [state, later?.proof].flatMap((proof) => (proof ? [new Uint8Array(proof)] : []));
   const table = unhex(address) ?? new Uint8Array(0);
-  const opened = { ...pagedVersion({ pages, page }), table, version, states };
+  const opened = { ...(await readerOf(built)), table, version, states };
   const prove = async (keys: readonly string[]): Promise<ManyRows> => {
     const { proved, ...rows } = await proveRows(request, opened, keys);
     const { entry, fromMs, untilMs } = proved;

@@ -2,7 +2,7 @@
  * Keeps a copy of a table in SQLite or PostgreSQL, from its verified feed: `anwansi table mirror`.
  *
  * Each version is one database transaction, which also moves the checkpoint, so a version is stored once
- * whenever the process is killed. The rows determine the pages. A start therefore rebuilds the pages from
+ * whenever the process is killed. The rows determine the root. A start therefore rebuilds the version from
  * the database, which also detects any change that the mirror did not make.
  *
  * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
@@ -26,7 +26,7 @@ import type { TableSession } from '../../client/tables/session.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { currentLines, type MirroredVersion, rebuild } from './archive.ts';
 import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
-import { type MirrorEntry, openEntry, storedText } from './schema.ts';
+import { type MirrorEntry, openEntry, storedText, storeSeparator } from './schema.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
@@ -153,10 +153,13 @@ async function follow(
     onHead,
     onCurrent,
   })) {
-    await inTransaction(database, 'write', () =>
-      store(database, { ...entry, version: progress.version }, next),
-    );
-    report({ version: next.version, timeMs: next.timeMs ?? progress.timeMs });
+    const { version, kind, separator } = next;
+    await inTransaction(database, 'write', async () => {
+      await store(database, { ...entry, version: progress.version }, next);
+      if (separator !== undefined && ['snapshot', 'delete', 'conversion'].includes(kind))
+        await storeSeparator(database, prefix, version, separator);
+    });
+    report({ version, timeMs: next.timeMs ?? progress.timeMs });
   }
   return progress;
 }
@@ -170,16 +173,20 @@ async function checkpointOf(
     `select * from ${prefix}_versions order by version desc limit 1`,
   );
   if (last === undefined) return undefined;
-  const { blobs } = await rebuild(currentLines(database, prefix), last);
+  const built = await rebuild(database, prefix, currentLines(database, prefix), last);
   const { version } = last;
   const root = parseCid(last.root)!;
   // Without a record of this version, the feed meets the same gap, and can only replace all rows that differ.
   const proved = await positionAt(source, version).catch((error: unknown) =>
     isGap(error) ? null : Promise.reject(error),
   );
-  if (proved !== null && !sameBytes(proved.root, root))
+  // An empty version that has no proof may have had any separator.
+  const isEmptyTrie = 'trie' in built && built.trie.top === null;
+  const isSame =
+    proved === null || sameBytes(proved.root, root) || (proved.proof === null && isEmptyTrie);
+  if (!isSame)
     throw new TableError('MIRROR_DAMAGED', `the rows are not those of version ${version}`);
-  return { version, root, next: proved?.next ?? unknownRecord, blobs };
+  return { version, root, next: proved?.next ?? unknownRecord, built };
 }
 
 function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {

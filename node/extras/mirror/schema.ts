@@ -99,6 +99,33 @@ export function openEntry(
   });
 }
 
+/** The root of format 2 depends on the separator, which a node may no longer know. */
+export async function storeSeparator(
+  database: MirrorDatabase,
+  prefix: string,
+  version: number,
+  separator: string | null,
+): Promise<void> {
+  await database.query(
+    `create table if not exists ${prefix}_separators (version bigint primary key, separator text)`,
+  );
+  const row = [version, separator && storedText(separator)];
+  await database.query(`insert into ${prefix}_separators values (?, ?)`, row);
+}
+
+/** Only for a version of format 2. The caller must check it against the root. */
+export async function storedSeparator(
+  database: MirrorDatabase,
+  prefix: string,
+  version: number,
+): Promise<string | null> {
+  const [last] = await database.query<{ readonly separator: string | null }>(
+    `select separator from ${prefix}_separators where version <= ? order by version desc limit 1`,
+    [version],
+  );
+  return last?.separator ? JSON.parse(`"${last.separator}"`) : null;
+}
+
 /** @param table - NAME, OWNER/NAME with a hexadecimal owner, or an address. */
 export async function findEntry(database: MirrorDatabase, table: string): Promise<MirrorEntry> {
   const entries = await entriesOf(database);

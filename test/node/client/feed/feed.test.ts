@@ -7,19 +7,28 @@ import type { FeedSource } from '../../../../node/client/feed/source.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
+import type { TableChange } from '../../../../protocol/table/change.ts';
 import { all } from '../../../support/nodes/client-answers.ts';
 import { TableWorld } from '../../../support/tables/world.ts';
 
-const world = new TableWorld(4, 1, { version: 5 });
-const table = world.create();
 const payment = [['a', { cents: 1, to: 'b' }]];
-world.apply(table, [['a', { cents: 70, seen: 0 }]], { isEdit: true });
-world.step([1, world.order(table, payment)], [2, world.order(table, payment)]);
-world.settle(table);
-world.step([1, world.order(table, payment)]);
-world.settle(table);
-world.apply(table, payment);
-world.apply(table, [], { each: '{"kind":"touch"}' });
+
+/** The same five transitions before and after a conversion, and then a large order. */
+const world = new TableWorld(4, 1, { version: 6 });
+const table = world.create();
+const send = (...changes: (readonly [number, TableChange])[]): void => {
+  world.step(...changes);
+  world.settle(table);
+};
+for (const format of [1, 2]) {
+  world.apply(table, [['a', { cents: 70, seen: 0 }]], { isEdit: true });
+  send([1, world.order(table, payment)], [2, world.order(table, payment)]);
+  send([1, world.order(table, payment)]);
+  world.apply(table, payment);
+  world.apply(table, [], { each: '{"kind":"touch"}' });
+  if (format === 1) send([0, world.conversion(table)]);
+}
+send([1, world.order(table, new Array(40).fill(payment[0]), { fuelMax: 2n ** 30n })]);
 const records = world.records(table);
 
 const executor = {
@@ -31,7 +40,7 @@ const { signal } = new AbortController();
 const session = { signal, executor: async () => executor } as unknown as TableSession;
 
 /** Follows a table whose latest transition has this record. */
-function follow(record: TransitionRecord) {
+function follow(record: TransitionRecord, changes: Partial<FeedSource> = {}) {
   const { number, version, root } = record;
   const proof = new Uint8Array(0);
   const head = { ...world.head(table), version: version + 1, transitions: number + 1 };
@@ -42,21 +51,48 @@ function follow(record: TransitionRecord) {
     program: async () => new Uint8Array(1),
     list: async (_, cid) => world.host.get(cid),
     page: async (_, __, { cid }) => world.host.get(cid),
+    witness: async (_, cid, queries) => world.host.view(cid, queries),
+    ...changes,
   };
   const after = { version, root, next: number };
   return all(followFeed(session, table, source, { after, once: true }));
 }
 
-test('only the orders of one block form a group', () => {
-  expect(records.map(isGroup)).toEqual([false, true, false, false, false]);
+test('only the orders of one block, and a large order, form a group', () => {
+  expect(records.filter(isGroup).map(({ number }) => number)).toEqual([1, 7, 11]);
 });
 
+test('a conversion changes no row, and stops the feed if its root has other rows', async () => {
+  const record = records[5]!;
+  const noTrie = { witness: async () => null };
+  expect(await follow(record, noTrie)).toMatchObject([{ kind: 'conversion', changes: [] }]);
+  await expect(follow({ ...record, outcome: records[6]!.outcome })).rejects.toMatchObject({
+    code: 'AUDIT_REEXECUTION',
+  });
+});
+
+test.each([4, 11])('a head with the rows of transition %i needs its record', async (number) => {
+  const { version, outcome } = records[number]!;
+  const head = { ...world.head(table), ...outcome, version: version + 1, transitions: number };
+  const source = { head: async () => ({ head, timeMs: 0, proof: new Uint8Array(0) }) };
+  await expect(follow(records[number]!, source)).rejects.toMatchObject({
+    code: 'TABLE_ANSWER_WRONG',
+  });
+});
+
+test('a witness that shows nothing new stops the feed', async () => {
+  const witness: FeedSource['witness'] = async (_, root) => world.host.view(root, []);
+  await expect(follow(records[7]!, { witness })).rejects.toMatchObject({
+    code: 'TABLE_ANSWER_WRONG',
+  });
+});
+
+const kinds = ['an edit', 'a group', 'a single order', 'a bulk batch', 'a message to each row'];
+
 describe.each([
-  ['an edit', 0],
-  ['a group of orders', 1],
-  ['a single order', 2],
-  ['a bulk batch', 3],
-  ['a message to each row', 4],
+  ...kinds.map((kind, at) => [`${kind} in format 1`, at] as const),
+  ...kinds.map((kind, at) => [`${kind} in format 2`, 6 + at] as const),
+  ['a large order', 11] as const,
 ])('%s', (_, number) => {
   const record = records[number]!;
 

@@ -1,0 +1,137 @@
+/**
+ * A trie of table format 2 that takes about as much memory as its rows.
+ *
+ * Every node is a stub with a *slot*. The slot of a small subtree has its lines, that of a larger one has
+ * its branch, and an empty slot must be fetched. Versions share their unchanged stubs, and thus also
+ * whatever is fetched for them later.
+ */
+import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
+import { isSameTrie, TrieNode, trieOf } from '../../../protocol/table/trie/node.ts';
+import { bitAt, sideOf, triePathOf } from '../../../protocol/table/trie/path.ts';
+import { TrieView } from '../../../protocol/table/trie/view.ts';
+import { byFirstByte, type LineChunks } from './format-replica.ts';
+
+/** A change hashes all rows of its small subtree again, and each subtree costs about 1 kB of objects. */
+const smallLimits = { rows: 16, bytes: 8_192 };
+
+type Slot = { content: Uint8Array | TrieNode | null };
+export type PackedTrie = Pick<TrieView, 'separator' | 'top'>;
+
+const slotOf = (stub: TrieNode): Slot => stub.place as Slot;
+
+export const isSmall = ({ rows, bytes }: TrieNode): boolean =>
+  rows === 1 || (rows <= smallLimits.rows && bytes <= smallLimits.bytes);
+
+function rowOf(line: string, separator: string | null): TrieNode {
+  return TrieNode.row(triePathOf(textAt(line), separator), line);
+}
+
+/** The view keeps all that it unpacks, so it should not live long. */
+export function unpackingView({ separator, top }: PackedTrie, onUnpack?: () => void): TrieView {
+  return new TrieView(separator, top, (stub) => {
+    const { content } = slotOf(stub);
+    if (!(content instanceof Uint8Array)) return content;
+    onUnpack?.();
+    return trieOf(linesOfBytes(content).map((line) => rowOf(line, separator)));
+  });
+}
+
+/** Returns false if some of the lines are not at hand. */
+function addLines(node: TrieNode, lines: string[]): boolean {
+  const content = node.isStub ? ((node.place as Slot | null)?.content ?? null) : node;
+  if (content === null) return false;
+  if (content instanceof Uint8Array) lines.push(...linesOfBytes(content));
+  else if (content.line !== null) lines.push(content.line);
+  else return addLines(content.left!, lines) && addLines(content.right!, lines);
+  return true;
+}
+
+/**
+ * Visits only the nodes that are not packed yet.
+ * @param isFetched - Drops the known rows of an incomplete small subtree, so that it is fetched as a whole.
+ */
+export function packed(node: TrieNode, isFetched = false): TrieNode {
+  if (node.place !== null) return node;
+  const stub = (content: Slot['content']): TrieNode => TrieNode.stub(node, { content });
+  const lines: string[] = [];
+  if (isSmall(node) && addLines(node, lines)) return stub(bytesOfLines(lines));
+  if (node.isStub || (isFetched && isSmall(node))) return stub(null);
+  return stub(TrieNode.branch(packed(node.left!, isFetched), packed(node.right!, isFetched)));
+}
+
+/** @throws InvalidRow if a key is repeated */
+export async function packedTrieOf(
+  chunks: LineChunks,
+  separator: string | null,
+): Promise<TrieView> {
+  const pieces: TrieNode[] = [];
+  const firstByteOf = (key: string): number => triePathOf(key, separator).charCodeAt(0);
+  for await (const [, lines] of byFirstByte(chunks, firstByteOf)) {
+    const rows = lines.map((line) => rowOf(line, separator));
+    const piece = trieOf(rows.sort((a, b) => (a.prefix < b.prefix ? -1 : 1)));
+    if (piece !== null) pieces.push(packed(piece));
+  }
+  const top = trieOf(pieces);
+  return unpackingView({ separator, top: top && packed(top) });
+}
+
+/** Fills the slot of a stub from a witness of a version that has this stub. Returns whether it is filled. */
+export function fillSlot(stub: TrieNode, witness: TrieView): boolean {
+  let node = witness.top!;
+  while (node.bits < stub.bits && node.left !== null)
+    node = bitAt(stub.prefix, node.bits) === 0 ? node.left : node.right!;
+  if (isSameTrie(node, stub)) slotOf(stub).content ??= slotOf(packed(node, true)).content;
+  return slotOf(stub).content !== null;
+}
+
+/** The stubs without a branch, in order. */
+function endsOf(top: TrieNode | null): TrieNode[] {
+  const ends: TrieNode[] = [];
+  const visit = (stub: TrieNode): void => {
+    const { content } = slotOf(stub);
+    if (content instanceof TrieNode) [content.left!, content.right!].forEach(visit);
+    else ends.push(stub);
+  };
+  if (top !== null) visit(top);
+  return ends;
+}
+
+export const missingIn = (top: TrieNode | null): TrieNode[] =>
+  endsOf(top).filter((stub) => slotOf(stub).content === null);
+
+/** The lines of a subtree in which nothing is missing. */
+export const packsOf = (top: TrieNode | null): Uint8Array[] =>
+  endsOf(top).map((stub) => slotOf(stub).content as Uint8Array);
+
+export type TriePair = readonly [old: TrieNode | null, next: TrieNode | null];
+
+/**
+ * Finds the subtrees whose rows have to be compared. One side of each pair is small or empty. Where the
+ * two are equal, `next` takes over what is known of `old`.
+ * @returns Also, for each side, the stubs that must be opened to find further pairs.
+ */
+export function differingPairs(...tops: TriePair) {
+  const pairs: TriePair[] = [];
+  const closed: readonly [TrieNode[], TrieNode[]] = [[], []];
+  const visit = (old: TrieNode | null, next: TrieNode | null): void => {
+    if (old === next) return;
+    if (old === null || next === null) return void pairs.push([old, next]);
+    if (isSameTrie(old, next)) {
+      slotOf(next).content = slotOf(old).content ?? slotOf(next).content;
+      return;
+    }
+    if (isSmall(old) || isSmall(next)) return void pairs.push([old, next]);
+    const [wide, narrow] = old.bits <= next.bits ? [old, next] : [next, old];
+    if (sideOf(narrow.prefix, wide) !== 0) return void pairs.push([old, null], [null, next]);
+    const [olds, nexts] = [old, next].map((stub, side): TriePair | null => {
+      if (stub.bits > wide.bits)
+        return bitAt(stub.prefix, wide.bits) === 0 ? [stub, null] : [null, stub];
+      const branch = slotOf(stub).content as TrieNode | null;
+      if (branch === null) closed[side]!.push(stub);
+      return branch && [branch.left, branch.right];
+    });
+    if (olds && nexts) for (const half of [0, 1] as const) visit(olds[half], nexts[half]);
+  };
+  visit(...tops);
+  return { pairs, closed };
+}
