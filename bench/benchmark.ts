@@ -41,6 +41,8 @@ export type Benchmark = {
   readonly name: string;
   readonly question: string;
   readonly run: (effort: Effort) => Promise<readonly Row[] | Figures>;
+  /** Stops what consecutive benchmarks with this same function share. It is called after the last. */
+  readonly stopShared?: () => Promise<void>;
 };
 
 export const fullEffort: Effort = { runs: (full) => full };

@@ -17,7 +17,6 @@ import { descendants } from '../test/support/cli/anwansi-process.ts';
 import { importFrom } from './import-from.ts';
 import { childrenCpu } from './measure.ts';
 
-const seats = [0, 1, 2, 3];
 const accounts = Array.from({ length: 10 }, (_, at) => nativeKeys(devAccountSeed(at)));
 
 export type Checkout = {
@@ -35,6 +34,12 @@ export function clientEntryOf(root: string): Promise<typeof ClientEntry> {
   return import(createRequire(join(root, 'package.json')).resolve('anwansi/client'));
 }
 
+/** The resident memory of a process: now (`VmRSS`), or at its peak so far (`VmHWM`). */
+export async function memoryMb(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+  return Number(new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1] ?? 0) / 1_000;
+}
+
 type Validators = Pick<Checkout, 'stop'> & {
   readonly urls: readonly string[];
   readonly pid: number;
@@ -44,12 +49,12 @@ type Validators = Pick<Checkout, 'stop'> & {
 export async function startValidators(
   root: string,
   rules?: number,
-  count = seats.length,
+  count = 4,
 ): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
-  for (let left = 40; left > 0; left--) await freePort();
+  for (let left = 10 * count; left > 0; left--) await freePort();
   const words = `dev --processes --nodes ${count}${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
   const dev = spawn(
     process.execPath,
@@ -67,7 +72,7 @@ export async function startValidators(
     await Promise.race([once(dev.stdout, 'data'), failed]);
     dev.stdout.resume();
     return {
-      urls: seats.slice(0, count).map((seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
+      urls: Array.from({ length: count }, (_, seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
       pid: dev.pid!,
       stop,
     };
@@ -86,10 +91,6 @@ export async function startCheckout(root: string): Promise<Checkout> {
     const entry = await clientEntryOf(root);
     const nodes = urls.map((url) => entry.createClient({ url }));
     const program = new Uint8Array(await readFile(join(root, 'programs/primes/primes.wasm')));
-    const peakOf = async (pid: number): Promise<number> => {
-      const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
-      return Number(/VmHWM:\s*(\d+)/.exec(status)?.[1] ?? 0) / 1_000;
-    };
     return {
       job: await jobCopier(entry, nodes, { program, params: { from: 0, to: 1_000 } }),
       account: await entry.openAccount({ node: nodes[0]!, keys: accounts[1]! }),
@@ -97,7 +98,8 @@ export async function startCheckout(root: string): Promise<Checkout> {
         height: (await nodes[0]!.status()).final.height,
         cpuMs: childrenCpu(parent).allMs,
       }),
-      peakMb: async () => Math.max(...(await Promise.all(descendants(parent).map(peakOf)))),
+      peakMb: async () =>
+        Math.max(...(await Promise.all(descendants(parent).map((pid) => memoryMb(pid, 'VmHWM'))))),
       stop,
     };
   } catch (error) {

@@ -38,6 +38,16 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tableSize: async () => (await import('./table-size.ts')).tableSize,
   tableReads: async () => (await import('./table-reads.ts')).tableReads,
   writers: async () => (await import('./writers.ts')).writers,
+  writersLedger: async () => (await import('./large-tables.ts')).writersLedger,
+  writersBank: async () => (await import('./large-tables.ts')).writersBank,
+  writersSeats: async () => (await import('./large-tables.ts')).writersSeats,
+  writersIdle: async () => (await import('./large-tables.ts')).writersIdle,
+  writersProof: async () => (await import('./large-tables.ts')).writersProof,
+  writersBulk: async () => (await import('./large-tables.ts')).writersBulk,
+  writersQuery: async () => (await import('./large-tables.ts')).writersQuery,
+  writersMirror: async () => (await import('./large-tables.ts')).writersMirror,
+  writersRestart: async () => (await import('./large-tables.ts')).writersRestart,
+  writersHuge: async () => (await import('./large-tables.ts')).writersHuge,
   mirror: async () => (await import('./mirror.ts')).mirror,
   mirrorMemory: async () => (await import('./mirror.ts')).mirrorMemory,
   statements: async () => (await import('./statements.ts')).statements,
@@ -99,9 +109,13 @@ async function runAll(names: readonly string[], quick: boolean): Promise<Report>
   if (loadBefore > 1)
     console.log(`The load is ${loadBefore.toFixed(2)}: somebody else is busy here.`);
   const results: Result[] = [];
+  let stopShared: Benchmark['stopShared'];
   for (const name of chosen(names)) {
     try {
-      const result = await runOne(await benchmarks[name]!(), quick);
+      const benchmark = await benchmarks[name]!();
+      if (benchmark.stopShared !== stopShared) await stopShared?.();
+      stopShared = benchmark.stopShared;
+      const result = await runOne(benchmark, quick);
       console.log(`\n${resultText(result)}`);
       results.push(result);
     } catch (error) {
@@ -110,6 +124,7 @@ async function runAll(names: readonly string[], quick: boolean): Promise<Report>
       process.exitCode = 1;
     }
   }
+  await stopShared?.();
   return {
     schema: 'anwansi/bench/1',
     startedAt,

@@ -22,9 +22,10 @@ import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { startValidators } from './checkout.ts';
 import { keepUp } from './load.ts';
 import { childrenCpu, exactly, paired, selfCpuMs, spread, take } from './measure.ts';
+import { tableRows } from './table-network.ts';
 import { openAccounts, openBenchTable, openingCents } from './writer-tables.ts';
 
-const rowCount = 1_000_000;
+const rowCount = tableRows;
 const flight = 4_096;
 const roundMs = 15_000;
 const waitMsMax = 1_800_000;
@@ -33,7 +34,9 @@ const repeatCount = 10;
 
 type Cleanup = (() => unknown)[];
 
-async function withCleanup<T>(work: (cleanup: Cleanup, place: Place) => Promise<T>): Promise<T> {
+export async function withCleanup<T>(
+  work: (cleanup: Cleanup, place: Place) => Promise<T>,
+): Promise<T> {
   const place = newPlace();
   const cleanup: Cleanup = [place.remove];
   try {
@@ -44,7 +47,7 @@ async function withCleanup<T>(work: (cleanup: Cleanup, place: Place) => Promise<
 }
 
 /** Starts a mirror behind a relay that counts the node's bytes. */
-async function startMirror(
+export async function startMirror(
   nodeUrl: string,
   address: string,
   target: string,
@@ -146,7 +149,7 @@ async function catchingUp(effort: Effort, cleanup: Cleanup, place: Place): Promi
     urls,
     owner: nativeKeys(devAccountSeed(0)),
   });
-  const { address, send, check } = await openBenchTable(accounts, 'bank', rowCount);
+  const { address, send, check } = await openBenchTable(accounts, { name: 'bank', rowCount });
   const status = () => accounts.owner.status(address);
   const targets = [join(place.directory, 'bank.db'), postgres.url];
   const mirrors = await Promise.all(

@@ -1,6 +1,7 @@
 /** The peer of tables: replicas that order a batch by PBFT, all run its steps, and keep a Merkle root. */
 
 import { writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { semaphore } from '../node/base/async.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
@@ -23,10 +24,13 @@ export type TableReplicas = {
   readonly applySigned: (lines: readonly string[]) => Promise<void>;
   /** A row as JSON. */
   readonly row: (key: string) => string | undefined;
+  readonly rows: Rows;
   readonly stop: () => Promise<void>;
 };
 
-type OrderedBatch = { readonly lines: readonly string[]; readonly each: string | null };
+type BatchRequest = { readonly lines: readonly string[]; readonly each: string | null };
+/** The time is ordered with the batch, so that all replicas use the same. */
+type OrderedBatch = BatchRequest & { readonly timeMs: number };
 type Rows = ReadonlyMap<string, string>;
 
 const rootOver = (map: StateMap, rows: Rows): StateMap =>
@@ -36,7 +40,7 @@ const rootOver = (map: StateMap, rows: Rows): StateMap =>
   );
 
 /**
- * Rows are in a Map, and nothing of them is written to a disk. Replicas execute one after another from
+ * Rows are in a Map, and nothing of them is written to a disk. Up to four replicas execute at once, from
  * one copy of the state before: sixteen copies would not fit into the memory.
  * @param edit - The rows that they begin with.
  */
@@ -55,7 +59,7 @@ export async function startReplicas(
   );
   let map = rootOver(emptyMap, rows);
   mapRoot(map);
-  const one = semaphore(1);
+  const cores = semaphore(Math.min(4, availableParallelism()));
   let roots: string[] = [];
   let ended = Promise.withResolvers<void>();
   const execute = async (batch: OrderedBatch): Promise<string> => {
@@ -74,14 +78,15 @@ export async function startReplicas(
     async (_, requests) => {
       const [first, ...rest] = requests as readonly OrderedBatch[];
       const lines = first!.lines.concat(...rest.map((other) => other.lines));
-      const leave = await one.take();
+      const leave = await cores.take();
       return execute({ ...first!, lines }).finally(leave);
     },
   );
   let serial = 0;
-  const order = (requests: readonly OrderedBatch[]): Promise<void> => {
+  const order = (requests: readonly BatchRequest[]): Promise<void> => {
     [roots, ended] = [[], Promise.withResolvers<void>()];
-    void ordering.order(requests.map((request) => ({ ...request, serial: serial++ })));
+    const timeMs = Date.now();
+    void ordering.order(requests.map((request) => ({ ...request, timeMs, serial: serial++ })));
     return ended.promise;
   };
   return {
@@ -89,6 +94,7 @@ export async function startReplicas(
     apply: ({ batch, each = null }) => order([{ lines: batch ? linesOfBytes(batch) : [], each }]),
     applySigned: (lines) => order(lines.map((line) => ({ lines: [line], each: null }))),
     row: (key) => rows.get(key),
+    rows,
     stop: async () => {
       await ordering.stop();
       await executor.close();
@@ -98,13 +104,13 @@ export async function startReplicas(
 }
 
 /** The rounds of a transition, without pages. Returns the rows that it has changed. */
-function* rounds(rows: Rows, { lines, each }: OrderedBatch): TableWork<Rows> {
+function* rounds(rows: Rows, { lines, each, timeMs }: OrderedBatch): TableWork<Rows> {
   const changed = new Map<string, string>();
   const nobody = new Uint8Array(32);
   const terms = {
     table: nobody,
     writer: nobody,
-    timeMs: 0,
+    timeMs,
     each,
     isEdit: false,
     fuel: messageFuelMax,

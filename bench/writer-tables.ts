@@ -3,13 +3,21 @@ import { randomBytes } from 'node:crypto';
 import { nativeKeys } from '../node/base/crypto.ts';
 import type { TableAccount, TableMessage, TableRow } from '../node/client/index.ts';
 import { buildExample } from '../node/extras/authoring/load-program.ts';
+import { fastestSuite } from '../node/job-host/host.ts';
+import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { hex } from '../protocol/bytes.ts';
+import { bytesOfLines } from '../protocol/table/row.ts';
 import { until } from '../test/support/until.ts';
 import { clientEntryOf } from './checkout.ts';
 import { bankProgram } from './table-network.ts';
+import { startReplicas } from './table-replicas.ts';
 
 export const openingCents = 1_000_000;
 const keyCount = 4;
+const historyStartMs = Date.UTC(2026, 0, 1);
+/** Of a table with more accounts, only the parties of some transfers are checked. */
+const checkedRowCountMax = 1_000_000;
+const sampledTransferCount = 250;
 
 /** A network, and the checkout whose client uses it. */
 export type WriterSite = {
@@ -52,7 +60,7 @@ export async function openAccounts({
 }
 
 /** Even rows pay odd rows, so no state ever repeats. Both are spread over the whole table. */
-export function partiesOf(serial: number, rowCount: number): readonly [number, number] {
+function partiesOf(serial: number, rowCount: number): readonly [number, number] {
   return [(serial * 2 * 7_919) % rowCount, (serial * 7_918 + 1) % rowCount];
 }
 
@@ -62,8 +70,8 @@ export type BenchTable = {
   readonly send: () => Promise<unknown>;
   readonly apply: () => Promise<unknown>;
   readonly bulk: (count: number) => Promise<unknown>;
-  readonly read: (turn: number) => Promise<unknown>;
-  /** @throws unless every balance is right */
+  readonly read: (turn: number) => Promise<{ readonly proof: Uint8Array }>;
+  /** @throws unless the balances and the number of rows are right */
   readonly check: () => Promise<void>;
 };
 
@@ -101,31 +109,76 @@ const kinds: Readonly<Record<'bank' | 'ledger', TableKind>> = {
   },
 };
 
-export async function openBenchTable(
-  { owner, accounts, synchronized }: WriterAccounts,
-  name: keyof typeof kinds,
-  rowCount: number,
-): Promise<BenchTable> {
+/** `rowCount` accounts, and for a ledger also a number of earlier transfers. */
+export type TableShape = {
+  readonly name: keyof typeof kinds;
+  readonly rowCount: number;
+  readonly historyCount?: number;
+};
+
+/** The rows and transfers of a table, and the balances that must result. Every peer gets the same. */
+function workloadOf(
+  { name, rowCount, historyCount = 0 }: TableShape,
+  writerIds: readonly string[],
+) {
   const kind = kinds[name];
   const keyOf = (row: number): number => (row >> 1) % keyCount;
+  const balances = new Int32Array(rowCount).fill(openingCents);
+  let serial = 0;
+  const checkRow = (row: TableRow): void => {
+    const isAccount = !row.key.startsWith('transfer/');
+    if (isAccount && kind.balanceOf(row) !== balances[Number(/\d+$/.exec(row.key))])
+      throw new Error(`the balance of ${row.key} is wrong`);
+  };
+  return {
+    *rows(): Generator<TableRow> {
+      for (let at = 0; at < rowCount; at++) yield kind.row(at, writerIds[keyOf(at)]!);
+      for (let at = 0; at < historyCount; at++) {
+        const [from, to] = partiesOf(at, rowCount);
+        const legs = [{ from: `a${from}`, to: `a${to}`, amount: 1, currency: 'EUR' }];
+        const writer = writerIds[keyOf(from)]!;
+        const value = { createdMs: historyStartMs + at, legs, state: 'settled', writer };
+        yield { key: `transfer/old${at}`, value };
+      }
+    },
+    next: (): { readonly key: number; readonly message: TableMessage } => {
+      const [from, to] = partiesOf(++serial, rowCount);
+      const cents = Number(!kind.isOverdraft(serial));
+      balances[from]! -= cents;
+      balances[to]! += cents;
+      return { key: keyOf(from), message: kind.transfer(serial, from, to) };
+    },
+    checkRow,
+    check: async (rows: Iterable<TableRow> | AsyncIterable<TableRow>): Promise<void> => {
+      let count = 0;
+      for await (const row of rows) {
+        checkRow(row);
+        count++;
+      }
+      const expected = rowCount + historyCount + (name === 'ledger' ? serial : 0);
+      if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
+    },
+  };
+}
+
+export async function openBenchTable(
+  { owner, accounts, synchronized }: WriterAccounts,
+  shape: TableShape,
+  options: { readonly tableFormat?: 2 } = {},
+): Promise<BenchTable> {
+  const { name, rowCount } = shape;
+  const kind = kinds[name];
   const writerIds = accounts.map(({ account }) => hex(account));
-  const rows = Array.from({ length: rowCount }, (_, at) => kind.row(at, writerIds[keyOf(at)]!));
+  const { rows, next, check, checkRow } = workloadOf(shape, writerIds);
   const { address } = await owner.create(`${name}-${rowCount}`, {
     program: await kind.program(),
     rows,
     writers: accounts.map(({ account }) => account),
+    ...options,
   });
   await synchronized();
   const writers = accounts.map((account) => account.writer?.(address));
-  const balances = new Int32Array(rowCount).fill(openingCents);
-  let serial = 0;
-  const next = (): { readonly key: number; readonly message: TableMessage } => {
-    const [from, to] = partiesOf(++serial, rowCount);
-    const cents = Number(!kind.isOverdraft(serial));
-    balances[from]! -= cents;
-    balances[to]! += cents;
-    return { key: keyOf(from), message: kind.transfer(serial, from, to) };
-  };
+  const keyAt = (turn: number): string => kind.row((turn * 7_919) % rowCount, '').key;
   return {
     address,
     send: () => {
@@ -138,14 +191,45 @@ export async function openBenchTable(
     },
     bulk: (length) =>
       owner.apply(address, { messages: Array.from({ length }, () => next().message) }),
-    read: (turn) => owner.get(address, kind.row((turn * 7_919) % rowCount, '').key),
+    read: (turn) => owner.get(address, keyAt(turn)),
     check: async () => {
       await synchronized();
-      for await (const row of await owner.rows(address)) {
-        const balance = kind.balanceOf(row);
-        if (balance !== undefined && balance !== balances[Number(/\d+$/.exec(row.key))])
-          throw new Error(`the balance of ${row.key} is wrong`);
-      }
+      if (rowCount <= checkedRowCountMax) return check(await owner.rows(address));
+      for (let serial = 1; serial <= sampledTransferCount; serial++)
+        for (const row of partiesOf(serial * 13, rowCount)) {
+          const { key } = kind.row(row, '');
+          checkRow({ key, value: (await owner.get(address, key)).value } as TableRow);
+        }
     },
+  };
+}
+
+export type BenchReplicas = Pick<BenchTable, 'check'> & {
+  /** Makes transfers in one block, with one signature for the block or one for each transfer. */
+  readonly block: (length: number, signed: 'block' | 'each') => Promise<void>;
+  readonly stop: () => Promise<void>;
+};
+
+/** The same table on PBFT replicas. They get the validators' addons. */
+export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<BenchReplicas> {
+  fastestSuite();
+  await installHashes();
+  // The replicas have no accounts, and pass zeros as the writer of every message.
+  const { rows, next, check } = workloadOf(shape, new Array(keyCount).fill('0'.repeat(64)));
+  const edit = bytesOfLines(Array.from(rows(), ({ key, value }) => JSON.stringify([key, value])));
+  const replicas = await startReplicas(seats, await kinds[shape.name].program(), edit);
+  const line = (): string => {
+    const { key, message } = next().message;
+    return JSON.stringify([key, message]);
+  };
+  return {
+    block: (length, signed) => {
+      const lines = Array.from({ length }, line);
+      if (signed === 'each') return replicas.applySigned(lines);
+      return replicas.apply({ batch: bytesOfLines(lines) });
+    },
+    check: () =>
+      check(Array.from(replicas.rows, ([key, text]) => ({ key, value: JSON.parse(text) }))),
+    stop: replicas.stop,
   };
 }

@@ -2,10 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { nativeKeys } from '../node/base/crypto.ts';
-import { fastestSuite } from '../node/job-host/host.ts';
-import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
-import { bytesOfLines } from '../protocol/table/row.ts';
 import { descendants, packageRoot } from '../test/support/cli/anwansi-process.ts';
 import { withDeployment } from '../test/support/internet/deployment.ts';
 import { lacksWideArea } from '../test/support/internet/wide-area.ts';
@@ -14,14 +11,12 @@ import { startValidators } from './checkout.ts';
 import { keptVersions } from './kept-versions.ts';
 import { keepUp, rateOf } from './load.ts';
 import { paired, spread, take } from './measure.ts';
-import { bankProgram } from './table-network.ts';
-import { startReplicas } from './table-replicas.ts';
 import {
+  type BenchReplicas,
   type BenchTable,
   openAccounts,
+  openBenchReplicas,
   openBenchTable,
-  openingCents,
-  partiesOf,
 } from './writer-tables.ts';
 
 const roundMs = 5_000;
@@ -36,8 +31,8 @@ async function startSite(root: string, cleanup: Cleanup) {
   const { urls, pid, stop } = await startValidators(root);
   cleanup.push(stop);
   const accounts = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
-  const small = await openBenchTable(accounts, 'bank', rowCounts.small);
-  const large = await openBenchTable(accounts, 'bank', rowCounts.large);
+  const small = await openBenchTable(accounts, { name: 'bank', rowCount: rowCounts.small });
+  const large = await openBenchTable(accounts, { name: 'bank', rowCount: rowCounts.large });
   return { accounts, pid, small, large };
 }
 
@@ -48,25 +43,14 @@ function writtenBytes(parent: number): number {
   return descendants(parent).reduce((sum, pid) => sum + of(pid), 0);
 }
 
-/** Returns a function that measures the best rate of the replicas. They get the validators' addons. */
-async function startPbft(cleanup: Cleanup): Promise<() => Promise<number>> {
-  fastestSuite();
-  await installHashes();
-  const { small } = rowCounts;
-  const rows = Array.from({ length: small }, (_, at) => `["a${at}",{"cents":${openingCents}}]`);
-  const { applySigned, stop } = await startReplicas(4, await bankProgram(), bytesOfLines(rows));
-  cleanup.push(stop);
-  let serial = 0;
-  const line = (): string => {
-    const [from, to] = partiesOf(serial++, small);
-    return `["a${from}",{"cents":1,"to":"a${to}"}]`;
-  };
+/** The best rate of the replicas. */
+async function pbftRate({ block }: BenchReplicas): Promise<number> {
   const rate = async (length: number): Promise<number> =>
-    length * (await rateOf(1, roundMs / 2, () => applySigned(Array.from({ length }, line))));
-  return async () => Math.max(await rate(1_024), await rate(flight));
+    length * (await rateOf(1, roundMs / 2, () => block(length, 'each')));
+  return Math.max(await rate(1_024), await rate(flight));
 }
 
-const latencyMs = async (act: BenchTable['read']): Promise<number> =>
+const latencyMs = async (act: (turn: number) => Promise<unknown>): Promise<number> =>
   1_000 / (await rateOf(1, roundMs / 2, act));
 
 const applyRate = async ({ apply }: BenchTable): Promise<number> =>
@@ -75,8 +59,9 @@ const applyRate = async ({ apply }: BenchTable): Promise<number> =>
 async function onLoopback(released: string | undefined, runs: number, cleanup: Cleanup) {
   const ours = await startSite(packageRoot, cleanup);
   const theirs = released ? await startSite(resolve(released), cleanup) : null;
-  const ledger = await openBenchTable(ours.accounts, 'ledger', rowCounts.small);
-  const pbft = await startPbft(cleanup);
+  const ledger = await openBenchTable(ours.accounts, { name: 'ledger', rowCount: rowCounts.small });
+  const pbft = await openBenchReplicas({ name: 'bank', rowCount: rowCounts.small });
+  cleanup.push(pbft.stop);
   const oneRun = async () => {
     const small = await rateOf(flight, roundMs, ours.small.send);
     const before = writtenBytes(ours.pid);
@@ -87,7 +72,7 @@ async function onLoopback(released: string | undefined, runs: number, cleanup: C
       kilobytes: (writtenBytes(ours.pid) - before) / count / 1_000,
       applyRate: await applyRate(ours.small),
       oldRate: theirs ? await applyRate(theirs.small) : NaN,
-      pbft: await pbft(),
+      pbft: await pbftRate(pbft),
       readMs: await latencyMs(ours.large.read),
       oldReadMs: theirs ? await latencyMs(theirs.large.read) : NaN,
       ledger: await rateOf(flight / 4, roundMs, ledger.send),
@@ -101,7 +86,7 @@ async function onLoopback(released: string | undefined, runs: number, cleanup: C
   await oneRun();
   const all: Awaited<ReturnType<typeof oneRun>>[] = [];
   while (all.length < runs) all.push(await oneRun());
-  for (const table of [ours.small, ours.large, ledger, theirs?.small]) await table?.check();
+  for (const table of [ours.small, ours.large, ledger, pbft, theirs?.small]) await table?.check();
   return (name: keyof (typeof all)[number]): number[] => all.map((figures) => figures[name]);
 }
 
@@ -109,7 +94,7 @@ function wideAreaRates(runs: number): Promise<number[]> {
   return withDeployment({ checkouts: new Array(4).fill(packageRoot) }, async ({ area, nodes }) => {
     const urls = nodes.map(({ client }) => client.url);
     const accounts = await openAccounts({ root: packageRoot, urls, owner: nodes[0]!.user });
-    const table = await openBenchTable(accounts, 'bank', rowCounts.small);
+    const table = await openBenchTable(accounts, { name: 'bank', rowCount: rowCounts.small });
     await area.shape(wideArea.mbitPerSecond, wideArea.roundTripMs);
     const rates: number[] = [];
     while (rates.length <= runs) rates.push(await rateOf(flight, roundMs, table.send));
