@@ -422,7 +422,8 @@ describe('groups', () => {
         return loads;
       });
     };
-    const [small, large] = [opened(1_000), opened(16_000)];
+    const small = opened(1_000);
+    const large = opened(16_000);
     expect(large[1]! - small[1]!).toBeLessThan(100 * 5);
     expect(large[1]!).toBeGreaterThan(4 * large[0]!);
   });

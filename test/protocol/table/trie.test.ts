@@ -151,7 +151,8 @@ describe('queries', () => {
   test('a witness shows exactly the rows between any two paths', () => {
     for (let seed = 0; seed < rounds(3_000, 120); seed++) {
       const { chance, separator, key, rows, view } = oddTable(seed);
-      const [from, to] = [key(), key()].map((one) => view.pathOf(one)).sort();
+      const ends = [key(), key()].map((one) => view.pathOf(one));
+      const [from, to] = ends.sort();
       const query = spanQuery(grains.rows, { from: from!, to: to! }, 1 + chance.below(30));
       const expected = keysOf(view.pieces(spanQuery(grains.rows)))
         .filter((one) => view.pathOf(one) >= from! && view.pathOf(one) < to!)

@@ -202,7 +202,8 @@ describe('a conversion', () => {
     load();
     const first = order(1);
     apply(first);
-    const [before, kept] = [world.head(table), rows()];
+    const before = world.head(table);
+    const kept = rows();
     expect(send(0, world.conversion(table))).toBeNull();
     expect(ends()).toEqual(['done', 'done', 'done']);
     const weight = before.bytes + 32 * before.rows;
