@@ -13,6 +13,7 @@ import { crc32 } from 'node:zlib';
 import { cidBytes } from '../../../../protocol/params.ts';
 import { flushFolder } from '../../../base/folders.ts';
 import { systemCode } from '../../../base/system-error.ts';
+import { disposableFailure } from '../error.ts';
 
 /** Appended bytes are collected up to this size. */
 const pendingBytesMax = 1024 * 1024;
@@ -60,7 +61,9 @@ export class Segments {
   #pendingBytes = 0;
   readonly #unflushed = new Set<string>();
   #flushed: Promise<void> = Promise.resolve();
+  /** Whether the folder may have a file whose name is not flushed. */
   #hasNewFile = false;
+  #isDropped = false;
 
   constructor(folder: string, files: OpenFiles, segmentBytes: number) {
     this.#folder = folder;
@@ -69,7 +72,7 @@ export class Segments {
   }
 
   get start(): number {
-    return this.#all[0]?.start ?? 0;
+    return this.#isDropped ? Infinity : (this.#all[0]?.start ?? 0);
   }
 
   get end(): number {
@@ -90,9 +93,14 @@ export class Segments {
   /** Finds the existing segments, and returns their intact entries, oldest first. */
   async load(): Promise<readonly RootEntry[]> {
     const entries: RootEntry[] = [];
-    const names = (await readdir(this.#folder)).filter((name) => /^\d{16}\.trie$/.test(name));
-    for (const name of names.sort()) {
+    const names = (await readdir(this.#folder)).sort();
+    let lastRoots: string | undefined;
+    for (const name of names) {
       const path = join(this.#folder, name);
+      // Otherwise a new segment of this name would inherit the entries.
+      if (name.endsWith('.roots') && !names.includes(name.replace(/roots$/, 'trie')))
+        await rm(path);
+      if (!/^\d{16}\.trie$/.test(name)) continue;
       const start = Number.parseInt(name, 10);
       // An empty file still takes its name.
       this.#add(start, start + Math.max(1, (await stat(path)).size));
@@ -101,19 +109,24 @@ export class Segments {
         const entry = decodeEntry(bytes.subarray(at, at + entryBytes));
         if (entry === null) continue;
         entries.push(entry);
+        lastRoots = rootsPath(path);
         // A truncated file must not give its offsets to other bytes.
         const segment = this.#all.at(-1)!;
         segment.end = Math.max(segment.end, entry.offset + entry.length);
       }
     }
+    // The last process may have been killed before it had flushed its last entries.
+    if (lastRoots !== undefined) this.#unflushed.add(lastRoots);
+    this.#hasNewFile = true;
     return entries;
   }
 
   /** Returns the offset. */
   append(bytes: Uint8Array): number {
     const isFull = (segment: Segment): boolean => segment.end - segment.start >= this.segmentBytes;
-    if (this.#growing === null || isFull(this.#growing)) this.#rotate();
+    if (this.#isDropped) return 0;
     if (this.#pendingBytes >= pendingBytesMax) this.#drain();
+    if (this.#growing === null || isFull(this.#growing)) this.#rotate();
     this.#pending.push(bytes);
     this.#pendingBytes += bytes.length;
     this.#growing!.end += bytes.length;
@@ -128,13 +141,13 @@ export class Segments {
 
   #rotate(): void {
     this.seal();
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const segment = this.#add(this.end, this.end);
     try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
       this.#files.get(this.#all.at(-1)!.path, 'w+');
     } catch (error) {
       this.#all.pop();
-      throw error;
+      throw disposableFailure(this.#folder, 'write', error);
     }
     this.#growing = segment;
     this.#hasNewFile = true;
@@ -147,8 +160,14 @@ export class Segments {
     const bytes = Buffer.concat(this.#pending);
     const position = end - start - bytes.length;
     this.#unflushed.add(path);
-    for (let at = 0; at < bytes.length; )
-      at += writeSync(this.#files.get(path), bytes, at, bytes.length - at, position + at);
+    try {
+      for (let at = 0; at < bytes.length; )
+        at += writeSync(this.#files.get(path), bytes, at, bytes.length - at, position + at);
+    } catch (error) {
+      if (systemCode(error) !== 'ENOENT') throw disposableFailure(this.#folder, 'write', error);
+      // The file was deleted. The next flush reports that.
+      this.#growing = null;
+    }
     this.#pending = [];
     this.#pendingBytes = 0;
   }
@@ -191,13 +210,33 @@ export class Segments {
     await this.#flushed;
     if ((await synced).includes(false)) return false;
     const bySegment = Map.groupBy(entries, ({ offset }) => this.#segmentAt(offset)?.path);
-    for (const [path, own] of bySegment) if (path !== undefined) await appendEntries(path, own);
-    if (this.#hasNewFile && entries.length > 0) {
-      this.#hasNewFile = false;
-      const folders = [this.#folder, dirname(this.#folder), dirname(dirname(this.#folder))];
-      for (const folder of folders) await flushFolder(folder);
+    try {
+      await this.#flushNames();
+      for (const [path, own] of bySegment)
+        if (path !== undefined && (await appendEntries(path, own))) this.#hasNewFile = true;
+      await this.#flushNames();
+    } catch (error) {
+      return nullIfLost(error) ?? false;
     }
     return true;
+  }
+
+  async #flushNames(): Promise<void> {
+    if (!this.#hasNewFile) return;
+    this.#hasNewFile = false;
+    const folders = [this.#folder, dirname(this.#folder), dirname(dirname(this.#folder))];
+    await Promise.all(folders.map(flushFolder)).catch((error: unknown) => {
+      this.#hasNewFile = systemCode(error) !== 'ENOENT';
+      throw error;
+    });
+  }
+
+  /** Call this before the folder is removed. Work that is still running then stores and finds nothing. */
+  drop(): void {
+    this.#isDropped = true;
+    this.#all.length = 0;
+    this.#pending = [];
+    this.#pendingBytes = 0;
   }
 
   /** Deletes the oldest segment, which must not be the last. */
@@ -224,7 +263,8 @@ async function flushFile(path: string): Promise<boolean> {
   return handle !== null;
 }
 
-async function appendEntries(segmentPath: string, entries: readonly RootEntry[]): Promise<void> {
+/** Returns whether the file is new. */
+async function appendEntries(segmentPath: string, entries: readonly RootEntry[]): Promise<boolean> {
   const handle = await open(rootsPath(segmentPath), 'a', 0o600);
   try {
     // A failed write may have left a part of an entry.
@@ -232,6 +272,7 @@ async function appendEntries(segmentPath: string, entries: readonly RootEntry[])
     const padding = Buffer.alloc((entryBytes - (size % entryBytes)) % entryBytes);
     await handle.writeFile(Buffer.concat([padding, ...entries.map(encodeEntry)]));
     await handle.datasync();
+    return size < entryBytes;
   } finally {
     await handle.close();
   }

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import { turns } from '../../../base/async.ts';
-import { disposableFailure } from '../error.ts';
+import { disposableFailure, StorageError } from '../error.ts';
 import { type Eviction, retiredMs } from '../page-store.ts';
 import { OpenFiles, Segments } from './segments.ts';
 import { TrieVersions } from './versions.ts';
@@ -32,7 +32,7 @@ export type TrieStoreOptions = {
 };
 
 export type TrieStore = {
-  /** The separator must be that of the table's head. */
+  /** The separator must be that of the table's final head: another one deletes what is stored. */
   readonly open: (table: Uint8Array, separator: string | null) => Promise<TrieVersions>;
   /** Whether this node may have any data of the table. */
   readonly has: (table: Uint8Array) => boolean;
@@ -60,7 +60,9 @@ function retiredBytesOf({ versions, retired }: OpenTable): number {
 export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStore> {
   const { directory, segmentBytes = segmentBytesMin } = options;
   const failure = (action: 'open' | 'write') => (cause: unknown) =>
-    Promise.reject(disposableFailure(directory, action, cause));
+    Promise.reject(
+      cause instanceof StorageError ? cause : disposableFailure(directory, action, cause),
+    );
   const onDisk = new Set(
     existsSync(directory) ? await readdir(directory).catch(failure('open')) : [],
   );
@@ -73,6 +75,7 @@ export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStor
     [...retiring].reduce((sum, table) => sum + retiredBytesOf(table), 0);
 
   const remove = async (name: Hex): Promise<void> => {
+    tables.get(name)?.versions.segments.drop();
     retiring.delete(tables.get(name)!);
     tables.delete(name);
     onDisk.delete(name);
@@ -128,9 +131,12 @@ export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStor
     flush: async (table, timeMs) => {
       const open = tables.get(hex(table));
       if (open === undefined) return;
-      await open.versions.flush().catch(failure('write'));
       const isOpen = (): boolean => tables.get(hex(table)) === open;
-      await exclusive('', async () => isOpen() && collect(open, timeMs)).catch(failure('write'));
+      // A full disk must not prevent the deletion that makes room.
+      await open.versions
+        .flush()
+        .finally(() => exclusive('', async () => isOpen() && collect(open, timeMs)))
+        .catch(failure('write'));
     },
     drop: async (table) => {
       if (tables.has(hex(table)) || onDisk.has(hex(table)))

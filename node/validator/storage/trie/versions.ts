@@ -51,8 +51,9 @@ export class TrieVersions {
   readonly #empty: StoredVersion;
   readonly #index = new Map<string, Extent>();
   readonly #decoded = recent<StoredVersion>(decodedCountMax);
-  /** For each bucket, the offset below which its copies have a lost chunk. */
+  /** For each bucket, the offset below which its copies do not count; infinite if it is released. */
   readonly #trustedFrom = new Array<number>(bucketCount).fill(0);
+  readonly #pins = new Set<{ readonly offset: number }>();
   readonly #flushes = turns();
   #unflushed: RootEntry[] = [];
   #flushedOffset = 0;
@@ -71,8 +72,11 @@ export class TrieVersions {
     this.#damaged = damaged;
     this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
     for (const entry of entries) this.#noteEntry(entry);
-    const last = entries.findLast((entry) => this.#read(entry.root, entry) !== null);
-    if (last !== undefined) this.#noteCopies(this.#read(last.root, last)!.copies);
+    const last = entries.slice(-bucketCount).findLast((one) => this.#read(one.root, one) !== null);
+    if (last === undefined) return;
+    // Even a copy that has lost its oldest segment has pages that need not be fetched again.
+    for (const [bucket, stub] of this.#read(last.root, last)!.copies.entries())
+      if (stub?.place) this.copies[bucket] = stub;
   }
 
   #noteEntry({ root, offset, length }: RootEntry): void {
@@ -83,7 +87,7 @@ export class TrieVersions {
 
   #noteCopies(buckets: Buckets): void {
     for (const [bucket, stub] of buckets.entries())
-      if (stub === null || stub.place !== null) this.copies[bucket] = stub;
+      if (stub !== null && this.isIntact(stub)) this.copies[bucket] = stub;
   }
 
   /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */
@@ -103,6 +107,8 @@ export class TrieVersions {
     const extent = this.#index.get(name);
     const version = this.#decoded.get(name) ?? (extent && this.#read(root, extent));
     if (version) this.#decoded.set(name, version);
+    else if (this.#index.delete(name) && this.needed.some((one) => sameBytes(one, root)))
+      this.#damaged();
     return version ?? null;
   }
 
@@ -118,19 +124,17 @@ export class TrieVersions {
     return place.offset >= this.#trustedFrom[bucketIndexOf(stub.prefix)]!;
   }
 
-  /** Stores a version. Where a bucket has no place, it keeps the copy that it had. */
+  /** Stores a version. A bucket without a place gets an intact copy with the same rows, if there is one. */
   put(root: Uint8Array, given: Buckets): StoredVersion {
-    const before = this.get(root);
-    const buckets = given.map((stub, bucket) =>
-      stub?.place === null && this.has(before, bucket) ? before!.buckets[bucket]! : stub,
-    );
-    return this.#store(root, buckets, given);
-  }
-
-  #store(root: Uint8Array, buckets: Buckets, copies: Buckets): StoredVersion {
+    const before = this.get(root)?.buckets;
+    const buckets = given.map((stub, bucket) => {
+      const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
+      const intact = candidates.find((one) => isSameTrie(one, stub) && this.isIntact(one));
+      return stub && (intact ?? TrieNode.stub(stub));
+    });
     const own = buckets.filter(isStub);
     if (own.length === 0) return this.#empty;
-    this.#noteCopies(copies);
+    this.#noteCopies(given);
     const others = this.copies.filter((_, bucket) => buckets[bucket]?.place === null);
     const stubs = [...own, ...others.filter(isStub)];
     const entry = { root, ...this.chunks.write({ stubs, text: `${own.length}` }) };
@@ -142,28 +146,42 @@ export class TrieVersions {
   }
 
   /** Makes a version the latest, even if its root was stored long ago. */
-  renew(version: StoredVersion): void {
-    const copies = version.buckets.map((stub) =>
-      stub === null || this.isIntact(stub) ? stub : TrieNode.stub(stub),
-    );
-    this.#noteCopies(copies);
+  renew({ buckets }: StoredVersion): void {
+    this.#noteCopies(buckets);
+    for (const [bucket, stub] of buckets.entries()) if (stub === null) this.copies[bucket] = null;
   }
 
-  /** Stops keeping buckets, from this version on. */
-  release(version: StoredVersion, released: readonly number[]): void {
-    for (const bucket of released) this.copies[bucket] = null;
-    const buckets = version.buckets.map(
-      (stub, bucket) => stub && (released.includes(bucket) ? TrieNode.stub(stub) : stub),
-    );
-    this.#store(version.root, buckets, buckets);
+  /** Stops keeping buckets until `keep`, whatever running work still stores. */
+  release(version: StoredVersion | null, released: readonly number[]): void {
+    for (const bucket of released) {
+      this.copies[bucket] = null;
+      this.#trustedFrom[bucket] = Infinity;
+    }
+    if (version !== null) this.put(version.root, version.buckets);
+  }
+
+  keep(buckets: readonly number[]): void {
+    for (const bucket of buckets)
+      if (this.#trustedFrom[bucket] === Infinity) this.#trustedFrom[bucket] = this.segments.end;
+  }
+
+  /** Keeps the present copies, and all chunks that some work writes, until it has ended. */
+  async pinned<T>(work: () => Promise<T>): Promise<T> {
+    const pin = { offset: Math.min(...this.#offsetsOf(this.copies)) };
+    this.#pins.add(pin);
+    try {
+      return await work();
+    } finally {
+      this.#pins.delete(pin);
+    }
   }
 
   /** Call this when a chunk under a bucket's stub is lost. No copy from before counts any longer. */
   distrust(stub: TrieNode): void {
     if (!this.isIntact(stub)) return;
     this.#trustedFrom[bucketIndexOf(stub.prefix)] = this.segments.end;
-    this.segments.seal();
     this.#damaged();
+    this.segments.seal();
   }
 
   /** Opens as much of a version as is here, even of a damaged bucket. */
@@ -174,16 +192,17 @@ export class TrieVersions {
       const stored = stub.place === null && isSameTrie(stub, copy) ? copy! : stub;
       if (stored.place === null) return null;
       const opened = unlessLost(() => this.chunks.open(stored));
-      if (opened === undefined) this.distrust(buckets[bucket]!);
+      if (opened === undefined)
+        this.distrust(buckets[bucket]!.place ? buckets[bucket]! : (copy ?? stub));
       return opened ?? null;
     });
   }
 
   /** The offset below which chunks should be relocated; 0 if there is little garbage. */
-  relocationOffset(buckets: Buckets): number {
-    const places = buckets.flatMap((stub) => (stub && placeOfStub(stub)) ?? []);
-    const total = places.reduce((sum, place) => sum + place.total, 0);
-    const oldest = Math.min(...places.map((place) => place.oldest));
+  relocationOffset(changed: ReadonlyMap<number, TrieNode | null>): number {
+    const latest = this.copies.map((copy, at) => (changed.has(at) ? changed.get(at)! : copy));
+    const total = latest.reduce((sum, stub) => sum + ((stub && placeOfStub(stub)?.total) ?? 0), 0);
+    const oldest = Math.min(...this.#offsetsOf([...changed.values()]));
     const { segments } = this;
     segments.segmentBytes = Math.max(this.#segmentBytesMin, total / segmentCount);
     const spread = segments.end - oldest;
@@ -191,10 +210,19 @@ export class TrieVersions {
     return spread > spreadMax * total + 2 * segments.segmentBytes ? oldest + spread / 4 : 0;
   }
 
+  /** The end of the segments, and the lowest offset of each stub that has not lost its oldest segment. */
+  #offsetsOf(stubs: Buckets): readonly number[] {
+    const offsets = stubs.flatMap((stub) => (stub && placeOfStub(stub)?.oldest) ?? []);
+    return [this.segments.end, ...offsets.filter((one) => one >= this.segments.start)];
+  }
+
   #neededOffset(): number {
-    const stubs = [this.copies, ...this.needed.map((root) => this.get(root)?.buckets ?? [])].flat();
-    const offsets = stubs.map((stub) => (stub && placeOfStub(stub)?.oldest) ?? Infinity);
-    return Math.min(this.segments.end, ...offsets.filter((one) => one >= this.segments.start));
+    const stubs = this.needed.flatMap((root) => this.get(root)?.buckets ?? []);
+    const extents = this.needed.flatMap((root) => this.#index.get(byteText(root)) ?? []);
+    return Math.min(
+      ...this.#offsetsOf([...this.copies, ...stubs.filter((stub) => this.isIntact(stub))]),
+      ...[...extents, ...this.#pins].map(({ offset }) => offset),
+    );
   }
 
   /** The end of the segments that no needed version reaches. */

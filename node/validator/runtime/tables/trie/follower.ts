@@ -34,6 +34,8 @@ import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
 const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
 /** The number of changes, or of relocated chunks, between two chances for other work. */
 const sliceCount = 256;
+/** The number of chunks that one compaction moves. */
+const compactedCountMax = 4_096;
 const cachedCount = 8;
 
 export type MadeTrie = Extract<TableRequest, { kind: 'made' }>;
@@ -60,6 +62,8 @@ export type TrieFollower = {
    * @param isThorough - Follows the patches back however far, because no peer has the buckets.
    */
   readonly reach: (of: Following, target: PatchedVersion, isThorough?: boolean) => Promise<void>;
+  /** Relocates some chunks of a version without changing it. Returns false if there is little garbage. */
+  readonly compact: (of: Following, root: Uint8Array) => Promise<boolean>;
   /** Keeps the trie that a group has made here, until its version is reached. */
   readonly offer: (made: MadeTrie) => void;
 };
@@ -71,6 +75,8 @@ export function trieFollower(supply: TableSupply): TrieFollower {
   const offered = recent<MadeTrie | null>(cachedCount);
   /** The copies from which no patches lead to the present version. */
   const stranded = new WeakSet<TrieNode>();
+  /** Callers with the same target share the work, so that readers cannot fill a table's queue. */
+  const reaching = new Map<string, Promise<void>>();
 
   const patchAt = async (of: Following, cid: Uint8Array): Promise<TablePatch | null> => {
     const known = patches.get(hex(cid));
@@ -138,17 +144,44 @@ export function trieFollower(supply: TableSupply): TrieFollower {
     return true;
   };
 
+  const follow = async (of: Following, target: PatchedVersion, isThorough: boolean) => {
+    // A thorough search can take minutes, during which other work must go on.
+    const found = isThorough ? await stepsTo(of, target, true) : null;
+    await exclusive(hex(of.table), async () => {
+      mark('B42');
+      for (const step of (found ?? (await stepsTo(of, target, false))).reverse()) {
+        const isTarget = sameBytes(step.root, target.root);
+        if (!(await of.versions.pinned(() => apply(of, step, isTarget)))) return;
+      }
+    });
+  };
+  const compact = async ({ versions, signal }: Following, root: Uint8Array): Promise<boolean> => {
+    const version = versions.get(root);
+    if (version === null) return false;
+    const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
+    const draft = new VersionDraft(versions, version, held);
+    const { writeCount } = versions.chunks;
+    await runInSlices(draft.relocate(compactedCountMax), signal);
+    if (versions.chunks.writeCount === writeCount) return false;
+    versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
+    return true;
+  };
+
   return {
     offer: (made) => offered.set(hex(made.root), made),
     reach: async (of, target, isThorough = false) => {
       const version = of.versions.get(target.root);
       if (of.wanted.every((bucket) => of.versions.has(version, bucket))) return;
-      await exclusive(hex(of.table), async () => {
-        mark('B42');
-        for (const step of (await stepsTo(of, target, isThorough)).reverse())
-          if (!(await apply(of, step, sameBytes(step.root, target.root)))) return;
-      });
+      const name = `${hex(of.table)} ${hex(target.root)} ${isThorough} ${of.wanted}`;
+      if (!reaching.has(name))
+        reaching.set(
+          name,
+          follow(of, target, isThorough).finally(() => reaching.delete(name)),
+        );
+      await reaching.get(name);
     },
+    compact: (of, root) =>
+      exclusive(hex(of.table), () => of.versions.pinned(() => compact(of, root))),
   };
 }
 
@@ -229,10 +262,10 @@ class VersionDraft {
   }
 
   /** Moves old chunks in proportion to those just written, so that garbage cannot outgrow the rows. */
-  *relocate(): Generator<void, void> {
+  *relocate(extraCount = sliceCount): Generator<void, void> {
     const { chunks } = this.#versions;
-    const offset = this.#versions.relocationOffset([...this.#buckets.values()]);
-    const countMax = chunks.writeCount + 2 * (chunks.writeCount - this.#firstCount) + sliceCount;
+    const offset = this.#versions.relocationOffset(this.#buckets);
+    const countMax = chunks.writeCount + 2 * (chunks.writeCount - this.#firstCount) + extraCount;
     for (const bucket of offset > 0 ? [...this.#buckets.keys()] : [])
       for (let count = -1; count !== chunks.writeCount && chunks.writeCount < countMax; ) {
         count = chunks.writeCount;
@@ -245,7 +278,9 @@ class VersionDraft {
   matching(target: Buckets): Buckets {
     return target.map((stub, bucket) => {
       const own = this.#buckets.get(bucket);
-      return own !== undefined && isSameTrie(own, stub) ? own : stub;
+      // A reader may have found a lost chunk meanwhile, which the new version shares.
+      const isSound = own !== undefined && this.#versions.has(this.#base, bucket);
+      return isSound && isSameTrie(own, stub) ? own : stub;
     });
   }
 }

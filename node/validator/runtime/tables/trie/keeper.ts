@@ -6,7 +6,7 @@
  * - `survey.ts` asks the holders what they have, before a node gives up patches or buckets.
  * - `../../../storage/trie/trie-store.ts` stores the buckets.
  */
-import { type Hex, hex, sameBytes, unhex } from '../../../../../protocol/bytes.ts';
+import { hex, sameBytes, unhex } from '../../../../../protocol/bytes.ts';
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import {
   type TableHead,
@@ -14,10 +14,15 @@ import {
   tableStore,
 } from '../../../../../protocol/ledger/tables/store.ts';
 import { seatIndex } from '../../../../../protocol/replica/epoch.ts';
+import { bucketCount } from '../../../../../protocol/table/holders.ts';
 import { formatOf, type TableOutcomeSize } from '../../../../../protocol/table/round-formats.ts';
-import { TrieNode } from '../../../../../protocol/table/trie/node.ts';
-import type { TrieView } from '../../../../../protocol/table/trie/view.ts';
-import { grains, spanQuery, type TrieQuery } from '../../../../../protocol/table/trie/view.ts';
+import { TrieNode, trieRoot } from '../../../../../protocol/table/trie/node.ts';
+import {
+  grains,
+  spanQuery,
+  type TrieQuery,
+  TrieView,
+} from '../../../../../protocol/table/trie/view.ts';
 import { answerBytes, answerQueries } from '../../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../../base/async.ts';
 import type { TrieAnswers } from '../../../network/trie-requests.ts';
@@ -32,6 +37,7 @@ import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have something. */
 const fetchTimeoutMs = 1_000;
+const allBuckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
 
 export type TrieKeeperParts = ShareParts & {
   readonly store: TrieStore;
@@ -43,7 +49,7 @@ export type TrieKeeperParts = ShareParts & {
   readonly signal: AbortSignal;
 };
 
-/** A version to open. `state` says what this node keeps of the table, and names the latest patch. */
+/** A version to open. `state` may be ahead of the final state, and names the latest patch. */
 export type TrieRead = FetchTimeouts & {
   readonly table: Uint8Array;
   readonly root: Uint8Array;
@@ -55,7 +61,8 @@ export type TrieKeeper = TrieAnswers & {
   readonly share: (table: Uint8Array) => readonly number[];
   /**
    * Brings this node's buckets to a version of the final state: the head, or one that waits for `stored`.
-   * The latter is also flushed. Returns whether all are here; otherwise they are copied in the background.
+   * The latter is also flushed. Returns whether it has those that it is a holder of. Missing ones are
+   * copied in the background.
    */
   readonly hold: (table: Uint8Array, size: TableOutcomeSize) => Promise<boolean>;
   /** A view without gaps for the queries; null if nobody provides it. `known` is reused if it is given. */
@@ -67,7 +74,10 @@ export type TrieKeeper = TrieAnswers & {
   /** A witness for a client, which may answer only a part of the queries. */
   readonly answer: (read: TrieRead, queries: readonly TrieQuery[]) => Promise<Uint8Array | null>;
   readonly offer: (made: MadeTrie) => void;
-  readonly versionsOf: (table: Uint8Array, head: TableHead) => Promise<TrieVersions>;
+  /** Moves some old chunks of the head, if they keep much garbage on the disk. Returns whether it has. */
+  readonly compact: (table: Uint8Array) => Promise<boolean>;
+  /** Those of the table in the final state. No other state may decide what is stored. */
+  readonly versionsOf: (table: Uint8Array) => Promise<TrieVersions>;
   readonly drained: () => Promise<unknown>;
 };
 
@@ -75,35 +85,44 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   const { store, reader, keys, final, failed, signal } = parts;
   const follower = trieFollower(parts.supply);
   const finalState = (): TableStore => tableStore(new StateCursor(final().chain.map));
-  const versionsOf: TrieKeeper['versionsOf'] = (table, head) =>
-    store.open(table, head.separator ?? null);
-  /** For each table, the last final version whose patches have been applied. */
-  const reached = new Map<Hex, Pick<TableHead, 'version' | 'root'>>();
+  const headOf = (table: Uint8Array): TableHead => finalState().head(table).get()!;
+  /** The last final version whose patches have been applied. */
+  const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root'>>();
+  const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
+    const versions = await store.open(table, headOf(table).separator ?? null);
+    const sizes = [headOf(table), storingOf(final(), table), reached.get(versions)];
+    versions.needed = sizes.flatMap((size) => size?.root ?? []);
+    return versions;
+  };
 
-  const shareIn = (state: TableStore, table: Uint8Array): readonly number[] => {
+  const ownBuckets = (table: Uint8Array): readonly number[] => {
     const { rules } = final();
-    const head = state.head(table).get()!;
     const seat = seatIndex(rules.seats, keys);
-    const keepsAll = isReplicated(state, table, head, parts.replicatedBytesMax);
-    return holdersOfIndex({ ...head, table }, rules).flatMap((seats, bucket) =>
-      seat !== null && (keepsAll || seats.includes(seat)) ? bucket : [],
+    return holdersOfIndex({ ...headOf(table), table }, rules).flatMap((seats, bucket) =>
+      seat !== null && seats.includes(seat) ? bucket : [],
     );
   };
+  const share: TrieKeeper['share'] = (table) => {
+    const keepsAll =
+      seatIndex(final().rules.seats, keys) !== null &&
+      isReplicated(finalState(), table, headOf(table), parts.replicatedBytesMax);
+    return keepsAll ? allBuckets : ownBuckets(table);
+  };
   /** A node also follows the buckets that it has yet to hand over. */
-  const following = async (state: TableStore, table: Uint8Array): Promise<Following> => {
-    const head = state.head(table).get()!;
-    const versions = await versionsOf(table, head);
-    const others = [...versions.copies.keys()].filter((bucket) => versions.copies[bucket] !== null);
-    const wanted = [...new Set([...shareIn(state, table), ...others])];
+  const following = async (table: Uint8Array): Promise<Following> => {
+    const versions = await versionsOf(table);
+    const own = share(table);
+    versions.keep(own);
+    const wanted = allBuckets.filter((one) => versions.copies[one] !== null || own.includes(one));
     const limits = { signal, fetchTimeoutMs, waitsForPeers: true };
-    return { table, adversary: head.adversary, versions, wanted, ...limits };
+    return { table, adversary: headOf(table).adversary, versions, wanted, ...limits };
   };
   const lacking = ({ versions, wanted }: Following, root: Uint8Array): readonly number[] =>
     wanted.filter((bucket) => !versions.has(versions.get(root), bucket));
 
-  /** Returns whether the version is then complete. */
+  /** Returns false if some bucket is unavailable. */
   const copyVersion = async (of: Following, size: TableOutcomeSize): Promise<boolean> => {
-    const { versions } = of;
+    const { table, versions } = of;
     const source = { ...of, root: size.root };
     await follower.reach(of, size);
     if (lacking(of, size.root).length === 0) return true;
@@ -113,60 +132,66 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
       if (view?.separator === versions.separator && (await reader.fill(source, view, [query])))
         versions.put(size.root, bucketsOf(view.pieces(query).map((one) => TrieNode.stub(one))));
     }
-    for (const bucket of lacking(of, size.root)) {
+    const own = ownBuckets(table);
+    const ownFirst = (a: number, b: number) => Number(own.includes(b)) - Number(own.includes(a));
+    for (const bucket of lacking(of, size.root).toSorted(ownFirst)) {
       const version = versions.get(size.root);
       if (version === null || versions.has(version, bucket)) continue;
-      if (await copyBucket(reader, source, versions, version, bucket)) parts.copied(of.table);
+      if (await versions.pinned(() => copyBucket(reader, source, versions, version, bucket))) {
+        parts.copied(table);
+        // The holders keep earlier versions only for a while, so the next bucket comes from the latest.
+        const latest = [headOf(table), storingOf(final(), table)];
+        const isOld = !latest.some((one) => one !== null && sameBytes(one.root, size.root));
+        if (isOld && source.fetchTimeoutMs > 0) return true;
+      }
       // The timeout applies once, to all buckets together.
       else source.fetchTimeoutMs = 0;
-      // The holders keep earlier versions only for a while, so the next bucket comes from the latest.
-      const { root } = finalState().head(of.table).get()!;
-      if (source.fetchTimeoutMs > 0 && 'version' in size && !sameBytes(root, size.root))
-        return true;
     }
     await follower.reach(of, size, true);
-    parts.copied(of.table);
     return lacking(of, size.root).length === 0;
+  };
+  const copyTable = async (table: Uint8Array): Promise<boolean> => {
+    let isComplete = true;
+    for (const sizeOf of [() => headOf(table), () => storingOf(final(), table)]) {
+      const size = sizeOf();
+      if (size === null || formatOf(size) === 1) continue;
+      const of = await following(table);
+      const stateOf = () => `${of.versions.get(size.root) === null} ${lacking(of, size.root)}`;
+      const before = stateOf();
+      if (!(await copyVersion(of, size))) isComplete = false;
+      // Without progress, the holder would at once ask for another attempt.
+      if (stateOf() !== before || lacking(of, size.root).length === 0) parts.copied(table);
+    }
+    return isComplete;
   };
   const copier = scheduleTables(signal, {
     isUrgent: (name) => storingOf(final(), unhex(name)!) !== null,
-    run: async (name) => {
-      const table = unhex(name)!;
-      const state = finalState();
-      const sizes = [state.head(table).get()!, storingOf(final(), table) ?? []].flat();
-      try {
-        for (const size of sizes.filter((one) => formatOf(one) === 2))
-          if (!(await copyVersion(await following(state, table), size))) return false;
-        return true;
-      } catch (reason) {
+    run: (name) =>
+      copyTable(unhex(name)!).catch((reason: unknown) => {
         if (!signal.aborted) failed(reason);
         return false;
-      }
-    },
+      }),
   });
 
   const hold: TrieKeeper['hold'] = async (table, size) => {
-    const state = finalState();
-    const head = state.head(table).get()!;
-    const of = await following(state, table);
+    const head = headOf(table);
+    const own = ownBuckets(table);
+    const of = await following(table);
     const { versions } = of;
-    const isHead = sameBytes(size.root, head.root);
     if (of.wanted.length === 0) return true;
     await follower.reach(of, size);
+    // Taken before the flush, so that a bucket that arrives during it does not count.
     const version = versions.get(size.root);
-    const kept = reached.get(hex(table))?.root ?? [];
-    versions.needed = [size.root, isHead ? (storingOf(final(), table)?.root ?? []) : kept].flat();
-    if (isHead && version !== null) {
-      versions.renew(version);
-      reached.set(hex(table), head);
-    }
+    const isHead = sameBytes(size.root, head.root);
     if (!isHead) await store.flush(table, final().chain.header.timeMs);
-    if (lacking(of, size.root).length > 0) {
-      copier.add(hex(table));
-      return false;
+    else if (version !== null) {
+      versions.renew(version);
+      reached.set(versions, { version: head.version, root: head.root });
     }
+    if (lacking(of, size.root).length > 0) copier.add(hex(table));
+    if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
     // The deposit is based on the size in the state, which a compromised gather could falsify.
-    const { rows = 0, bytes = 0 } = version!.top ?? {};
+    const { rows = 0, bytes = 0 } = version.top ?? {};
     return isHead || (rows === size.rows && bytes === size.bytes);
   };
 
@@ -174,8 +199,15 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   const ownView = async ({ table, root, state }: Omit<TrieRead, keyof FetchTimeouts>) => {
     const head = state.head(table).get();
     if (head === null || formatOf(head) === 1) return null;
-    const of = await following(state, table);
-    if (sameBytes(root, head.root)) await follower.reach(of, head);
+    const separator = head.separator ?? null;
+    if (sameBytes(root, trieRoot(separator, null))) return new TrieView(separator, null);
+    // In a lane's state, the address can belong to an earlier or a later table.
+    const stored = finalState().head(table).get();
+    if (stored === null || stored.isDeleted || (stored.separator ?? null) !== separator)
+      return null;
+    const of = await following(table);
+    if (sameBytes(root, head.root) && of.versions.get(root) === null)
+      await follower.reach(of, head);
     const version = of.versions.get(root);
     return version && of.versions.view(version);
   };
@@ -187,7 +219,7 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     (await abortable(ownView(read), read.signal)) ?? reader.first(sourceOf(read), query);
 
   return {
-    share: (table) => shareIn(finalState(), table),
+    share,
     hold,
     open: async (read, queries, known) => {
       const view = known ?? (await firstView(read, queries[0]));
@@ -205,14 +237,17 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     },
     claim: async (table) => {
       const head = finalState().head(table).get();
-      const last = reached.get(hex(table));
-      if (head === null || formatOf(head) === 1 || last === undefined) return null;
-      const versions = await versionsOf(table, head);
+      if (head === null || formatOf(head) === 1) return null;
+      if (!store.has(table) && share(table).length === 0) return null;
+      const versions = await versionsOf(table);
+      const last = reached.get(versions);
+      if (last === undefined) return null;
       const version = versions.get(last.root);
       await store.flush(table, final().chain.header.timeMs);
       return { ...last, buckets: versions.copies.map((_, at) => versions.has(version, at)) };
     },
     offer: follower.offer,
+    compact: async (table) => follower.compact(await following(table), headOf(table).root),
     versionsOf,
     drained: copier.drained,
   };

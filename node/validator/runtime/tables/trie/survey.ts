@@ -25,6 +25,7 @@ const surveyDelayMs = 3_000;
 const lagMs = 2_000;
 /** A scrub pauses after this many bytes, and reads about 2 MiB per second. */
 const scrubPace = { bytes: 128 * 1024, bytesPerMs: 2_048 };
+const compactionPauseMs = 500;
 
 export type SurveyParts = ShareParts & {
   readonly store: TrieStore;
@@ -40,7 +41,7 @@ export type TrieSurveyor = {
   readonly holdings: (table: Uint8Array, ask?: AskSeat) => Promise<readonly TableHolding[]>;
   /** Adds a table's buckets to a census. */
   readonly count: (table: Uint8Array, ask: AskSeat, census: PageCensus) => Promise<void>;
-  /** Reads every chunk of the buckets that this node keeps. */
+  /** Reads every chunk of the buckets that this node keeps, and compacts them. */
   readonly scrub: (table: Uint8Array) => Promise<void>;
   readonly drained: () => Promise<unknown>;
 };
@@ -85,7 +86,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       holders,
       having: holders.filter((seat) => claims[seat]?.[bucket] === true),
     }));
-    const versions = await keeper.versionsOf(table, head);
+    const versions = await keeper.versionsOf(table);
     const stubs = versions.get(head.root)?.buckets;
     const share = keeper.share(table);
     const leaving = [...buckets.keys()].filter(
@@ -105,6 +106,10 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
     // If the seats have changed meanwhile, the answers may have come from former holders.
     if (formatOf(head) === 1 || !sameBytes(rules.seatSet, final().rules.seatSet)) return false;
     mark('B42');
+    const handedOver = leaving.filter(
+      (at) => buckets[at]!.having.length === buckets[at]!.holders.length,
+    );
+    if (handedOver.length > 0) versions.release(versions.get(head.root), handedOver);
     const isSafe = buckets.every(({ holders, having }) => 2 * having.length > holders.length);
     if (isSafe) {
       const { timeMs } = chain.header;
@@ -112,11 +117,6 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       const nothing = { own: new Set<Hex>(), all: new Set<Hex>() };
       await shelf.settle(table, { versions: nothing, runMs, timeMs, epoch: rules.epoch });
     }
-    const handedOver = leaving.filter(
-      (at) => buckets[at]!.having.length === buckets[at]!.holders.length,
-    );
-    const version = versions.get(head.root);
-    if (handedOver.length > 0 && version !== null) versions.release(version, handedOver);
     const isDone = isSafe && leaving.every((bucket) => versions.copies[bucket] === null);
     if (isDone && seatIndex(rules.seats, keys) === null) await store.drop(table);
     return isDone;
@@ -158,7 +158,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       census.handingOver += leaving.length;
     },
     scrub: async (table) => {
-      const versions = await keeper.versionsOf(table, headIn(final(), table));
+      const versions = await keeper.versionsOf(table);
       versions.segments.reopen();
       for (const bucket of versions.copies.keys()) {
         const stub = versions.copies[bucket];
@@ -178,6 +178,10 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
         }
         await wait(bytes / scrubPace.bytesPerMs, signal);
       }
+      // New versions relocate old chunks, so this is only for a table that does not change.
+      const { version } = headIn(final(), table);
+      while (headIn(final(), table).version === version && (await keeper.compact(table)))
+        await wait(compactionPauseMs, signal);
     },
     drained: work.drained,
   };
