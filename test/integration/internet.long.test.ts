@@ -2,10 +2,12 @@
 // the network for good. Validators of releases 0.3.0 to 0.5.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
 // fault after another under a workload, and check its history. The logs stay in reports/internet/.
+import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
+import { openTables } from '../../node/client/index.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { genesisBeacon } from '../../protocol/ledger/chain.ts';
 import { genesisCodec, networkId } from '../../protocol/ledger/genesis.ts';
@@ -155,6 +157,33 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
       }
       expect.soft(violationsOf(await finish())).toEqual([]);
       await awaitProposals(deployment);
+      await expectAgreement(deployment);
+    });
+  });
+
+  test('large orders pass through a node with a slow line', async () => {
+    const options = {
+      checkouts: all.map(() => packageRoot),
+      logs: join(reports, 'orders'),
+      rules: 6,
+    };
+    await withDeployment(options, async (deployment) => {
+      const { area, nodes, directory } = deployment;
+      await area.shape(mbitPerSecond);
+      const table = await createBank(deployment);
+      const trust = readFileSync(join(directory, 'trust.json'), 'utf8');
+      const tables = await openTables({ node: nodes[0]!.client, keys: nodes[0]!.user, trust });
+      await area.limit(0, 0.256);
+      const messages = Array.from({ length: 1_400 }, (_, at) => ({
+        key: `a${at}`,
+        message: { to: 'payee', cents: 1, memo: randomUUID() },
+      }));
+      // A transaction that waits behind too many others expires, and its messages fail.
+      const writer = tables.writer(table);
+      await Promise.all(messages.map((message) => writer.send(message)));
+      await tables.apply(table, { messages: messages.slice(0, 580) });
+      await area.shape(mbitPerSecond);
+      expect((await tables.get(table, 'payee')).value).toEqual({ cents: 1_980 });
       await expectAgreement(deployment);
     });
   });

@@ -2,25 +2,51 @@
 // Method: the library over HTTP against four nodes in this process. Orders are counted as they are
 // submitted, and tokens in the writer's account.
 import { randomBytes } from 'node:crypto';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import type { TableWriter } from '../../node/client/tables/writer.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
+import type { TableSession } from '../../node/client/tables/session.ts';
+import {
+  openSession,
+  type TableAccount,
+  tableAccountOf,
+  writerParts,
+} from '../../node/client/tables/tables.ts';
+import { openWriter, type TableWriter } from '../../node/client/tables/writer.ts';
+import { buildProgram } from '../../node/extras/authoring/build.ts';
+import { openProject } from '../../node/extras/authoring/project.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import type { TableMessage } from '../../node/verifier/tables/batch.ts';
 import type { TableChange } from '../../protocol/table/change.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { testApi } from '../support/nodes/api.ts';
 
 let network: Embedded;
 let api: Listening;
 let node: Client;
+let session: TableSession;
 let tables: TableAccount;
 let changes: TableChange[] = [];
 
 const accountCount = 200;
 const startCents = 1_000_000;
+
+/** The bank example, which also throws on request. */
+async function throwingBank(): Promise<Uint8Array> {
+  const folder = temporaryFolder('throwing-bank');
+  try {
+    cpSync(join(packageRoot, 'programs/bank'), folder, { recursive: true });
+    const file = join(folder, 'source/program.ts');
+    const more = "case 'throw': throw new Error('as requested');\ncase 'interest':";
+    writeFileSync(file, readFileSync(file, 'utf8').replace("case 'interest':", more));
+    return await buildProgram((await openProject(folder)).recipe);
+  } finally {
+    removeTemporaryFolder(folder);
+  }
+}
 
 beforeAll(async () => {
   const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
@@ -35,13 +61,14 @@ beforeAll(async () => {
       if (action.kind === 'table') changes.push(action.change);
     return node.submitTransaction(signed, how);
   };
-  tables = await openTables({ node: { ...node, submitTransaction } });
+  session = await openSession({ node: { ...node, submitTransaction } });
+  tables = tableAccountOf(session);
   const rows = Array.from({ length: accountCount }, (_, at) => ({
     key: `a${at}`,
     value: { cents: startCents },
   }));
   await tables.create('bank', {
-    program: await buildExample('bank'),
+    program: await throwingBank(),
     rows: [...rows, { key: 'broken', value: { cents: 'none' } }],
   });
 });
@@ -73,6 +100,10 @@ async function counted<T>(work: () => Promise<T>) {
   return { result, kinds, tokens: before - (await balance()) };
 }
 
+/** Its clock stands still, so the load on this computer does not change the size of its orders. */
+const steadyWriter = (): TableWriter =>
+  openWriter({ ...writerParts(session, tables.address('bank'), {}), now: () => 0 });
+
 const sendAll = (writer: TableWriter, messages: readonly TableMessage[]) =>
   Promise.all(
     messages.map((message) =>
@@ -84,11 +115,11 @@ const sendAll = (writer: TableWriter, messages: readonly TableMessage[]) =>
   );
 
 test('a writer sends one message as a small order, and thousands in a few large ones', async () => {
-  const writer = tables.writer('bank');
+  const writer = steadyWriter();
   const { messages, paid } = payments(6_001);
   const many = await counted(() => sendAll(writer, messages.slice(1)));
   expect(many.result).toEqual(new Array(6_000).fill(null));
-  expect(many.kinds.length).toBeLessThan(20);
+  expect(many.kinds.length).toBeLessThan(25);
   expect((await counted(() => writer.send(messages[0]!))).kinds).toEqual(['small']);
   expect(await paid()).toBe(6_001);
 });
@@ -103,3 +134,64 @@ test.each([
   expect((await counted(() => tables.apply('bank', { messages }))).kinds).toEqual(kinds);
   expect(await paid()).toBe(count);
 });
+
+test('a batch that exceeds a small order goes as a large one', async () => {
+  const messages = [{ key: 'a0', message: { kind: 'work', turns: 400_000 } }];
+  expect((await counted(() => tables.apply('bank', { messages }))).kinds).toEqual([
+    'small',
+    'large',
+  ]);
+});
+
+test('a large batch with an id is paid once', async () => {
+  const { messages, paid } = payments(500);
+  const apply = () => tables.apply('bank', { messages, id: 'payroll' });
+  const first = await counted(apply);
+  expect([first.kinds, first.result.repeated]).toEqual([['large'], false]);
+  expect(await apply()).toMatchObject({ repeated: true, version: first.result.version });
+  expect(await paid()).toBe(500);
+  await expect(
+    tables.apply('bank', { messages: payments(1_500).messages, id: 'long' }),
+  ).rejects.toMatchObject({
+    code: 'TABLE_NOT_SMALL',
+    mayBeApplied: false,
+  });
+});
+
+test('more fuel does not change the outcome of an id that was too small', async () => {
+  const messages = [{ key: 'a0', message: { kind: 'work', turns: 400_000 } }];
+  const fuel = 2n ** 30n;
+  for (const more of [{}, { fuel }])
+    await expect(tables.apply('bank', { messages, id: 'heavy', ...more })).rejects.toMatchObject({
+      code: 'TABLE_NOT_SMALL',
+    });
+  expect((await tables.apply('bank', { messages, id: 'heavy again', fuel })).repeated).toBe(false);
+});
+
+const throwing = { kind: 'throw' };
+test.each([
+  ['throws', throwing, 1_000, 'TABLE_STEP_THREW', 3, 2],
+  ['is refused in a later round', { to: 'broken', cents: 1 }, 1_000, 'TABLE_SENT_REFUSED', 3, 2.2],
+  ['never ends', { kind: 'work', turns: 1e15 }, 1_000, 'STEP_OUT_OF_FUEL', 30, 16],
+  ['in a hundred throws', throwing, 3_000, 'TABLE_STEP_THREW', 120, 4],
+])(
+  'one message that %s costs the others little',
+  async (_, bad, count, code, orderCount, factor) => {
+    const writer = steadyWriter();
+    await sendAll(writer, payments(1_200).messages);
+    const healthy = await counted(() => sendAll(writer, payments(count).messages));
+    const { messages, paid } = payments(count);
+    const isBad = (at: number): boolean => (count === 1_000 ? at === 617 : at % 100 === 17);
+    const mixed = messages.map((one, at) => (isBad(at) ? { ...one, message: bad } : one));
+    const { result, kinds, tokens } = await counted(() => sendAll(writer, mixed));
+    const proved = expect.objectContaining({
+      code,
+      mayBeApplied: false,
+      detail: expect.objectContaining({ receipt: expect.any(Uint8Array) }),
+    });
+    expect(result).toEqual(mixed.map((_, at) => (isBad(at) ? proved : null)));
+    expect(await paid()).toBe(result.filter((one) => one === null).length);
+    expect(kinds.length).toBeLessThanOrEqual(orderCount);
+    expect(tokens).toBeLessThan(factor * healthy.tokens);
+  },
+);

@@ -20,8 +20,12 @@ export const assumedMessage = { fuel: 2 ** 22, fanOut: 4 } as const;
 const headroom = 2;
 /** What a whole batch is assumed to use at least, because it may have exceeded a small order. */
 const guessedFuelMin = 2 ** 28;
+/** After an order has run out of fuel, its messages get this many times as much. */
+const boostFactor = 4;
 /** The messages of a writer's first order, which measures them. */
 const firstCountMax = 128;
+/** Receipts show fuel and fan-out, so a much larger order than any before is likely to fit too. */
+const trustFactor = 8;
 /** The number of recent orders that are averaged. */
 const rememberedCount = 32;
 /** A group may read 2,048 pages before an order begins, and the order fails above 4,096 (Z121). */
@@ -54,27 +58,37 @@ export type LargeSize = OrderSize & {
   readonly fuel: () => number;
   /** Notes the fuel that `count` messages have used in a successful order. */
   readonly measured: (count: number, fuel: number) => void;
+  /** Notes that `fuel` for each message was too little, and returns the fuel to try next. */
+  readonly lacked: (fuel: number) => number;
 };
 
 /** @param pages - The number of pages that the table has, or 0 in format 2. */
 export function largeSize(pages: () => number): LargeSize {
   let recent: { readonly count: number; readonly fuel: number }[] = [];
+  let assumed: number = assumedMessage.fuel;
   const size = orderSize(
     () => (pages() > pagedMessageCountMax ? pagedMessageCountMax : largeOrderLimits.messages / 2),
     assumedMessage.fanOut,
+    trustFactor,
   );
   const sum = (field: 'count' | 'fuel'): number => recent.reduce((all, one) => all + one[field], 0);
-  const fuel = (): number =>
-    recent.length === 0 ? assumedMessage.fuel : sum('fuel') / sum('count');
+  const fuel = (): number => (recent.length === 0 ? assumed : sum('fuel') / sum('count'));
   const withinFuel = (count: number): number => {
     const room = Number(largeOrderLimits.fuel - orderFuelMax) / (headroom * fuel());
-    return Math.max(1, Math.min(count, recent.length === 0 ? firstCountMax : Math.floor(room)));
+    return Math.max(
+      1,
+      Math.min(count, Math.floor(room), recent.length === 0 ? firstCountMax : Infinity),
+    );
   };
   return {
     ...size,
     proven: () => withinFuel(size.proven()),
     target: () => withinFuel(size.target()),
     fuel,
+    lacked: (tried) => {
+      assumed = Math.max(assumed, boostFactor * tried);
+      return boostFactor * tried;
+    },
     measured: (count, used) => {
       const isOutdated = count > 1 && used > declaredFuel(count, fuel());
       recent = [...(isOutdated ? [] : recent.slice(1 - rememberedCount)), { count, fuel: used }];

@@ -30,10 +30,12 @@ export type OrderSize = {
 /**
  * @param messageCountMax - The limit on the messages of all rounds.
  * @param assumedFanOut - Used until the first receipt. A transfer becomes two messages.
+ * @param trustFactor - Until the first failure, this multiple of a size that has fitted counts as proven.
  */
 export function orderSize(
   messageCountMax: () => number = () => orderMessageCountMax,
   assumedFanOut = 2,
+  trustFactor = 1,
 ): OrderSize {
   const fanOuts: number[] = [];
   /** The largest count that has fitted, and the smallest that has failed. One message is always sent. */
@@ -54,7 +56,7 @@ export function orderSize(
   };
   return {
     fanOut,
-    proven: () => withinFanOut(fitting),
+    proven: () => withinFanOut(hasFailed ? fitting : trustFactor * fitting),
     target: () => withinFanOut(nextTrial()),
     succeeded: (count, messages) => {
       fanOuts.push(messages / count);

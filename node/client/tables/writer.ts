@@ -9,7 +9,8 @@
  * sent, until the message that caused the failure is alone.
  *
  * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
- * `culprits.ts` divides a failed pack in fewer steps than halving takes.
+ * `culprits.ts` divides a failed pack in fewer steps than halving takes. `send-window.ts` sets the pace on a
+ * slow line.
  */
 import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
@@ -26,11 +27,12 @@ import { Deque } from '../../base/deque.ts';
 import { checkedKey, checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from './apply.ts';
-import { failureRate, inParts, isolatingParts } from './culprits.ts';
-import { declaredFuel, isLikelySmall, largeSize } from './large-size.ts';
+import { type FailureRate, failureRate, inParts, isolatingParts } from './culprits.ts';
+import { declaredFuel, isLikelySmall, type LargeSize, largeSize } from './large-size.ts';
 import { checkCall } from './options.ts';
 import type { OrderRequest } from './order.ts';
-import { orderSize } from './order-size.ts';
+import { type OrderSize, orderSize } from './order-size.ts';
+import { type SendWindow, sendWindow } from './send-window.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from './write-deadline.ts';
 import { asWriteError } from './write-error.ts';
 
@@ -39,8 +41,8 @@ export const writerOrderCountMax = 128;
 const partialCountMax = 4;
 /** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
 const placeCountMax = 720;
-/** The parts of an order that ran out of fuel get this many times as much for each message. */
-const boostFactor = 4;
+/** A shorter order does not count in the window, which saves the requests that tell when it leaves. */
+const unpacedBytesMax = 1_024;
 /** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
 const queuedCountMax = { small: 4_096, large: 16_384 };
 /** How often, and after how many milliseconds, missing refusals are requested again. */
@@ -77,7 +79,7 @@ export type TableWriter = {
   readonly close: () => Promise<void>;
 };
 
-type PackOptions = Pick<OrderRequest, 'fuelMax' | 'onFuel' | 'concurrentCount'> &
+type PackOptions = Pick<OrderRequest, 'fuelMax' | 'onFuel' | 'onOrdered' | 'concurrentCount'> &
   Pick<WriteDeadline, 'signal'>;
 
 export type WriterParts = {
@@ -91,6 +93,8 @@ export type WriterParts = {
   /** Makes the error for a message whose deadline has passed. */
   readonly explain: (reason: unknown) => Promise<unknown>;
   readonly signal: AbortSignal;
+  /** A monotonic clock in milliseconds. */
+  readonly now?: () => number;
   /** For each message that has none of its own. */
   readonly deadline?: WriteDeadline;
 };
@@ -106,114 +110,137 @@ type QueuedMessage = {
   leaveOrder: (() => void) | null;
 };
 type WriterPack = readonly QueuedMessage[];
-/** `boost` multiplies the fuel that the messages are expected to use. */
-type Resend = { readonly packs: readonly WriterPack[]; readonly boost: number };
+/** With `fuelMin`, the pack goes as a large order, and each message is expected to use at least that. */
+type SizedPack = { readonly pack: WriterPack; readonly fuelMin?: number | undefined };
+
+/** What a writer has learned, and what it has under way. */
+type WriterState = {
+  readonly parts: WriterParts;
+  readonly queue: Deque<QueuedMessage>;
+  /** The parts of failed packs. They go before the queue. */
+  readonly resends: Deque<SizedPack>;
+  readonly small: OrderSize;
+  readonly large: LargeSize;
+  readonly failures: FailureRate;
+  readonly window: SendWindow;
+  readonly running: Record<'all' | 'partial' | 'trials' | 'places', number>;
+  /** Asks for another look at the queue. */
+  readonly schedule: () => void;
+};
+
+/** Sends the next pack. Returns false if there is none, or if it has to wait. */
+function startPack(writer: WriterState): boolean {
+  const { parts, queue, resends, running, window } = writer;
+  const isLarge = parts.isLarge();
+  const size = isLarge ? writer.large : writer.small;
+  const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
+  if (running.all >= writerOrderCountMax) return false;
+  if (isLarge && (running.places >= placeCountMax || !window.hasRoom(bytesMax))) return false;
+  const start = (sized: SizedPack, isPartial = false, isTrial = false): true => {
+    const count = (change: 1 | -1): void => {
+      running.all += change;
+      if (isPartial) running.partial += change;
+      if (isTrial) running.trials += change;
+    };
+    count(1);
+    assert(running.trials <= 1, 'only one order of an unproven size is under way');
+    void deliver(writer, sized).then(() => {
+      count(-1);
+      writer.schedule();
+    });
+    return true;
+  };
+  if (resends.length > 0) return start(resends.shift()!);
+  const target = Math.min(size.target(), writer.failures.countMax());
+  const proven = Math.min(size.proven(), target);
+  const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
+  if (pack.length === 0) return false;
+  const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
+  if (!isPartial || running.partial < partialCountMax)
+    return start({ pack }, isPartial, pack.length > proven);
+  queue.unshift(pack);
+  return false;
+}
+
+/** Gives each message of a pack its outcome, or arranges for it to be sent again. */
+async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack): Promise<void> {
+  const { parts, large, failures } = writer;
+  const pack = given.filter(({ isAbandoned }) => !isAbandoned);
+  const { length: count } = pack;
+  if (count === 0) return;
+  const isLarge = parts.isLarge();
+  const size = isLarge ? large : writer.small;
+  const bytes = joinBytes(pack.map(({ line }) => line));
+  const fuel = Math.max(fuelMin ?? 0, large.fuel());
+  const fitsSmall = isLikelySmall({ bytes, count }, { fuel, fanOut: size.fanOut() });
+  const isSmall = !isLarge || (fitsSmall && fuelMin === undefined);
+  const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
+  // Without a price, a receipt does not show the fuel.
+  let used = count * fuel;
+  const onFuel = (measured: number): void => {
+    used = measured;
+  };
+  try {
+    const applied = await sendPack(writer, pack, bytes, { fuelMax, onFuel });
+    size.succeeded(count, applied.messages);
+    large.measured(count, used);
+    failures.ended(count, false);
+    await report(parts, pack, applied);
+  } catch (error) {
+    if (count === 1 || !isWorthSplitting(error)) {
+      for (const { reject } of pack) reject(error);
+      return;
+    }
+    for (const message of pack) message.leaveOrder = null;
+    // A loop and a lack of fuel look alike: both use up what the order has declared.
+    const lacksFuel =
+      isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
+    const isTooLarge = tooLargeCodes.includes(error.code) && !lacksFuel;
+    if (isTooLarge && isLarge && isSmall) writer.resends.push({ pack, fuelMin: fuel });
+    else if (isTooLarge) {
+      size.exceeded(count);
+      writer.queue.unshift(pack);
+    } else if (isLarge) {
+      failures.ended(count, !lacksFuel);
+      const countMax = Math.min(count, failures.countMax());
+      for (const part of isolatingParts(pack, error.detail).flatMap((one) =>
+        inParts(one, countMax),
+      ))
+        writer.resends.push({ pack: part, fuelMin: lacksFuel ? large.lacked(fuel) : fuelMin });
+    } else {
+      const halves = inParts(pack, Math.ceil(count / 2));
+      await Promise.all(halves.map((half) => deliver(writer, { pack: half })));
+    }
+  }
+}
 
 export function openWriter(parts: WriterParts): TableWriter {
-  const small = orderSize();
-  const large = largeSize(parts.pages);
-  const failures = failureRate();
-  const queue = new Deque<QueuedMessage>();
-  const running = { all: 0, partial: 0, trials: 0, places: 0 };
+  const writer: WriterState = {
+    parts,
+    queue: new Deque(),
+    resends: new Deque(),
+    small: orderSize(),
+    large: largeSize(parts.pages),
+    failures: failureRate(),
+    window: sendWindow(parts.now),
+    running: { all: 0, partial: 0, trials: 0, places: 0 },
+    schedule: () => schedule(),
+  };
+  const { queue, resends, running } = writer;
   const waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
   let isScheduled = false;
   let isClosed = false;
 
-  /** Returns the messages that must be sent again, in packs. */
-  const attempt = async (pack: WriterPack, boost: number): Promise<Resend | null> => {
-    const isLarge = parts.isLarge();
-    const size = isLarge ? large : small;
-    const { length: count } = pack;
-    const bytes = joinBytes(pack.map(({ line }) => line));
-    const fuel = boost * large.fuel();
-    const isSmall = !isLarge || isLikelySmall({ bytes, count }, { fuel, fanOut: size.fanOut() });
-    const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
-    const places = placesOf({ lines: bytes });
-    // Without a price, a receipt does not show the fuel.
-    let used = count * fuel;
-    running.places += places;
-    try {
-      const applied = await sendPack(parts, pack, bytes, {
-        fuelMax,
-        concurrentCount: isSmall
-          ? writerOrderCountMax
-          : Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
-        onFuel: (measured) => {
-          used = measured;
-        },
-      }).finally(() => {
-        running.places -= places;
-      });
-      size.succeeded(count, applied.messages);
-      large.measured(count, used);
-      failures.ended(count, false);
-      await report(parts, pack, applied);
-      return null;
-    } catch (error) {
-      if (count === 1 || !isWorthSplitting(error)) {
-        for (const { reject } of pack) reject(error);
-        return null;
-      }
-      for (const message of pack) message.leaveOrder = null;
-      // A loop and a lack of fuel look alike: both use up what the order has declared.
-      const lacksFuel =
-        isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
-      if (tooLargeCodes.includes(error.code) && !lacksFuel) {
-        size.exceeded(count);
-        queue.unshift(pack);
-        return null;
-      }
-      if (!isLarge) return { packs: inParts(pack, Math.ceil(count / 2)), boost };
-      failures.ended(count, true);
-      const packs = isolatingParts(pack, error.detail);
-      return {
-        packs: packs.flatMap((part) => inParts(part, Math.min(count, failures.countMax()))),
-        boost: lacksFuel ? boostFactor * boost : boost,
-      };
-    }
-  };
-  const deliver = async (given: WriterPack, boost = 1): Promise<void> => {
-    const pack = given.filter(({ isAbandoned }) => !isAbandoned);
-    const again = pack.length > 0 && (await attempt(pack, boost));
-    if (again) await Promise.all(again.packs.map((part) => deliver(part, again.boost)));
-  };
-
+  const isReady = (): boolean =>
+    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && parts.isLarge());
   const pump = (): void => {
     isScheduled = false;
-    const isLarge = parts.isLarge();
-    const size = isLarge ? large : small;
-    const bytesMax = isLarge ? largeOrderLimits.bytes : orderBytesMax;
-    const hasRoom = (): boolean =>
-      running.all < writerOrderCountMax && (!isLarge || running.places < placeCountMax);
-    while (queue.length > 0 && hasRoom()) {
-      const target = Math.min(size.target(), failures.countMax());
-      const proven = Math.min(size.proven(), target);
-      const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
-      if (pack.length === 0) break;
-      const isTrial = pack.length > proven;
-      const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
-      if (isPartial && running.partial >= partialCountMax) {
-        queue.unshift(pack);
-        break;
-      }
-      const count = (change: 1 | -1): void => {
-        running.all += change;
-        if (isPartial) running.partial += change;
-        if (isTrial) running.trials += change;
-      };
-      count(1);
-      assert(running.trials <= 1, 'only one order of an unproven size is under way');
-      void deliver(pack).then(() => {
-        count(-1);
-        schedule();
-      });
-    }
-    assert(queue.length === 0 || running.all > 0, 'a waiting message has an order to wait for');
+    for (let hasStarted = true; hasStarted; ) hasStarted = startPack(writer);
+    const waitingCount = queue.length + resends.length;
+    assert(waitingCount === 0 || running.all > 0, 'a waiting message has an order to wait for');
     if (isReady()) for (const wake of waiting.ready.splice(0)) wake();
     if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
   };
-  const isReady = (): boolean =>
-    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && parts.isLarge());
   /** Calls that are made together go into one order. */
   const schedule = (): void => {
     if (!isScheduled) queueMicrotask(pump);
@@ -311,18 +338,38 @@ function takePack(
 }
 
 /** Stops waiting for the order once all of its callers have. */
-function sendPack(
-  { apply }: WriterParts,
+async function sendPack(
+  { parts, running, window, schedule }: WriterState,
   pack: WriterPack,
   bytes: Uint8Array,
-  options: PackOptions,
+  options: Pick<PackOptions, 'fuelMax' | 'onFuel'>,
 ): Promise<AppliedBatch> {
   const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
   const leaveOrder = (): void => {
     if (pack.every(({ isAbandoned }) => isAbandoned)) stop?.abort();
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
-  return apply(bytes, pack.length, { ...options, signal: stop?.signal });
+  const isLarge = parts.isLarge();
+  const places = isLarge ? placesOf({ lines: bytes }) : 1;
+  const leave = isLarge && bytes.length > unpacedBytesMax ? window.enter(bytes.length) : null;
+  const onOrdered = (): void => {
+    leave?.(true);
+    schedule();
+  };
+  running.places += places;
+  try {
+    const applied = await parts.apply(bytes, pack.length, {
+      ...options,
+      concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
+      signal: stop?.signal,
+      onOrdered: leave ? onOrdered : undefined,
+    });
+    leave?.(true);
+    return applied;
+  } finally {
+    leave?.(false);
+    running.places -= places;
+  }
 }
 
 /** Without a proof of the failure, which is its receipt, sending again could apply a message twice. */
