@@ -195,3 +195,18 @@ test.each([
     expect(tokens).toBeLessThan(factor * healthy.tokens);
   },
 );
+
+test('the default budgets pay for new rows of format 2', async () => {
+  await tables.create('trie', { program: await throwingBank(), tableFormat: 2 });
+  const opening = (prefix: string): TableMessage[] =>
+    Array.from({ length: 1_500 }, (_, at) => ({
+      key: `${prefix}${at}`,
+      message: { kind: 'work', turns: 1 },
+    }));
+  const written = await sendAll(tables.writer('trie'), opening('order '));
+  expect(written).toEqual(new Array(1_500).fill(null));
+  const { kinds, result } = await counted(() =>
+    tables.apply('trie', { messages: opening('bulk ') }),
+  );
+  expect([kinds, result.rows]).toEqual([['bulk'], 3_000]);
+});

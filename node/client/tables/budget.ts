@@ -30,7 +30,6 @@ import {
 import { partCostMin, rowCost } from '../../../protocol/table/trie/gather.ts';
 import { rowWorkBytes } from '../../../protocol/table/trie/round-formats.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { OrderRequest } from './order.ts';
 import type { TransitionForecast } from './sample.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 
@@ -79,7 +78,10 @@ export function orderBudget(
   session: TableSession,
   { head, status, tokens }: OrderBasis,
   order: Pick<TableOrder, 'lines' | 'fuelMax'>,
-  { budget: given, concurrentCount }: Pick<OrderRequest, 'budget' | 'concurrentCount'>,
+  {
+    budget: given,
+    concurrentCount,
+  }: { readonly budget?: bigint | undefined; readonly concurrentCount?: number | undefined },
 ): bigint {
   const price = machinePrice({ genesis: session.genesis });
   // A lane needs at most one seat more than consensus tolerates as faulty.

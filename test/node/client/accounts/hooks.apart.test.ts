@@ -19,7 +19,7 @@ const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, ver
 const status = { final: { timeMs: 1 }, transactionPrice: '1', entryPrice: '9' } as Status;
 const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }] as const;
 
-type Hooks = Omit<TransactionOptions<string>, 'genesis' | 'status'>;
+type Hooks = Partial<Omit<TransactionOptions<string>, 'genesis'>>;
 
 /** The node orders the transaction after 5 s. `log` gets every bid and poll that reaches it. */
 async function run(log: string[], hooks: Hooks, refusal?: ApiError) {
@@ -69,6 +69,15 @@ test.each([
   };
   expect(await run(log, { beforeSend })).toBe(full);
   expect(withoutPolls(log)).toEqual(sent);
+});
+
+test.each([
+  [0, 2],
+  [15_000, 1],
+])('with repeatMs %i, a bid that stays pending is sent %i times', async (repeatMs, count) => {
+  const log: string[] = [];
+  await run(log, { repeatMs, status: { ...status, transactionPrice: '9' } });
+  expect(withoutPolls(log)).toEqual(new Array(count).fill('send 9'));
 });
 
 test('a refused bid reaches neither afterSend nor until', async () => {
