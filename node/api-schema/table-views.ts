@@ -125,7 +125,7 @@ export function retentionText(
 ): string {
   const spaceReason =
     pageCountMax === undefined
-      ? "this node's space for replaced pages ran out (a quarter of blobs.quota_bytes)"
+      ? "this node's space for replaced versions ran out (a quarter of blobs.quota_bytes)"
       : `this node keeps at most ${pageCountMax} replaced pages of all tables, to limit its memory`;
   const reason =
     limit === 'space'

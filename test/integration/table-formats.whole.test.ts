@@ -5,9 +5,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
-import { allCommands } from '../../node/cli/commands.ts';
+import { tableCommands } from '../../node/cli/table/table.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
+import { convertTable } from '../../node/client/tables/convert.ts';
+import { openSession, openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { actionView } from '../../node/validator/api/action-view.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
@@ -43,7 +45,7 @@ afterAll(async () => {
 async function run(line: string) {
   const words = `${line} --api ${api.address}`.split(' ');
   const world = { directory, environment: { HOME: directory } };
-  const result = await runWords(await allCommands(), words, world);
+  const result = await runWords([...tableCommands, verify], words, world);
   return { ...result, text: result.out + result.err };
 }
 
@@ -90,6 +92,23 @@ test('owners approve a conversion, and its record is never shown as an edit', as
   expect([load!.conversion, load!.edit]).toEqual([undefined, true]);
   const { document } = await run('verify made --trust dev --json');
   expect(document.data.proved.record).toMatchObject({ isEdit: false, isConversion: true });
+});
+
+test('a node cannot pass off an edit as a conversion that has begun', async () => {
+  await tables.create('plain', { rows });
+  const session = await openSession({ node });
+  const table = tables.address('plain');
+  const [view, log] = [await tables.status('plain'), await tables.log('plain')];
+  const begun = { ...log.data[0]!, conversion: true, expected: null, budget: '0' };
+  const views = [{ ...view, queue: [begun] }];
+  const ask = {
+    ...session.ask,
+    table: async () => views.shift() ?? view,
+    transitions: async () => log,
+  };
+  await expect(convertTable({ ...session, ask }, table, {})).rejects.toMatchObject({
+    code: 'TABLE_ANSWER_WRONG',
+  });
 });
 
 test('a sealed table keeps its format', async () => {

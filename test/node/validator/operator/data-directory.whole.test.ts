@@ -1,8 +1,8 @@
 // Goal: damage to any file of a data directory is repaired, or gives an error with its path and a remedy
 // that works. Damage to data that the node can fetch again never keeps it from starting.
-// Method: a validator of a closed network with a table fills a directory, and every file must belong to a
-// kind that is listed here. The files of one kind are damaged, and the validator starts again. Each kind
-// gets one or two of the damages, and all of them under test:long.
+// Method: a validator of a closed network with a table of each format fills a directory, and every file
+// must belong to a kind that is listed here. The files of one kind are damaged, and the validator starts
+// again. Each kind gets one or two of the damages, and all of them under test:long.
 import fs from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -25,6 +25,8 @@ import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { tableAddress } from '../../../../protocol/table/change.ts';
+import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { isLong } from '../../../support/effort.ts';
 import { createMemoryNetworks } from '../../../support/network/memory-network.ts';
 import { createMachines, type Machines } from '../../../support/nodes/in-process.ts';
@@ -32,9 +34,12 @@ import { changeFile, type FileDamage, fileDamages } from '../../../support/stora
 import {
   accountsBatch,
   applyAt,
+  changeTableAt,
   createTableAt,
   pagesAt,
   readBlobAt,
+  tableOwner,
+  tablesAt,
   untilHeld,
 } from '../../../support/tables/owner.ts';
 import { until } from '../../../support/until.ts';
@@ -64,6 +69,9 @@ const kinds: Readonly<Record<string, FileKind>> = {
   'tables/MANIFEST-*': repaired('deletion'),
   'tables/CURRENT': repaired('garbage'),
   'tables/pages/*.pages': repaired('truncation'),
+  // Copying the buckets takes seconds, so only test:long damages these.
+  'tables/tries/*/*.trie': repaired(),
+  'tables/tries/*/*.roots': repaired(),
   'journal/*.ldb': repaired('a zeroed last sector', 'truncation'),
   'journal/*.log': repaired('garbage'),
   'journal/MANIFEST-*': repaired('a zeroed first sector'),
@@ -116,6 +124,7 @@ const cases = Object.entries(kinds).flatMap(([pattern, { outcome, except, usual 
 
 const seat = 3;
 const batches = [accountsBatch(3_000), accountsBatch(1_000, 3_000)];
+const trieRowCount = 200;
 const networks = createMemoryNetworks();
 const nodes: AnwansiNode[] = [];
 let machines: Machines;
@@ -123,6 +132,7 @@ let directory: string;
 /** A copy of the intact directory. */
 let backup: string;
 let table: Uint8Array;
+let trieTable: Uint8Array;
 let startCount = 0;
 
 async function startSeat(index: number): Promise<AnwansiNode> {
@@ -199,7 +209,7 @@ async function untilJournalHasBatches(node: AnwansiNode): Promise<void> {
 }
 
 beforeAll(async () => {
-  machines = await createMachines(4);
+  machines = await createMachines(4, { changes: { version: 6 } });
   directory = machines.directoryOf(seat);
   backup = join(machines.root, 'backup');
   const paths = await operatorPaths(directory);
@@ -214,7 +224,12 @@ beforeAll(async () => {
 
   await Promise.all([0, 1, 2, seat].map(startSeat));
   table = await createTableAt(nodes[0]!, 'rows', null);
+  trieTable = tableAddress(nodes[0]!.rules.network, tableOwner.publicKey, 'trie');
+  const terms = { program: null, writers: null, lossExponent: 9, adversary: 'max' } as const;
+  changeTableAt(nodes[0]!, { kind: 'create', name: 'trie', ...terms, separator: null });
   await applyAt(nodes[0]!, table, { batch: batches[0]!, isEdit: true });
+  await applyAt(nodes[0]!, trieTable, { batch: accountsBatch(trieRowCount), isEdit: true });
+  await untilHeld(nodes, trieTable);
   await untilHeld(nodes, table);
   await until(
     'the journal has it',
@@ -293,6 +308,14 @@ describe('with peers', () => {
       await untilHeld(nodes, table);
       for (const page of await pagesAt(node, table))
         expect(blobCid((await readBlobAt(node, table, page))!)).toEqual(page.cid);
+      if (pattern.startsWith('tables/tries')) {
+        const { root } = tablesAt(node).head(trieTable).get()!;
+        const query = spanQuery(grains.rows);
+        const wanted = { table: trieTable, root, queries: [query] };
+        const view = await node.tables.openTrie(wanted, AbortSignal.timeout(30_000));
+        expect(view?.pieces(query)).toHaveLength(trieRowCount);
+        await untilHeld(nodes, trieTable);
+      }
       if (isDatabase)
         expect(damageWarning(node)?.meaning).toContain(join(directory, dirname(pattern)));
     },
