@@ -98,7 +98,8 @@ test('a node cannot pass off an edit as a conversion that has begun', async () =
   await tables.create('plain', { rows });
   const session = await openSession({ node });
   const table = tables.address('plain');
-  const [view, log] = [await tables.status('plain'), await tables.log('plain')];
+  const view = await tables.status('plain');
+  const log = await tables.log('plain');
   const begun = { ...log.data[0]!, conversion: true, expected: null, budget: '0' };
   const views = [{ ...view, queue: [begun] }];
   const ask = {

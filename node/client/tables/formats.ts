@@ -9,7 +9,7 @@ import type { Status } from '../http/http.ts';
 import type { OrderBasis, TableSession } from './session.ts';
 
 /** How a new table stores its rows. Format 2 needs protocol version 6. */
-export type FormatOptions = {
+export type TableFormatOptions = {
   /** Format 2 suits small writes to a large table. Default: 1, or 2 with a separator. */
   readonly tableFormat?: 1 | 2 | undefined;
   /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
@@ -33,7 +33,7 @@ export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 
 export function chosenFormat({
   separator = null,
   tableFormat = separator === null ? 1 : 2,
-}: FormatOptions): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
+}: TableFormatOptions): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
   const isText = typeof separator === 'string' && separator.isWellFormed();
   const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
   const flaw = [

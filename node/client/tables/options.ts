@@ -17,7 +17,7 @@ import {
 import type { TrustOption } from '../trust-option.ts';
 import type { ApplyProgress, TransitionOptions } from './apply.ts';
 import type { TableAuditOptions } from './audit.ts';
-import type { FormatOptions } from './formats.ts';
+import type { TableFormatOptions } from './formats.ts';
 import type { OwnerSettings } from './owners.ts';
 import type { WriteDeadline } from './write-deadline.ts';
 
@@ -43,7 +43,7 @@ export type TableSettings = OwnerSettings & {
 
 /** The options for creating a table. */
 export type NewTable = TableSettings &
-  FormatOptions & {
+  TableFormatOptions & {
     readonly lossExponent?: number | undefined;
     readonly adversary?: TableHead['adversary'] | undefined;
     /** A function is called once to check the rows, and again to send them. */

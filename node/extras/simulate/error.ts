@@ -4,7 +4,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 /** The error for a scenario that is invalid, does not end, or is not deterministic. */
 export class SimulationError extends ProtocolError {
   constructor(
-    code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'TABLE_FORMAT' | 'UNREPEATABLE'}`,
+    code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'UNREPEATABLE'}` | 'SIMULATION_TABLE_FORMAT',
     message: string,
   ) {
     super({ code }, message);

@@ -3,13 +3,13 @@
 import { expect, test } from 'vitest';
 import {
   chosenFormat,
-  type FormatOptions,
   suggestConversion,
+  type TableFormatOptions,
 } from '../../../../node/client/tables/formats.ts';
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 
-test.each<[FormatOptions, number, string | null]>([
+test.each<[TableFormatOptions, number, string | null]>([
   [{}, 1, null],
   [{ tableFormat: 1, separator: null }, 1, null],
   [{ tableFormat: 2 }, 2, null],
