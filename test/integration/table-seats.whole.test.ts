@@ -3,34 +3,23 @@
 // disks or leave. Compare each root with that of the same transitions run in memory. Each control case
 // exceeds the number of faulty seats that is tolerated.
 
-import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { Executor } from '../../node/base/interfaces.ts';
-import { loadProgram } from '../../node/extras/authoring/load-program.ts';
-import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
 import { requestedPageCount } from '../../node/validator/network/page-requests.ts';
-import {
-  type AnwansiNode,
-  type NodeOptions,
-  startNode,
-} from '../../node/validator/runtime/node.ts';
+import type { AnwansiNode, NodeOptions } from '../../node/validator/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
-import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
-import { runTransition } from '../../protocol/table/table.ts';
 import { defaultRules } from '../../protocol/versions.ts';
 import { isLong } from '../support/effort.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
-import { createMemoryNetworks } from '../support/network/memory-network.ts';
-import { createMachines, until } from '../support/nodes/in-process.ts';
+import { until } from '../support/nodes/in-process.ts';
 import {
   accountsBatch,
   applyAt,
@@ -44,81 +33,11 @@ import {
   transfersBatch,
   untilHeld,
 } from '../support/tables/owner.ts';
+import { bank, fetchTimeoutMs, seatsOf } from '../support/tables/seats.ts';
 
-const fetchTimeoutMs = 180_000;
 const rows = 6_000;
-const bank = (await loadProgram('bank', (path) => join('/nowhere', path))).bytes;
 const accounts = accountsBatch(rows);
 const transfers = concatBytes(transfersBatch(500, rows), utf8('["a1",{"to":"a2","cents":5000}]\n'));
-
-let remove = async (): Promise<void> => {};
-afterEach(() => remove());
-
-/** Creates seats that can be started and stopped individually. */
-async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
-  const {
-    parameters,
-    nonce: _,
-    ...dev
-  } = devGenesis({
-    seats: count,
-    nonce: new Uint8Array(32),
-    timeMs: Date.now(),
-    version: defaultRules,
-  });
-  const quick = { ...parameters, stepMinMs: 20, heartbeatMs: 500, commitWindowMs: 1_000 };
-  const machines = await createMachines(count, {
-    changes: { ...dev, parameters: quick, ...changes },
-  });
-  const { genesis, executor, directoryOf } = machines;
-  /** The seats that are partitioned off, and can reach only each other. */
-  const apart = new Set<number>();
-  const isApart = (name: string): boolean => apart.has(Number.parseInt(name, 10));
-  const networks = createMemoryNetworks({ linked: (a, b) => isApart(a) === isApart(b) });
-  const nodes: AnwansiNode[] = [];
-  const up = new Set<number>();
-  const failures: unknown[] = [];
-  let starts = 0;
-  const stop = (...seats: number[]) =>
-    Promise.all(seats.filter((seat) => up.delete(seat)).map((seat) => nodes[seat]!.stop()));
-  const start = (seats: readonly number[], change = (options: NodeOptions) => options) =>
-    Promise.all(
-      seats.map(async (seat) => {
-        const options = {
-          genesis,
-          seat,
-          keys: nativeKeys(devSeatSeed(seat)),
-          executor,
-          network: networks.create(`${seat}.${starts++}`),
-          directory: directoryOf(seat),
-          blobQuotaBytes: 256 * 1024 * 1024,
-        };
-        nodes[seat] = await startNode(change(options));
-        nodes[seat].watch((event) => event.kind === 'failed' && failures.push(event.reason));
-        up.add(seat);
-      }),
-    );
-  remove = async () => {
-    await stop(...up);
-    await machines.remove();
-    expect(failures).toEqual([]);
-  };
-  const programPath = join(machines.scratch, 'bank.wasm');
-  await writeFile(programPath, bank);
-  const blobs = new TableBlobs();
-  /** Runs a record's transition in memory and returns its root. Run the earlier transitions first. */
-  const rootInMemory = async (table: Uint8Array, record: TransitionRecord, batch: Uint8Array) => {
-    blobs.put(batch);
-    const sandbox = { executor, programPath, signal: AbortSignal.timeout(fetchTimeoutMs) };
-    const result = await driveTable(runTransition({ ...record, table }), { blobs, sandbox });
-    return 'root' in result ? hex(result.root) : result.failure.code;
-  };
-  const losePages = (...seats: number[]) =>
-    Promise.all(
-      seats.map((seat) => rm(join(directoryOf(seat), 'tables'), { recursive: true, force: true })),
-    );
-  return { nodes, start, stop, rootInMemory, losePages, apart };
-}
 
 const range = (count: number): number[] => [...Array(count).keys()];
 const rootOf = ({ outcome }: TransitionRecord): string =>

@@ -20,6 +20,7 @@ import { TableWorld } from './world.ts';
 
 const world = new TableWorld();
 const table = world.create();
+export const loneTable = table;
 const created = world.head(table);
 const keys = world.keys.seat(0);
 const rules = { ...world.rules, seats: [keys], seatSet: hash('dev', 'lone seat') };

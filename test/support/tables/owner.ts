@@ -51,11 +51,12 @@ export async function createTableAt(
   name: string,
   program: Uint8Array | null,
   lossExponent = 9,
+  format: { readonly separator?: string | null } = {},
 ): Promise<Uint8Array> {
   await until('there are final blocks', () => node.state().final.header.height > 0);
   const cid = program && (await node.blobs.put(program));
   const settings = { program: cid, writers: null, lossExponent, adversary: 'max' } as const;
-  changeTableAt(node, { kind: 'create', name, ...settings });
+  changeTableAt(node, { kind: 'create', name, ...settings, ...format });
   const table = tableAddress(node.rules.network, tableOwner.publicKey, name);
   const isListed = () => node.tables.list().some(({ address }) => sameBytes(address, table));
   await until('the table exists', isListed);
