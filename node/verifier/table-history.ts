@@ -7,10 +7,12 @@ import {
   auditTableHistory,
   type HistoryFault,
   type ProvedHistory,
+  type TableHistory,
   type TableHistoryAudit,
   versionRangeText,
 } from '../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import { counted, oneLine } from '../base/text.ts';
 import {
   type CopyComparison,
@@ -45,6 +47,8 @@ type HistorySummary = {
   readonly programs: readonly VersionMaker[];
   /** Leaves out the versions of groups, and those for which the file has only an era. */
   readonly writers: readonly VersionMaker[];
+  /** The audited version that converted the table to format 2. No program or writer is counted for it. */
+  readonly converted?: number;
 };
 
 export type TableHistoryFields = {
@@ -121,20 +125,32 @@ function programRows(
   }));
 }
 
+/** The audited version that a conversion made, if there is one. */
+export function convertedVersion(history: Omit<TableHistory, 'programs'>): number | undefined {
+  const record = auditedRecords(history).findLast(isConversion);
+  const version = record === undefined ? history.eras?.converted : record.version + 1;
+  const isAudited = version !== undefined && version > history.since && version <= history.head.version;
+  return isAudited ? version : undefined;
+}
+
 function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly VersionMaker[] {
   const counts = new Map<string, number>();
   const add = (maker: Uint8Array | null, versions: number): void => {
     if (maker !== null) counts.set(idText(maker), (counts.get(idText(maker)) ?? 0) + versions);
   };
+  const converted = convertedVersion(history) ?? -1;
   if (role === 'program')
-    for (const span of auditedSpans(history))
-      add(span.program, span.lastVersion - span.version + 1);
-  else for (const record of auditedRecords(history)) add(isGroup(record) ? null : record.writer, 1);
+    for (const { program, version, lastVersion } of auditedSpans(history))
+      add(program, lastVersion - version + Number(converted < version || converted > lastVersion));
+  else
+    for (const record of auditedRecords(history))
+      add(isGroup(record) || isConversion(record) ? null : record.writer, 1);
   return [...counts].map(([id, versions]) => ({ id, versions }));
 }
 
 function summaryOf(history: ProvedHistory): HistorySummary {
   const { table, head, since, height, timeMs, records, eras } = history;
+  const converted = convertedVersion(history);
   const start =
     [...records, head].find(({ version }) => version === since) ??
     eras?.eras.find(({ version }) => version === since + 1);
@@ -151,17 +167,23 @@ function summaryOf(history: ProvedHistory): HistorySummary {
     timeMs,
     programs: makersOf(history, 'program'),
     writers: makersOf(history, 'writer'),
+    ...(converted !== undefined && { converted }),
   };
 }
 
 function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
-  const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
-  const unnamed = writers.reduce((left, { versions }) => left - versions, version - since);
+  const { since, sinceRoot, version, root, height, timeMs, writers, converted } = summary;
+  const written = version - since - Number(converted !== undefined);
+  const unnamed = writers.reduce((left, { versions }) => left - versions, written);
   const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
+  const exception =
+    converted === undefined
+      ? ''
+      : `, except that version ${converted} converted the table to format 2 and changed no row`;
   const claim =
     since === version
       ? `The table has no version after ${since}.`
-      : `Only the listed programs made ${versionRangeText(since + 1, version)}: there was no edit and no deletion.`;
+      : `Only the listed programs made ${versionRangeText(since + 1, version)}${exception}: there was no edit and no deletion.`;
   return {
     summary: claim,
     facts: [

@@ -1,7 +1,6 @@
 /** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
 
 import { hex, sameBytes } from '../../protocol/bytes.ts';
-import { verifyListBlob } from '../../protocol/merkle/blob.ts';
 import { auditStateProof } from '../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
@@ -11,7 +10,6 @@ import {
 } from '../../protocol/receipt/table/audit.ts';
 import { isTableProof } from '../../protocol/receipt/table/proof.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../protocol/receipt/verdict.ts';
-import { pagesOfList } from '../../protocol/table/paged/page.ts';
 import { oneLine } from '../base/text.ts';
 import { tablesLike } from '../engines/sql/match-files.ts';
 import type { InputFile } from '../program/input.ts';
@@ -24,7 +22,10 @@ import {
   type InputVersion,
   readSavedVersions,
   type SavedVersion,
-  versionOfRows,
+  savedLayout,
+  linesOfRows,
+  type RebuiltVersion,
+  versionOfLines,
   versionText,
 } from './tables/input.ts';
 import { exportedRows } from './tables/json-file.ts';
@@ -85,11 +86,12 @@ export async function sideFileEvidence(
       });
     }
     const { name, owner, version, root } = proved.kind === 'row' ? proved.head : proved.record;
-    if (verifyListBlob(root, list) === null)
+    const layout = savedLayout(root, list);
+    if (layout === null)
       return refused(
         fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
       );
-    versions.push({ table: proved.table, name, version, root, pages: pagesOfList(root, list) });
+    versions.push({ table: proved.table, name, version, root, ...layout });
     owners.push(hex(owner));
     const table = `the table ${oneLine(JSON.stringify(name))}`;
     // A query names its tables without their owners, and ignores case.
@@ -148,14 +150,15 @@ async function readExports(
     const rows = exportedRows(file, { note: () => {}, signal: host.signal }, (text) =>
       warn(oneLine(`Parts of ${file.path} are not verified: ${text}.`)),
     );
-    const made = await versionOfRows(rows).catch((error: unknown) => {
+    const lines = await linesOfRows(rows).catch((error: unknown) => {
       if (!(error instanceof TableError)) throw error;
       if (error.code === 'TABLE_KEY_TWICE') return error.message;
       if (error.code !== 'TABLE_FILE') throw error;
       throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
     });
-    if (typeof made === 'string') return cannotTell('AUDIT_OTHER_INPUT', `${file.path}: ${made}`);
-    const same = versions.filter(({ root }) => sameBytes(root, made.root));
+    if (typeof lines === 'string') return cannotTell('AUDIT_OTHER_INPUT', `${file.path}: ${lines}`);
+    const made = await matchingVersions(versions, lines);
+    const same = [...made.keys()];
     const wanted = versions.map(versionText).join(' or ');
     if (same.length === 0)
       return cannotTell('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
@@ -167,10 +170,26 @@ async function readExports(
       );
     for (const version of same.filter((one) => !pages.get(one)?.isConfirmed)) {
       const isConfirmed = versions.length === 1 || (alike.length === 1 && alike[0] === version);
-      pages.set(version, { page: made.page, file, isConfirmed });
+      pages.set(version, { page: made.get(version)!.page, file, isConfirmed });
     }
   }
   return holds('each export has the rows of a proved version', pages);
+}
+
+/** The versions that have exactly these lines. The pages are rebuilt once for each format and separator. */
+async function matchingVersions(
+  versions: readonly SavedVersion[],
+  lines: readonly string[],
+): Promise<ReadonlyMap<SavedVersion, RebuiltVersion>> {
+  const rebuilt = new Map<string | null | undefined, RebuiltVersion>();
+  const matching = new Map<SavedVersion, RebuiltVersion>();
+  for (const version of versions) {
+    const { trie, root } = version;
+    const made = rebuilt.get(trie?.separator) ?? (await versionOfLines(lines, trie));
+    rebuilt.set(trie?.separator, made);
+    if (sameBytes(root, made.root)) matching.set(version, made);
+  }
+  return matching;
 }
 
 function fetchedPages(version: SavedVersion, { host }: VerifyRequest): InputVersion['page'] {

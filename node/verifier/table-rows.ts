@@ -9,7 +9,7 @@ import { oneLine } from '../base/text.ts';
 import type { FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
-import { compareRowCopies } from './table.ts';
+import { compareRowCopies, holderOf } from './table.ts';
 import { controlFacts, idText } from './table-facts.ts';
 import { dateText } from './text.ts';
 
@@ -33,8 +33,9 @@ export async function tableRowsEvidence(
     proved.fromMs === null &&
     'outcome' in entry &&
     (entry.isEdit || entry.outcome.kind === 'failed');
+  const holder = 'outcome' in entry ? holderOf(entry) : entry;
   const compared = await compareRowCopies(
-    isUnknown ? { program: null, isUnknown } : entry,
+    isUnknown ? { program: null, isUnknown } : holder,
     request,
   );
   return {

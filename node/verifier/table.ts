@@ -2,6 +2,7 @@
 
 import { sameBytes } from '../../protocol/bytes.ts';
 import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
@@ -12,7 +13,6 @@ import {
   tableTerms,
 } from '../../protocol/receipt/table/audit.ts';
 import { holds } from '../../protocol/receipt/verdict.ts';
-import { isConversion } from '../../protocol/table/change.ts';
 import { counted } from '../base/text.ts';
 import { VerifyError } from './error.ts';
 import {
@@ -72,8 +72,14 @@ type TableCopies = {
 
 type ProgramHolder = {
   readonly program: Uint8Array | null;
+  readonly isEdit?: boolean;
+  readonly isConversion?: boolean;
   readonly isUnknown?: boolean;
-} & Partial<Pick<TransitionRecord, 'isEdit' | 'batch' | 'each'>>;
+};
+
+export function holderOf(record: TransitionRecord): ProgramHolder {
+  return { ...record, isConversion: isConversion(record) };
+}
 
 const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
 
@@ -106,7 +112,7 @@ async function compareCopies(
   if (proved.kind === 'row') return compareRowCopies(proved.head, { name, copies });
   const { input, reexecute } = copies;
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
-  const program = programRow(proved.record, [], copy);
+  const program = programRow(holderOf(proved.record), [], copy);
   const findings: ReportFinding[] = [];
   if (isSame(program))
     findings.push(reportFinding('same-program', holds('your program ran', true)));
@@ -138,21 +144,20 @@ export function compareBlob(
   return { status: 'different', copy: copy.name, ...objection };
 }
 
+function programText({ program, isEdit, isConversion, isUnknown }: ProgramHolder): string {
+  if (isConversion) return 'none: the table was converted to format 2, which changes no row';
+  if (isEdit) return 'none: the owner edited the rows directly';
+  if (program !== null) return idText(program);
+  return isUnknown ? 'not shown by this proof' : 'none';
+}
+
 function programRow(
-  { program, isEdit = false, batch = null, each = null, isUnknown = false }: ProgramHolder,
+  holder: ProgramHolder,
   details: readonly string[],
   copy: BuiltProgram | undefined,
 ): Fact | Dependency {
-  const withoutProgram = isConversion({ isEdit, batch, each })
-    ? 'none: the table was converted to format 2, which changes no row'
-    : 'none: the owner edited the rows directly';
-  const description = isEdit
-    ? withoutProgram
-    : program === null
-      ? isUnknown
-        ? 'not shown by this proof'
-        : 'none'
-      : idText(program);
+  const { program, isEdit } = holder;
+  const description = programText(holder);
   if (copy === undefined && (isEdit || program === null))
     return { name: 'program', text: description };
   const reason = 'your program differs from the one in the proof';
@@ -218,11 +223,10 @@ function tableOutcome(
       : `The network applied this batch to the table atomically, in version ${proved.record.version + 1}.`;
     return { title: orderText(proved.record, proved.order), summary, hasFailed, facts };
   }
-  const applied = isGroup(proved.record)
-    ? 'ran this group of orders'
-    : isConversion(proved.record)
-      ? 'converted the table to format 2 with the same rows'
-      : 'applied this batch to the table atomically';
+  const bulk = isConversion(proved.record)
+    ? 'converted the table to format 2 with the same rows'
+    : 'applied this batch to the table atomically';
+  const applied = isGroup(proved.record) ? 'ran this group of orders' : bulk;
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
     : `The network ${applied}, which created version ${proved.record.version + 1}.`;

@@ -440,10 +440,11 @@ trie_rows_proof = struct(
     magic=text(19), version=uint(5, 5), state=carried_state, later=maybe(carried_state),
     tableVersion=count, keys=many(utf8(200, 1), 64, 1), witness=data(2**25, 0))
 table_witness = struct(separator=separator, stubs=data(2**27, 0), lines=data(2**27, 0))
-statement_claim = struct(
+statement_claim = extended(dict(
     seatSet=digest, **table_terms, program=maybe(cid), isEdit=flag,
     control=maybe(struct(ownerCount=uint(16, 1), threshold=maybe(uint(16, 1)), since=count)),
-    version=count, fromMs=time, untilMs=time, count=uint(1_024, 1), root=digest)
+    version=count, fromMs=time, untilMs=time, count=uint(1_024, 1), root=digest),
+    dict(isConversion=flag))
 row_statement = struct(
     magic=text(17), version=uint(1, 1),
     seats=extended(dict(version=uint(2**32), genesis=data(2**20, 0), final=header,

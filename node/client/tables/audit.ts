@@ -28,7 +28,7 @@ import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { featuresOf, versionAt } from '../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../verifier/evidence.ts';
 import { type CommonReport, conclude } from '../../verifier/report.ts';
-import { evidenceOfHistory, type TableHistoryFields } from '../../verifier/table-history.ts';
+import { convertedVersion, evidenceOfHistory, type TableHistoryFields } from '../../verifier/table-history.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { earliestCurrentMs } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
@@ -133,13 +133,14 @@ export async function auditTable(
 /** The versions that the first edits made. */
 function firstEdits(history: ClaimedHistory): readonly number[] {
   const versions: number[] = [];
+  const converted = convertedVersion(history);
   for (const span of auditedSpans(history).filter(({ origin }) => origin === 'edit'))
     for (
       let at = span.version;
       at <= span.lastVersion && versions.length < explainedEditCountMax;
       at++
     )
-      versions.push(at);
+      if (at !== converted) versions.push(at);
   return versions;
 }
 

@@ -4,7 +4,12 @@ import { parseJson, textEnd } from '../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
-import { nullIfUnavailable, openVersion, type TableVersion } from './read.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { nullIfUnavailable } from './read.ts';
+import { differingRows, type RowValues } from './trie-changes.ts';
+import { remoteTrie } from './trie-version.ts';
+import { openVersion, type TableVersion, type VersionName } from './version.ts';
 import { fetchBlob } from './reexecute.ts';
 import type { TableSession } from './session.ts';
 
@@ -27,11 +32,39 @@ export type ChangedRows = {
 
 type ComparedVersion = Pick<TableVersion, 'pages' | 'find' | 'page'>;
 
-/** Reads only the pages that differ. */
-export async function changedRows(
+/** Stops reading once it has enough rows. */
+export async function firstChanges(found: AsyncIterable<RowValues>): Promise<ChangedRows> {
+  const rows: ChangedRow[] = [];
+  for await (const [key, before, after] of found) {
+    if (before === after) continue;
+    if (rows.length === rowCountMax) return { rows, truncated: true };
+    rows.push({ key, before: parseJson(before), after: parseJson(after) });
+  }
+  return { rows, truncated: false };
+}
+
+/** The versions must have the same format. */
+async function compareVersions(
+  session: TableSession,
+  table: Uint8Array,
+  before: VersionName,
+  after: VersionName,
+): Promise<ChangedRows> {
+  const trie = (name: VersionName) => remoteTrie(session.ask, table, name);
+  if (isTrieRoot(before.root)) return firstChanges(differingRows(trie(before), trie(after)));
+  const paged = (name: VersionName) => openVersion(session, table, name);
+  return changedRows(...(await Promise.all([paged(before), paged(after)])));
+}
+
+/** Compares two versions of format 1. Reads only the pages that differ. */
+export function changedRows(before: ComparedVersion, after: ComparedVersion): Promise<ChangedRows> {
+  return firstChanges(rowsOfChangedPages(before, after));
+}
+
+async function* rowsOfChangedPages(
   before: ComparedVersion,
   after: ComparedVersion,
-): Promise<ChangedRows> {
+): AsyncGenerator<RowValues> {
   const cache = recent<ReadonlyMap<string, string>>(cachedPageCount);
   const valuesIn = async ({ pages, page }: ComparedVersion, index: number) => {
     const id = hex(pages[index]!.cid);
@@ -39,7 +72,6 @@ export async function changedRows(
     cache.set(id, values);
     return values;
   };
-  const rows: ChangedRow[] = [];
   // The first pass finds new and changed rows, and the second finds deleted rows.
   for (const side of [after, before]) {
     const other = side === after ? before : after;
@@ -48,15 +80,11 @@ export async function changedRows(
       if (shared.has(hex(cid))) continue;
       for (const [key, value] of await valuesIn(side, index)) {
         const otherValue = (await valuesIn(other, other.find(pathOf(key)))).get(key);
-        if (side === after && value !== otherValue)
-          rows.push({ key, before: parseJson(otherValue ?? 'null'), after: parseJson(value) });
-        else if (otherValue === undefined)
-          rows.push({ key, before: parseJson(value), after: null });
-        if (rows.length > rowCountMax) return { rows: rows.slice(0, -1), truncated: true };
+        if (side === after) yield [key, otherValue ?? 'null', value];
+        else if (otherValue === undefined) yield [key, value, 'null'];
       }
     }
   }
-  return { rows, truncated: false };
 }
 
 function keyAndValue(line: string): readonly [string, string] {
@@ -71,12 +99,9 @@ export async function editedRows(
 ): Promise<ChangedRows | null> {
   const { version, outcome, batch, each } = record;
   if (outcome.kind !== 'done') return null;
-  const compared = await Promise.all([
-    openVersion(session, table, record),
-    openVersion(session, table, { version: version + 1, root: outcome.root }),
-  ])
-    .then(([before, after]) => changedRows(before, after))
-    .catch(nullIfUnavailable);
+  if (isConversion(record)) return { rows: [], truncated: false };
+  const made = { version: version + 1, root: outcome.root };
+  const compared = await compareVersions(session, table, record, made).catch(nullIfUnavailable);
   if (compared !== null || batch === null) return compared;
   const bytes = await fetchBlob(session, 'batch', batch.cid, batch.bytes).catch(nullIfUnavailable);
   if (bytes === null) return null;

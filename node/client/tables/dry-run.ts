@@ -3,7 +3,7 @@ import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { pageFinder, pagesOfList } from '../../../protocol/table/paged/page.ts';
 import { sizeView } from '../../api-schema/table-views.ts';
-import { TableHostError } from '../../program/local-table.ts';
+import { type TableBlobs, TableHostError } from '../../program/local-table.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import {
@@ -13,10 +13,12 @@ import {
   limitsOf,
   type TransitionOptions,
 } from './apply.ts';
-import { type ChangedRows, changedRows } from './changed-rows.ts';
+import { type ChangedRows, changedRows, firstChanges } from './changed-rows.ts';
 import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';
+import { patchedRows } from './trie-changes.ts';
+import type { TableVersion } from './version.ts';
 
 /** Those of `apply`. A dry run pays nothing and is not an attempt, so a budget, id or ticket has no effect. */
 export type DryRunOptions = TransitionOptions;
@@ -65,8 +67,23 @@ export async function dryRunBatch(
   });
   if ('failure' in end)
     throw failureError(end.failure, batch, (place) => `the batch would fail${place}`);
-  const pages = pagesOfList(end.root, blobs.get(end.root)!);
-  const changed = await changedRows(
+  const changed = await ('pages' in before
+    ? changedPages(before, end.root, blobs)
+    : firstChanges(patchedRows(before, end.patch ?? null, blobs)));
+  return {
+    version: version + 1,
+    ...sizeView(end),
+    messages: end.messages,
+    rounds: end.rounds,
+    refused: end.refused,
+    refusals: end.refusals === null ? [] : refusalsIn(blobs.get(end.refusals)!, batch?.lineOf),
+    changed,
+  };
+}
+
+function changedPages(before: TableVersion, root: Uint8Array, blobs: TableBlobs): Promise<ChangedRows> {
+  const pages = pagesOfList(root, blobs.get(root)!);
+  return changedRows(
     { ...before, page: async (index) => blobs.get(before.pages[index]!.cid) ?? before.page(index) },
     {
       pages,
@@ -79,13 +96,4 @@ export async function dryRunBatch(
       },
     },
   );
-  return {
-    version: version + 1,
-    ...sizeView(end),
-    messages: end.messages,
-    rounds: end.rounds,
-    refused: end.refused,
-    refusals: end.refusals === null ? [] : refusalsIn(blobs.get(end.refusals)!, batch?.lineOf),
-    changed,
-  };
 }

@@ -15,10 +15,13 @@ import type { TableWork } from '../../../protocol/table/host.ts';
 import { noSuccessCode } from '../../../protocol/table/order-formats.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { LocalTries } from '../../program/local-tries.ts';
 import type { LocalSandbox } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import {
   driveTable,
+  type MemoryTableHost,
   TableBlobs,
   TableHostError,
   type TableRead,
@@ -27,8 +30,10 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { pagesOf } from '../../verifier/tables/pages.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
-import { tableEndpoints } from './endpoints.ts';
-import { nullIfUnavailable, openVersion, type TableVersion, wrongAnswer } from './read.ts';
+import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
+import { nullIfUnavailable, wrongAnswer } from './read.ts';
+import { remoteTrie, trieRows } from './trie-version.ts';
+import { openVersion, type TableVersion, type VersionName, type VersionRows } from './version.ts';
 
 export type TransitionRerun = LocalSandbox & {
   /** Not trusted: everything that the node sends is checked against the record. */
@@ -111,7 +116,7 @@ export async function fetchBlob(
 }
 
 type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
-type LocalTableRun<End> = { end: End; blobs: TableBlobs; before: TableVersion };
+type LocalTableRun<End> = { end: End; blobs: TableBlobs; before: TableVersion | VersionRows };
 
 /** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
 export function runLocally(
@@ -134,22 +139,52 @@ async function runOnVersion<End>(
     blobs.get(cid) ?? fetchBlob(rerun, what, cid, bytesMax);
   if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
   const module = program && (await blobOf('program', program, programBytesMax));
-  const before = await openVersion({ ask: tableEndpoints(node, { signal }) }, table, input);
+  const start = isTrieRoot(input.root) ? trieStart : pagedStart;
+  const { before, ...rows } = await start(tableEndpoints(node, { signal }), table, input, blobs);
+  const programPath = module && (await files.write(module));
+  const sandbox = programPath === null ? null : { executor, programPath, signal };
+  try {
+    const end = await driveTable(work, { blobs, sandbox, ...rows });
+    return { end, blobs, before };
+  } finally {
+    if (programPath !== null) await files.remove(programPath);
+  }
+}
+
+/** How a local run gets the rows that it reads. It fetches no others. */
+type RunStart = Pick<MemoryTableHost, 'fetch' | 'tries' | 'witness'> &
+  Pick<LocalTableRun<unknown>, 'before'>;
+
+async function pagedStart(
+  ask: TableEndpoints,
+  table: Uint8Array,
+  name: VersionName,
+  blobs: TableBlobs,
+): Promise<RunStart> {
+  const before = await openVersion({ ask }, table, name);
   const { pages, page } = before;
-  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, input.root);
+  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, name.root);
   const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
-  // Fetch only the pages that the transition reads.
   const fetch = async ({ cids }: TableRead): Promise<void> => {
     const wanted = cids.flatMap((cid) => indexes.get(hex(cid)) ?? []);
     const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
     for await (const bytes of pagesOf(some)) blobs.put(bytes);
   };
-  const programPath = module && (await files.write(module));
-  const sandbox = programPath === null ? null : { executor, programPath, signal };
-  try {
-    const end = await driveTable(work, { blobs, sandbox, fetch });
-    return { end, blobs, before };
-  } finally {
-    if (programPath !== null) await files.remove(programPath);
-  }
+  return { before, fetch };
+}
+
+async function trieStart(
+  ask: TableEndpoints,
+  table: Uint8Array,
+  name: VersionName,
+): Promise<RunStart> {
+  const open = remoteTrie(ask, table, name);
+  const view = await open([]);
+  const tries = new LocalTries();
+  tries.add(view);
+  return {
+    before: trieRows((queries) => open(queries, view)),
+    tries,
+    witness: (queries) => ask.witness(table, name.version, queries),
+  };
 }

@@ -7,19 +7,22 @@ import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store
 import { hashedList } from '../../../protocol/merkle/list.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
-import { isRowsProof, rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
+import { decodeRowsProof, isRowsProof } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   deriveClaim,
   type StatementFile,
-  type StatementRequest,
+  type RequestedRows,
   statementFileCodec,
   statementMagic,
-  statementRequestCodec,
+  encodeStatementRequest,
+  statementWitnessBytesMax,
   statementSeedBytes,
   statementVersion,
 } from '../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../protocol/receipt/table/statement-audit.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
+import { pageQuery } from '../../../protocol/table/trie/pages.ts';
+import { witnessOf } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type StatementAnswers,
@@ -47,7 +50,7 @@ export type RowStatement<Value = unknown> = {
 };
 
 type ProvedPage = Pick<ProvableVersion, 'table' | 'version' | 'states'> &
-  Pick<StatementRequest, 'pageCount' | 'page' | 'key'>;
+  { readonly rows: RequestedRows };
 
 /** Signs the rows of a page, or with a key only that row. */
 type PageSigner = (proved: ProvedPage) => Promise<readonly RowStatement[]>;
@@ -75,7 +78,12 @@ function pageSigner(session: TableSession): PageSigner {
 function signerOfGivenProofs(session: TableSession): PageSigner {
   const { node, trust, suite, signal } = session;
   let seats: StatementFile['seats'] | undefined;
-  return async ({ table, version, states, ...rows }) => {
+  return async ({ table, version, states, rows }) => {
+    if ('witness' in rows && rows.witness.length > statementWitnessBytesMax)
+      throw new TableError(
+        'STATEMENT_TOO_DEEP',
+        `${rows.key === null ? 'a page' : 'the row'} is too deep in its partition for a statement; use a proof from \`table get --proof\` instead`,
+      );
     const proofs = states.map(stateProofCodec.decode);
     const entries = proofs.map(({ final, key, value, mapProof }) => ({
       height: final.height,
@@ -96,7 +104,7 @@ function signerOfGivenProofs(session: TableSession): PageSigner {
     for (let attempt = 1; ; attempt++) {
       seats ??= await currentSeats(session, table);
       const claim = { ...derived.claim, seatSet: seats.final.seatSetHash, root: tree.root };
-      const body = statementRequestCodec.encode({ ...asked, claim, entries });
+      const body = encodeStatementRequest({ ...asked, claim, entries });
       const answers = statementAnswersCodec.decode(
         await download(
           transportOf(node),
@@ -202,28 +210,37 @@ export async function statementOfProof(
 
 function provedPageOf(proof: Uint8Array): Omit<ProvedPage, 'table' | 'version'> {
   if (isRowsProof(proof)) {
-    const { state, later, pageCount, keys, pages } = rowsProofCodec.decode(proof);
-    return { states: later ? [state, later] : [state], pageCount, page: pages[0]!, key: keys[0]! };
+    const file = decodeRowsProof(proof)!;
+    const { state, later, keys } = file;
+    const rows =
+      'witness' in file
+        ? { witness: file.witness }
+        : { pageCount: file.pageCount, page: file.pages[0]! };
+    return { states: later ? [state, later] : [state], rows: { ...rows, key: keys[0]! } };
   }
   const { state, about } = tableProofCodec.decode(proof);
+  const states = [state];
+  if (about.kind === 'trieRow') return { states, rows: { witness: about.witness, key: about.key } };
   const { kind: _, key, ...page } = about as Extract<typeof about, { kind: 'row' }>;
-  return {
-    states: [state],
-    pageCount: tableHeadCodec.decode(stateProofCodec.decode(state).value!).pages,
-    page,
-    key,
-  };
+  const pageCount = tableHeadCodec.decode(stateProofCodec.decode(state).value!).pages;
+  return { states, rows: { pageCount, page, key } };
 }
 
 /** Returns a function that makes the statements of all rows of a page, with one request. */
 export function statementsByPage(
   session: TableSession,
-  { table, version, states, pages }: ProvableVersion,
+  { table, version, states, pages, trie }: ProvableVersion,
 ): (index: number, lines: Uint8Array) => Promise<readonly RowStatement[]> {
   const sign = pageSigner(session);
+  if (trie !== undefined)
+    return async (index) => {
+      const queries = [pageQuery(pages[index]!)];
+      const witness = witnessOf(await trie.open(queries), queries);
+      return sign({ table, version, states, rows: { witness, key: null } });
+    };
   const list = hashedList(pages.map(pageCodec.encode));
   return (index, lines) => {
     const page = { page: pages[index]!, index, path: list.proof(index), lines };
-    return sign({ table, version, states, pageCount: pages.length, page, key: null });
+    return sign({ table, version, states, rows: { pageCount: pages.length, page, key: null } });
   };
 }

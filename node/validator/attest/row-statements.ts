@@ -19,7 +19,7 @@ import type { DatedEntry } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   claimMessage,
   deriveClaim,
-  statementRequestCodec,
+  decodeStatementRequest,
 } from '../../../protocol/receipt/table/statement.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import {
@@ -76,7 +76,7 @@ export function statementSigner(
 
   const sign = async (bytes: Uint8Array): Promise<StatementAnswer> => {
     mark('Z95');
-    const request = statementRequestCodec.decode(bytes);
+    const request = decodeStatementRequest(bytes);
     const { network, seatSet } = node.rules;
     if (!sameBytes(request.claim.seatSet, seatSet))
       return refused('the validators have just changed', true);
@@ -151,7 +151,7 @@ export function statementCollector(
 
   const collect: StatementCollector['collect'] = async (request, given) => {
     const { seats, suite, network: id } = node.rules;
-    const signed = claimMessage(id, statementRequestCodec.decode(request).claim);
+    const signed = claimMessage(id, decodeStatementRequest(request).claim);
     const ticket = new Uint8Array(randomBytes(ticketBytes));
     const message = attestMessageCodec.encode({ kind: 'statement', holder: network.self, ticket });
     const peers = await host.seats();

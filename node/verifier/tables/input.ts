@@ -6,7 +6,7 @@
  *
  * - `rows-file.ts` reads JSON (`json-file.ts`) or any format of the reader (`tabular-file.ts`).
  * - `batch.ts` validates rows and messages as the seats will.
- * - `pages.ts` reads the pages of a version in order.
+ * - `pages.ts` reads the pages of a version in order. `trie-input.ts` has what differs in table format 2.
  *
  * The input derived from a version must never change, because receipts are compared with it.
  */
@@ -21,7 +21,7 @@ import {
   uint,
 } from '../../../protocol/codec/schema.ts';
 import { textEnd } from '../../../protocol/json.ts';
-import { listBlob, listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { listBlob, listBlobBytesMax, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import {
   isAboutRow,
@@ -31,6 +31,7 @@ import {
 import {
   pageCodec,
   pageLimits,
+  pagesOfList,
   splitPage,
   type TablePage,
   writePages,
@@ -42,12 +43,14 @@ import {
   parseJsonText,
   valueText,
 } from '../../../protocol/table/row.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { oneLine } from '../../base/text.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { driveTable, TableBlobs } from '../../program/local-table.ts';
 import { checkedKey, checkedValue, keyTwice, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
 import { type PageSource, pagesOf } from './pages.ts';
+import { encodeOutline, readOutline, type TrieLayout, trieVersionOfLines } from './trie-input.ts';
 
 export type InputVersion = PageSource & { readonly name: string };
 
@@ -121,10 +124,11 @@ export const inputTableCountMax = 8;
 
 const savedShape = struct({
   magic: text(magic.length),
-  version: uint(2, 1),
+  version: uint(3, 1),
   /**
    * For each table: its page list, and the receipt of a transition from that version. For the latest
-   * version, it is a state proof of the head, or in version 1 of the file the proof of a row.
+   * version, it is a state proof of the head, or in version 1 of the file the proof of a row. In table
+   * format 2, which needs version 3 of the file, the list is the outline as a witness.
    */
   tables: list(
     struct({ proof: bytesUpTo(tableProofCodec.bytesMax), list: bytesUpTo(listBlobBytesMax) }),
@@ -143,26 +147,34 @@ const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
  * the job.
  */
 export function saveVersions(
-  versions: readonly { readonly proof: Uint8Array; readonly pages: readonly TablePage[] }[],
+  versions: readonly (VersionLayout & { readonly proof: Uint8Array })[],
 ): Uint8Array {
-  const tables = versions.map(({ proof, pages }) => {
+  const tables = versions.map(({ proof, pages, trie }) => {
     const { state, about } = tableProofCodec.decode(proof);
     return {
       proof: isAboutRow(about) ? state : proof,
-      list: listBlob(pages.map(pageCodec.encode)).bytes,
+      list: trie ? encodeOutline(trie, pages) : listBlob(pages.map(pageCodec.encode)).bytes,
     };
   });
   // Earlier releases can read a file that has only receipts.
-  const version = tables.every(({ proof }) => isTableProof(proof)) ? 1 : 2;
+  const pagedVersion = tables.every(({ proof }) => isTableProof(proof)) ? 1 : 2;
+  const version = versions.some(({ trie }) => trie !== undefined) ? 3 : pagedVersion;
   return savedCodec.encode({ magic, version, tables });
 }
 
-export type SavedVersion = {
+type VersionLayout = { readonly pages: readonly TablePage[]; readonly trie?: TrieLayout };
+
+/** Null unless the list of a side file matches the root. */
+export function savedLayout(root: Uint8Array, list: Uint8Array): VersionLayout | null {
+  if (isTrieRoot(root)) return readOutline(root, list);
+  return verifyListBlob(root, list) === null ? null : { pages: pagesOfList(root, list) };
+}
+
+export type SavedVersion = VersionLayout & {
   readonly table: Uint8Array;
   readonly name: string;
   readonly version: number;
   readonly root: Uint8Array;
-  readonly pages: readonly TablePage[];
 };
 
 export function versionText({ name, version }: Pick<SavedVersion, 'name' | 'version'>): string {
@@ -184,27 +196,40 @@ export function isSideFile(bytes: Uint8Array): boolean {
  * @throws TableError TABLE_INPUT_FOREIGN
  */
 export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>['tables'] | null {
-  if (![1, 2].includes(frontVersion(bytes, magic)!))
+  if (![1, 2, 3].includes(frontVersion(bytes, magic)!))
     throw new TableError('TABLE_INPUT_FOREIGN', 'this file was not saved by --table');
   return tryDecode(savedCodec, bytes)?.tables ?? null;
 }
 
+export type RebuiltVersion = PageSource & { readonly root: Uint8Array };
+
+/** Rebuilds the pages of format 1 from exported rows. */
+export async function versionOfRows(given: Streamed<TableRow>): Promise<RebuiltVersion> {
+  return versionOfLines(await linesOfRows(given));
+}
+
 /**
- * Rebuilds the pages from exported rows, in memory. The rows alone determine the pages.
+ * The stored lines of rows, in key order.
  * @param given - The rows, in any order.
  * @throws TableError TABLE_BATCH, TABLE_KEY_TWICE
  */
-export async function versionOfRows(
-  given: Streamed<TableRow>,
-): Promise<Pick<InputVersion, 'pages' | 'page'> & { readonly root: Uint8Array }> {
+export async function linesOfRows(given: Streamed<TableRow>): Promise<readonly string[]> {
   const rows: { readonly key: string; readonly line: number; readonly text: string }[] = [];
   for await (const { key, value, line = rows.length + 1 } of given)
     rows.push({ key, line, text: `[${checkedKey(key, line)},${checkedValue(value, key, line)}]` });
   rows.sort((a, b) => compareKeys(a.key, b.key));
-  const sorted = rows.map(({ key, line, text }, at) => {
+  return rows.map(({ key, line, text }, at) => {
     if (key === rows[at - 1]?.key) throw keyTwice(key, rows[at - 1]!.line, line);
     return text;
   });
+}
+
+/** Rebuilds the pages in memory. The rows and the table's format alone determine them. */
+export async function versionOfLines(
+  sorted: readonly string[],
+  trie?: TrieLayout,
+): Promise<RebuiltVersion> {
+  if (trie !== undefined) return trieVersionOfLines(sorted, trie);
   const host = { blobs: new TableBlobs(), sandbox: null };
   const drafts = await driveTable(splitPage('', sorted, pageLimits), host);
   const pages = await driveTable(writePages(drafts), host);

@@ -7,7 +7,7 @@
  */
 import { mark } from '../../assert.ts';
 import { compareBytes, concatBytes, utf8 } from '../../bytes.ts';
-import { type Codec, codec } from '../../codec/codec.ts';
+import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
 import {
   bool,
   bytesUpTo,
@@ -27,8 +27,8 @@ import { headerShape } from '../../ledger/header.ts';
 import { addressShape, sizedText } from '../../machine/value.ts';
 import { listProofShape } from '../../merkle/list.ts';
 import { mapProofShape } from '../../merkle/proof.ts';
-import { digestBytes, heightMax, timeMsMax } from '../../params.ts';
-import { ownerCountMax, tableNameShape, tableTermFields } from '../../table/change.ts';
+import { blobBlockBytes, digestBytes, heightMax, timeMsMax } from '../../params.ts';
+import { isConversion, ownerCountMax, tableNameShape, tableTermFields } from '../../table/change.ts';
 import { pageLimits } from '../../table/paged/page.ts';
 import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
@@ -38,6 +38,9 @@ import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import { finalVotesShape } from '../votes.ts';
 import { checkPage, checkPageUnder } from './audit.ts';
 import { checkVersion, type DatedEntry, pageProofShape } from './rows-proof.ts';
+import { checkTrieRows } from './trie-rows.ts';
+import { grains, select, spanQuery } from '../../table/trie/view.ts';
+import { viewOfWitness } from '../../table/trie/witness.ts';
 
 export const statementMagic = 'anwansi-statement';
 export const statementVersion = 1;
@@ -45,7 +48,7 @@ export const statementSeedBytes = 32;
 export const statementSaltBytes = 16;
 
 /** It has no root of the table, which would confirm a guess of the other rows. */
-const claimShape = struct({
+const claimFields = {
   seatSet: fixedBytes(digestBytes),
   owner: addressShape,
   name: tableNameShape,
@@ -66,7 +69,9 @@ const claimShape = struct({
   /** The number of leaves, and their root. */
   count: uint(pageLimits.rows, 1),
   root: fixedBytes(digestBytes),
-});
+};
+/** `isConversion` is present, and true, if a conversion made the version. Its record has no program. */
+const claimShape = extended(claimFields, { isConversion: bool });
 export type StatementClaim = ShapeOf<typeof claimShape>;
 const claimCodec = /* @__PURE__ */ codec('claim of a statement', 512, claimShape);
 
@@ -102,7 +107,7 @@ export const statementFileCodec: Codec<StatementFile> = /* @__PURE__ */ codec(
 );
 
 /** A proof of rows without headers and votes, because a validator has the blocks itself. */
-const requestShape = struct({
+const requestFields = {
   claim: claimShape,
   seed: fixedBytes(statementSeedBytes),
   entries: list(
@@ -115,10 +120,14 @@ const requestShape = struct({
     2,
     1,
   ),
+};
+/** Null for all rows of the page. */
+const keyShape = nullable(sizedText(rowKeyBytesMax, 1));
+const requestShape = struct({
+  ...requestFields,
   pageCount: uint(pageCountMax, 1),
   page: pageProofShape,
-  /** Null for all rows of the page. */
-  key: nullable(sizedText(rowKeyBytesMax, 1)),
+  key: keyShape,
 });
 export type StatementRequest = ShapeOf<typeof requestShape>;
 export const statementRequestCodec: Codec<StatementRequest> = /* @__PURE__ */ codec(
@@ -126,6 +135,39 @@ export const statementRequestCodec: Codec<StatementRequest> = /* @__PURE__ */ co
   2 * pageLimits.bytes,
   requestShape,
 );
+
+/** A seat fetches a request in one piece. */
+export const statementRequestBytesMax = blobBlockBytes;
+/** Leaves room for the entries. Only a row that is about a thousand levels deep needs more. */
+export const statementWitnessBytesMax = 224 * 1024;
+
+const trieRequestShape = struct({
+  ...requestFields,
+  witness: bytesUpTo(statementWitnessBytesMax),
+  key: keyShape,
+});
+export type TrieStatementRequest = ShapeOf<typeof trieRequestShape>;
+export const trieStatementRequestCodec: Codec<TrieStatementRequest> = /* @__PURE__ */ codec(
+  'request for statements in table format 2',
+  statementRequestBytesMax,
+  trieRequestShape,
+);
+
+/** The part of a request that proves its rows, in either table format. */
+export type RequestedRows =
+  | Pick<StatementRequest, 'pageCount' | 'page' | 'key'>
+  | Pick<TrieStatementRequest, 'witness' | 'key'>;
+
+export function encodeStatementRequest(request: StatementRequest | TrieStatementRequest): Uint8Array {
+  return 'witness' in request
+    ? trieStatementRequestCodec.encode(request)
+    : statementRequestCodec.encode(request);
+}
+
+/** @throws ProtocolError */
+export function decodeStatementRequest(bytes: Uint8Array): StatementRequest | TrieStatementRequest {
+  return tryDecode(trieStatementRequestCodec, bytes) ?? statementRequestCodec.decode(bytes);
+}
 
 /** They are sorted by their salts, so that an index says nothing about the other keys. */
 export function saltedLeaves(
@@ -148,7 +190,7 @@ export type DerivedClaim = {
 /** @param entries - Those of the request, once they are known to be final. */
 export function deriveClaim(
   version: number,
-  request: Omit<StatementRequest, 'claim' | 'entries'>,
+  request: RequestedRows & Pick<StatementRequest, 'seed'>,
   entries: readonly DatedEntry[],
 ): CheckOutcome<DerivedClaim> {
   mark('Z94');
@@ -158,16 +200,17 @@ export function deriveClaim(
   // A failed transition names the program that its writer asked for, which need not be the table's.
   if (fromMs === null)
     return fails('AUDIT_TABLE', `the transition that made version ${version} is not proved`);
-  const lines = provedLines(root, request);
+  const lines = 'witness' in request ? witnessedLines(root, request) : provedLines(root, request);
   if (lines.value === null) return { ...lines, value: null };
   const { owner, name, lossExponent, adversary, program, control } = entry;
+  const isConverted = 'isEdit' in entry && isConversion(entry);
   const claim = {
     owner,
     name,
     lossExponent,
     adversary,
     program,
-    isEdit: 'isEdit' in entry && entry.isEdit,
+    isEdit: 'isEdit' in entry && entry.isEdit && !isConverted,
     control: control
       ? { ownerCount: control.owners.length, threshold: control.threshold, since: control.since }
       : null,
@@ -175,8 +218,31 @@ export function deriveClaim(
     fromMs,
     untilMs: Math.max(fromMs, untilMs ?? 0),
     count: lines.value.length,
+    ...(isConverted && { isConversion: true }),
   };
   return holds('the rows are proved', { claim, leaves: saltedLeaves(request.seed, lines.value) });
+}
+
+function lineOf(key: string, value: string | null): Uint8Array {
+  return utf8(`[${keyText(key)},${value ?? 'null'}]`);
+}
+
+/** @see spec/protocol/statements.md Z115 */
+function witnessedLines(
+  root: Uint8Array,
+  { witness, key }: Pick<TrieStatementRequest, 'witness' | 'key'>,
+): CheckOutcome<readonly Uint8Array[]> {
+  mark('Z115');
+  if (key !== null) {
+    const rows = checkTrieRows(root, witness, [key]);
+    return { ...rows, value: rows.value && [lineOf(key, rows.value[0]!.value)] };
+  }
+  const view = viewOfWitness(root, witness);
+  if (view === null) return fails('AUDIT_ROW', "the witness does not match the table's root hash");
+  const { pieces } = select(view.top, spanQuery(grains.rows), view.tryOpen);
+  return pieces.length > 0 && pieces.length <= pageLimits.rows
+    ? holds('the witness matches the root', pieces.map(({ line }) => utf8(line!)))
+    : fails('AUDIT_ROW', `the witness has ${pieces.length} rows`);
 }
 
 function provedLines(
@@ -186,7 +252,7 @@ function provedLines(
   if (key !== null) {
     const row = checkPage({ root, pages }, { ...page, key });
     if (row.value === null) return { ...row, value: null };
-    return holds(row.because, [utf8(`[${keyText(key)},${row.value.value ?? 'null'}]`)]);
+    return holds(row.because, [lineOf(key, row.value.value)]);
   }
   const under = checkPageUnder({ root, pages }, page);
   if (under.value === null) return { ...under, value: null };
