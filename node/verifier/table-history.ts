@@ -129,7 +129,8 @@ function programRows(
 export function convertedVersion(history: Omit<TableHistory, 'programs'>): number | undefined {
   const record = auditedRecords(history).findLast(isConversion);
   const version = record === undefined ? history.eras?.converted : record.version + 1;
-  const isAudited = version !== undefined && version > history.since && version <= history.head.version;
+  const isAudited =
+    version !== undefined && version > history.since && version <= history.head.version;
   return isAudited ? version : undefined;
 }
 

@@ -20,11 +20,11 @@ import { idText } from './table-facts.ts';
 import { TableError } from './tables/error.ts';
 import {
   type InputVersion,
+  linesOfRows,
+  type RebuiltVersion,
   readSavedVersions,
   type SavedVersion,
   savedLayout,
-  linesOfRows,
-  type RebuiltVersion,
   versionOfLines,
   versionText,
 } from './tables/input.ts';

@@ -2,7 +2,6 @@
 
 import { sameBytes } from '../../protocol/bytes.ts';
 import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
-import { isConversion } from '../../protocol/table/change.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
@@ -13,6 +12,7 @@ import {
   tableTerms,
 } from '../../protocol/receipt/table/audit.ts';
 import { holds } from '../../protocol/receipt/verdict.ts';
+import { isConversion } from '../../protocol/table/change.ts';
 import { counted } from '../base/text.ts';
 import { VerifyError } from './error.ts';
 import {

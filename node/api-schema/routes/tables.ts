@@ -5,6 +5,7 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
+import { offerBytesMax } from '../../../protocol/table/trie/pages.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
@@ -238,6 +239,16 @@ export const tableDeclarations = {
     summary: 'Restore the list of pages if it is lost; an empty body only checks',
     params: ofVersion,
     body: { types: [bytesType], bytesMax: listBlobBytesMax },
+    answers: restoreAnswers,
+    problems: [404, 429, 507],
+  },
+  restoreTableWitness: {
+    method: 'post',
+    path: '/v1/tables/{address}/versions/{version}/witness/restore',
+    summary:
+      'Restore a page in table format 2 if it is lost, from a witness of the buckets and that page',
+    params: ofVersion,
+    body: { types: [bytesType], bytesMax: offerBytesMax },
     answers: restoreAnswers,
     problems: [404, 429, 507],
   },

@@ -28,7 +28,11 @@ import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { featuresOf, versionAt } from '../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../verifier/evidence.ts';
 import { type CommonReport, conclude } from '../../verifier/report.ts';
-import { convertedVersion, evidenceOfHistory, type TableHistoryFields } from '../../verifier/table-history.ts';
+import {
+  convertedVersion,
+  evidenceOfHistory,
+  type TableHistoryFields,
+} from '../../verifier/table-history.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { earliestCurrentMs } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';

@@ -3,15 +3,15 @@ import { hex } from '../../../protocol/bytes.ts';
 import { parseJson, textEnd } from '../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
-import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
 import { isConversion } from '../../../protocol/table/change.ts';
+import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { nullIfUnavailable } from './read.ts';
+import { fetchBlob } from './reexecute.ts';
+import type { TableSession } from './session.ts';
 import { differingRows, type RowValues } from './trie-changes.ts';
 import { remoteTrie } from './trie-version.ts';
 import { openVersion, type TableVersion, type VersionName } from './version.ts';
-import { fetchBlob } from './reexecute.ts';
-import type { TableSession } from './session.ts';
 
 /** A comparison stops after this many rows, so that it does not download a whole table. */
 const rowCountMax = 1_000;

@@ -81,7 +81,11 @@ export async function dryRunBatch(
   };
 }
 
-function changedPages(before: TableVersion, root: Uint8Array, blobs: TableBlobs): Promise<ChangedRows> {
+function changedPages(
+  before: TableVersion,
+  root: Uint8Array,
+  blobs: TableBlobs,
+): Promise<ChangedRows> {
   const pages = pagesOfList(root, blobs.get(root)!);
   return changedRows(
     { ...before, page: async (index) => blobs.get(before.pages[index]!.cid) ?? before.page(index) },

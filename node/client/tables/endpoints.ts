@@ -73,6 +73,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       call(transport, routes.restoreTableList, { ...at(table, { version }), body }, asking),
     restorePage: (table: Uint8Array, version: number, index: number, body: Uint8Array) =>
       call(transport, routes.restoreTablePage, { ...at(table, { version, index }), body }, asking),
+    restoreWitness: (table: Uint8Array, version: number, body: Uint8Array) =>
+      call(transport, routes.restoreTableWitness, { ...at(table, { version }), body }, asking),
     pages: (table: Uint8Array, version: number, options?: PageOptions) =>
       page(transport, routes.tablePages, at(table, { version }), paging(options)),
     page: (table: Uint8Array, version: number, index: number) =>

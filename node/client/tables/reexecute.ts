@@ -16,7 +16,6 @@ import { noSuccessCode } from '../../../protocol/table/order-formats.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
-import { LocalTries } from '../../program/local-tries.ts';
 import type { LocalSandbox } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import {
@@ -26,6 +25,7 @@ import {
   TableHostError,
   type TableRead,
 } from '../../program/local-table.ts';
+import { LocalTries } from '../../program/local-tries.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { pagesOf } from '../../verifier/tables/pages.ts';
 import { ApiError } from '../http/error.ts';

@@ -4,6 +4,7 @@ import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
 import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { boundedWork } from '../../base/async.ts';
 import {
   checkedKey,
@@ -12,10 +13,12 @@ import {
   type TableRow,
 } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { versionOfRows } from '../../verifier/tables/input.ts';
-import { openVersion, type TableVersion, wrongAnswer } from './read.ts';
+import { linesOfRows, type RebuiltVersion, versionOfLines } from '../../verifier/tables/input.ts';
+import { latestHead, wrongAnswer } from './read.ts';
 import { liveTable, type TableSession } from './session.ts';
 import { howMany } from './text.ts';
+import { type PageTask, trieTasks } from './trie-restore.ts';
+import { openVersion, type TableVersion, type VersionName } from './version.ts';
 
 /** Number of pages that are offered concurrently. */
 const offerCountMax = 4;
@@ -69,14 +72,11 @@ async function* pagesOfRows(
   for (const index of waiting.keys()) yield [index, nothing];
 }
 
-/** The number of joined exports that are tried for a lost list. */
+/** The number of joined exports that are tried for a lost list, or in format 2. */
 const copyCountMax = 8;
 
-/** Rebuilds the version with this root from the first row of each key, or from the second, and so on. */
-async function rebuiltVersion(
-  rows: Streamed<TableRow>,
-  root: Uint8Array,
-): Promise<Awaited<ReturnType<typeof versionOfRows>> | null> {
+/** The sorted lines of the first row of each key, then of the second, and so on. */
+async function* copiesOf(rows: Streamed<TableRow>): AsyncGenerator<readonly string[]> {
   const copies = [new Map<string, TableRow>()];
   for await (const row of rows) {
     const copy = copies.find((one) => !one.has(row.key));
@@ -86,7 +86,16 @@ async function rebuiltVersion(
   const chosen = copies[0]!;
   for (const copy of copies) {
     for (const [key, row] of copy) chosen.set(key, row);
-    const rebuilt = await versionOfRows(chosen.values());
+    yield await linesOfRows(chosen.values());
+  }
+}
+
+async function rebuiltVersion(
+  rows: Streamed<TableRow>,
+  root: Uint8Array,
+): Promise<RebuiltVersion | null> {
+  for await (const lines of copiesOf(rows)) {
+    const rebuilt = await versionOfLines(lines);
     if (sameBytes(rebuilt.root, root)) return rebuilt;
   }
   return null;
@@ -96,7 +105,7 @@ async function rebuiltVersion(
 async function* offersFor(
   { ask }: TableSession,
   table: Uint8Array,
-  { version, root }: { readonly version: number; readonly root: Uint8Array },
+  { version, root }: VersionName,
   rows: Streamed<TableRow>,
 ): AsyncGenerator<PageOffer> {
   if ((await ask.restoreList(table, version, nothing)).state !== 'lost')
@@ -112,22 +121,37 @@ async function* offersFor(
     if (page.rows > 0) yield [index, await rebuilt.page(index)];
 }
 
+async function* pagedTasks(
+  session: TableSession,
+  table: Uint8Array,
+  name: VersionName,
+  rows: Streamed<TableRow>,
+): AsyncGenerator<PageTask> {
+  for await (const [index, bytes] of offersFor(session, table, name, rows))
+    yield async () => (await session.ask.restorePage(table, name.version, index, bytes)).state;
+}
+
 /** @throws TableError TABLE_PAGES_LOST, after restoring all pages that the rows can replace */
 export async function restoreTable(
   session: TableSession,
   table: Uint8Array,
   rows: Streamed<TableRow>,
 ): Promise<RestoredTable> {
-  const { ask } = session;
-  // The head is not proved, because its proof contains a page that may be lost.
-  const { version, root: rootText } = await liveTable(session, table);
-  const root = parseCid(rootText);
+  // The head of format 1 is not proved, because its proof contains a page that may be lost.
+  const live = await liveTable(session, table);
+  const root = parseCid(live.root);
   if (root === null) throw wrongAnswer('a root that is not a content id');
+  const head = isTrieRoot(root) ? await latestHead(session, table) : null;
+  const { version } = head ?? live;
+  const tasks =
+    head === null
+      ? pagedTasks(session, table, { version, root }, rows)
+      : trieTasks(session.ask, table, head, copiesOf(rows));
   const counts = { available: 0, restored: 0, lost: 0 };
   const work = boundedWork(offerCountMax, new AbortController().signal);
-  for await (const [index, bytes] of offersFor(session, table, { version, root }, rows)) {
+  for await (const task of tasks) {
     await work.add(async () => {
-      const { state } = await ask.restorePage(table, version, index, bytes);
+      const state = await task();
       counts[state]++;
     });
   }

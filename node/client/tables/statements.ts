@@ -10,14 +10,14 @@ import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { decodeRowsProof, isRowsProof } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   deriveClaim,
-  type StatementFile,
+  encodeStatementRequest,
   type RequestedRows,
+  type StatementFile,
   statementFileCodec,
   statementMagic,
-  encodeStatementRequest,
-  statementWitnessBytesMax,
   statementSeedBytes,
   statementVersion,
+  statementWitnessBytesMax,
 } from '../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../protocol/receipt/table/statement-audit.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
@@ -49,8 +49,9 @@ export type RowStatement<Value = unknown> = {
   readonly statement: Uint8Array;
 };
 
-type ProvedPage = Pick<ProvableVersion, 'table' | 'version' | 'states'> &
-  { readonly rows: RequestedRows };
+type ProvedPage = Pick<ProvableVersion, 'table' | 'version' | 'states'> & {
+  readonly rows: RequestedRows;
+};
 
 /** Signs the rows of a page, or with a key only that row. */
 type PageSigner = (proved: ProvedPage) => Promise<readonly RowStatement[]>;

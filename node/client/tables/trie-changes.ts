@@ -19,7 +19,10 @@ const fanOut = 8;
 export type RowValues = readonly [key: string, before: string, after: string];
 
 /** Opens only the subtrees whose digests differ. The versions must have the same separator. */
-export async function* differingRows(before: TrieOpener, after: TrieOpener): AsyncGenerator<RowValues> {
+export async function* differingRows(
+  before: TrieOpener,
+  after: TrieOpener,
+): AsyncGenerator<RowValues> {
   async function* compare(spans: readonly PathSpan[], size: number): AsyncGenerator<RowValues> {
     const rows = Math.floor(size / fanOut);
     const queries = spans.map((span) => spanQuery({ ...grains.whole, rows }, span));
@@ -54,10 +57,15 @@ function spansOf(pieces: readonly TrieNode[]): readonly PathSpan[] {
 }
 
 function* pairedRows(old: readonly TrieNode[], made: readonly TrieNode[]): Generator<RowValues> {
-  const byKey = (rows: readonly TrieNode[]) => new Map(rows.map(({ line }) => [textAt(line!), line]));
+  const byKey = (rows: readonly TrieNode[]) =>
+    new Map(rows.map(({ line }) => [textAt(line!), line]));
   const [before, after] = [byKey(old), byKey(made)];
   for (const key of new Set([...after.keys(), ...before.keys()]))
-    yield [key, valueOfLine(before.get(key), quoted(key)), valueOfLine(after.get(key), quoted(key))];
+    yield [
+      key,
+      valueOfLine(before.get(key), quoted(key)),
+      valueOfLine(after.get(key), quoted(key)),
+    ];
 }
 
 /** The rows that a local run has written. `blobs` must have its patch and change lists. */

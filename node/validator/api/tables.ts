@@ -387,6 +387,13 @@ function restoreRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
         return json({ state: await node.tables.offer(table, offered, signal) });
       }),
     ),
+    route(routes.restoreTableWitness, ({ params, body, request: { signal } }) =>
+      pageSlots(async () => {
+        const witness = await body();
+        const offered = { ...versionAt(params), witness };
+        return json({ state: await node.tables.offerWitness(offered, signal) });
+      }),
+    ),
     route(routes.restoreTablePage, ({ params, body, request: { signal } }) =>
       pageSlots(async () => {
         const bytes = await body();

@@ -18,8 +18,8 @@ import { verifyMapProof } from '../../../protocol/merkle/proof.ts';
 import type { DatedEntry } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   claimMessage,
-  deriveClaim,
   decodeStatementRequest,
+  deriveClaim,
 } from '../../../protocol/receipt/table/statement.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import {

@@ -28,10 +28,17 @@ import { addressShape, sizedText } from '../../machine/value.ts';
 import { listProofShape } from '../../merkle/list.ts';
 import { mapProofShape } from '../../merkle/proof.ts';
 import { blobBlockBytes, digestBytes, heightMax, timeMsMax } from '../../params.ts';
-import { isConversion, ownerCountMax, tableNameShape, tableTermFields } from '../../table/change.ts';
+import {
+  isConversion,
+  ownerCountMax,
+  tableNameShape,
+  tableTermFields,
+} from '../../table/change.ts';
 import { pageLimits } from '../../table/paged/page.ts';
 import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
+import { grains, select, spanQuery } from '../../table/trie/view.ts';
+import { viewOfWitness } from '../../table/trie/witness.ts';
 import { handoverCountMax, handoverShape } from '../handover.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
@@ -39,8 +46,6 @@ import { finalVotesShape } from '../votes.ts';
 import { checkPage, checkPageUnder } from './audit.ts';
 import { checkVersion, type DatedEntry, pageProofShape } from './rows-proof.ts';
 import { checkTrieRows } from './trie-rows.ts';
-import { grains, select, spanQuery } from '../../table/trie/view.ts';
-import { viewOfWitness } from '../../table/trie/witness.ts';
 
 export const statementMagic = 'anwansi-statement';
 export const statementVersion = 1;
@@ -158,7 +163,9 @@ export type RequestedRows =
   | Pick<StatementRequest, 'pageCount' | 'page' | 'key'>
   | Pick<TrieStatementRequest, 'witness' | 'key'>;
 
-export function encodeStatementRequest(request: StatementRequest | TrieStatementRequest): Uint8Array {
+export function encodeStatementRequest(
+  request: StatementRequest | TrieStatementRequest,
+): Uint8Array {
   return 'witness' in request
     ? trieStatementRequestCodec.encode(request)
     : statementRequestCodec.encode(request);
@@ -241,7 +248,10 @@ function witnessedLines(
   if (view === null) return fails('AUDIT_ROW', "the witness does not match the table's root hash");
   const { pieces } = select(view.top, spanQuery(grains.rows), view.tryOpen);
   return pieces.length > 0 && pieces.length <= pageLimits.rows
-    ? holds('the witness matches the root', pieces.map(({ line }) => utf8(line!)))
+    ? holds(
+        'the witness matches the root',
+        pieces.map(({ line }) => utf8(line!)),
+      )
     : fails('AUDIT_ROW', `the witness has ${pieces.length} rows`);
 }
 

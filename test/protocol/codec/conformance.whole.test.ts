@@ -21,7 +21,7 @@ import { attestTypes } from '../../support/spec/attest-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
-import { statementTypes } from '../../support/spec/statement-types.ts';
+import { statementTypes, trieStatementType } from '../../support/spec/statement-types.ts';
 import { tableTypes, trieTypes } from '../../support/spec/table-cases.ts';
 import {
   fourTypes,
@@ -85,6 +85,7 @@ const wireTypes = [
   ...attestTypes,
   ...statementTypes,
   ...trieTypes,
+  trieStatementType,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));

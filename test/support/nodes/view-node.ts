@@ -78,6 +78,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
       eviction: () => null,
       journal: { receipt: async () => null, input: async () => null },
       offer: async () => 'lost',
+      offerWitness: async () => 'lost',
       health: () => ({
         underreplicated: 0,
         unavailable: 0,

@@ -6,6 +6,7 @@ import {
   statementFileCodec,
   statementMagic,
   statementRequestCodec,
+  trieStatementRequestCodec,
 } from '../../../protocol/receipt/table/statement.ts';
 import { name, page } from './table-cases.ts';
 import { type Draw, stateProof, wireType } from './wire-cases.ts';
@@ -73,3 +74,14 @@ export const statementTypes = [
     };
   }),
 ];
+
+export const trieStatementType = wireType(trieStatementRequestCodec, (d) => {
+  const { key, mapProof } = stateProof(d);
+  return {
+    claim: { ...claim(d), ...(d.flag() && { isEdit: false, isConversion: true }) },
+    seed: d.digest(),
+    entries: [{ height: d.int(2 ** 32), key: key.subarray(0, 64), value: d.bytes(8), mapProof }],
+    witness: d.bytes(d.below(40)),
+    key: d.maybe(() => name(d)),
+  };
+});

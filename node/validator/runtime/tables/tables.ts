@@ -101,6 +101,8 @@ export type NodeTables = {
     page: OfferedPage,
     signal: AbortSignal,
   ) => Promise<RestoreState>;
+  /** The same for a page of format 2. */
+  readonly offerWitness: NodeTries['restore'];
   /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
   /** Our seat's progress in the job of a round; null unless it is running parts of it. */
@@ -264,6 +266,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
       holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
       offer,
+      offerWitness: tries.restore,
       health: () => ({ ...maintenance.report(), damaged }),
       ownParts: (job) => ownPartsOf(running, job),
       eviction: (table) => tries.eviction(table) ?? shelf.eviction(table),

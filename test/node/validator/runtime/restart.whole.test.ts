@@ -54,6 +54,7 @@ reachEveryLine('storage', {
   B38: 'test/node/validator/storage/page-store.whole.test.ts',
   B39: 'test/node/validator/storage/table-journal.test.ts',
   B40: 'test/node/validator/storage/damaged-databases.test.ts',
+  B45: 'test/integration/table-trie-restore.long.test.ts',
   B29: 'test/node/validator/storage/page-store.whole.test.ts',
 });
 

@@ -6,6 +6,7 @@ import type { AskSeat } from '../copies.ts';
 import { replicatedBytesMax, type ShareParts } from '../share.ts';
 import { startTrieKeeper, type TrieKeeper } from './keeper.ts';
 import { trieReader } from './reader.ts';
+import { type TrieRestorer, trieRestorer } from './restore.ts';
 import { startTrieSurveyor, type TrieSurveyor } from './survey.ts';
 
 /** Tests use smaller values. */
@@ -24,6 +25,7 @@ export type NodeTriesParts = ShareParts & {
 };
 
 export type NodeTries = TrieKeeper &
+  Pick<TrieRestorer, 'restore'> &
   Omit<TrieStore, 'open'> &
   Omit<TrieSurveyor, 'look'> & { readonly survey: TrieSurveyor['look'] };
 
@@ -36,13 +38,15 @@ export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
     retiredBytesMax: (3 * parts.retiredBytesMax) / 4,
     damaged,
   });
-  const keeper = startTrieKeeper({
+  const peers = trieReader({ askHolders, rules: () => final().rules });
+  const { reader, ...restorer } = trieRestorer(parts, peers, () => keeper);
+  const keeper: TrieKeeper = startTrieKeeper({
     ...parts,
     store,
-    reader: trieReader({ askHolders, rules: () => final().rules }),
+    reader,
     replicatedBytesMax: limits?.replicatedBytesMax ?? replicatedBytesMax.trie,
   });
   const { look: survey, ...surveyor } = startTrieSurveyor({ ...parts, store, keeper });
   const drained = () => Promise.all([keeper.drained(), surveyor.drained()]);
-  return { ...store, ...keeper, ...surveyor, survey, drained };
+  return { ...store, ...keeper, ...restorer, ...surveyor, survey, drained };
 }
