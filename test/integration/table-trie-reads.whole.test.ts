@@ -9,8 +9,12 @@ import { sql } from '../../node/cli/job/sql.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { createClient } from '../../node/client/http/http.ts';
+import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { buildExample } from '../../node/extras/authoring/load-program.ts';
+import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
+import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
+import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { newPlace, type Started, startAnwansi } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { until } from '../support/until.ts';
@@ -68,7 +72,7 @@ beforeAll(async () => {
     await tables.create('bank', { program, rows, separator: '/' });
     await tables.apply('bank', { messages: [payment] });
     await tables.apply('bank', { isEdit: true, messages: edit });
-    await tables.apply('bank', { each: { kind: 'deposit', cents: 1 } });
+    await tables.apply('bank', { each: { kind: 'work', turns: 1 } });
   };
   const old = async () => {
     await tables.create('old', { program, rows: rows.slice(0, 20) });
@@ -98,13 +102,13 @@ test('rows of earlier versions are proved, in the format of their time', async (
   }
 });
 
-test('a dry run shows the changed rows, or the failure', async () => {
+test('a dry run shows the changed rows', async () => {
   const { changed } = await tables.dryRun('bank', { messages: [payment] });
   expect(changed.rows.toSorted((a, b) => a.key.localeCompare(b.key))).toMatchObject([
-    { key: 'new/1', before: { cents: 5 }, after: { cents: 9 } },
-    { key: 'p1/1', before: { cents: 7 }, after: { cents: 3 } },
+    { key: 'new/1', before: { cents: 4 }, after: { cents: 8 } },
+    { key: 'p1/1', before: { cents: 6 }, after: { cents: 2 } },
   ]);
-  const all = await tables.dryRun('bank', { each: { kind: 'deposit', cents: 1 } });
+  const all = await tables.dryRun('bank', { each: { kind: 'work', turns: 1 } });
   expect([all.changed.rows.length, all.changed.truncated]).toEqual([1_000, true]);
   const same = await tables.dryRun('bank', { isEdit: true, messages: edit.slice(0, 1) });
   expect(same.changed).toEqual({ rows: [], truncated: false });
@@ -112,14 +116,28 @@ test('a dry run shows the changed rows, or the failure', async () => {
 
 test('every kind of transition is run again', async () => {
   const writer = tables.writer('old');
-  const deposit = { kind: 'deposit', cents: 1 };
-  const orders = await Promise.all(['a', 'b'].map((key) => writer.send({ key, message: deposit })));
+  const message = { kind: 'work', turns: 1 };
+  const orders = await Promise.all(['a', 'b'].map((key) => writer.send({ key, message })));
   await writer.close();
-  const receipts = [orders[0]!.receipt];
+  expect(await verified(orders[0]!.receipt, ' --reexecute 1')).toMatch(
+    /The whole \w+ was run again/,
+  );
+  const executor = threadExecutor();
+  const node = createClient({ url: api });
+  const rerun = { node, executor, files: executor.files, signal: new AbortController().signal };
   for (const table of ['bank', 'old'])
-    for (const number of [0, 1, 2, 3]) receipts.push((await tables.receipt(table, number)).receipt);
-  for (const receipt of receipts)
-    expect(await verified(receipt, ' --reexecute 1')).toMatch(/The whole \w+ was run again/);
+    for (const number of [0, 1, 2, 3]) {
+      const { receipt } = await tables.receipt(table, number);
+      const { proved } = auditTableProof(receipt, devTrust, { nowMs: Date.now() });
+      const { record } = proved as Extract<typeof proved, { kind: 'transition' }>;
+      const again = (changes = {}) =>
+        reexecuteTransition(tables.address(table), { ...record, ...changes }, rerun);
+      expect((await again()).because).toContain('with the same outcome');
+      const outcome = { ...record.outcome, root: record.root };
+      expect((await again({ outcome })).code).toBe('AUDIT_REEXECUTION');
+      // The node then sends the rows of another root.
+      expect((await again({ version: record.version + 1 })).code).toBe('TABLE_NOT_RUN');
+    }
 });
 
 test('an audit shows the rows of an edit, and accepts a conversion', async () => {
@@ -143,8 +161,8 @@ test('an audit shows the rows of an edit, and accepts a conversion', async () =>
 test('statements show a row, an absence or all rows, and tell a conversion from an edit', async () => {
   const said = async (table: string, key: string, at?: number) =>
     verified((await tables.statement(table, key, { at })).statement);
-  expect(await said('bank', 'p4/4')).toContain('"cents":21');
-  expect(await said('bank', 'p2/2', 3)).toMatch(/absence of a row.*the owner edited/);
+  expect(await said('bank', 'p4/4')).toContain('"cents":20,"noise":32');
+  expect(await said('bank', 'p2/2', 3)).toMatch(/the owner edited.*absence of a row/);
   expect(await said('old', 'p1/1', 3)).toContain('the table was converted');
   expect(await said('old', 'p1/1', 1)).toContain('the owner edited');
   await done('table statements bank all');
@@ -157,10 +175,10 @@ test('queries and programs read both formats, and are attested', async () => {
   const query = `select count(*) n, sum(b.cents) s, count(o.key) o, count(e.key) e from bank b
     left join old o using (key) left join empty e using (key)`;
   const { out } = await done('sql --table bank --table old@2 --table empty --receipt all3', query);
-  expect(out).toBe(`n,s,o,e\n${rowCount},${11 * rowCount},20,0\n`);
+  expect(out).toBe(`n,s,o,e\n${rowCount},${10 * rowCount},20,0\n`);
   await done('verify all3 --trust dev --table all3.table');
   await done('sql --table bank --receipt one', 'select count(*) n from bank');
-  await done('attest one --abi uint64 --out one.attestation');
+  await done('attest one --abi uint64');
   await done('run wordcount --table bank --receipt words --out counts');
   expect(readFileSync(path('counts'), 'utf8')).toMatch(new RegExp(`cents\\D+${rowCount}`));
   await done('table export bank --out bank.jsonl');

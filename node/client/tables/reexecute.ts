@@ -83,14 +83,13 @@ async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Promise<Uin
   const named = rerunInput(run);
   if (named === null) return new Uint8Array();
   const isNamed = (bytes: Uint8Array): boolean => sameBytes(blobCid(bytes), named.cid);
-  try {
-    return copies.find(isNamed) ?? (await fetchBlob(rerun, 'batch', named.cid, named.bytes));
-  } catch (error) {
-    const ask = tableEndpoints(node, { signal });
-    const bytes = await ask.batch(run.table, run.record.number).catch(nullIfUnavailable);
-    if (bytes === null || !isNamed(bytes)) throw error;
-    return bytes;
-  }
+  const copy = copies.find(isNamed);
+  if (copy !== undefined) return copy;
+  // This comes first, because a node searches its peers for a long time before it reports an unknown blob.
+  const ask = tableEndpoints(node, { signal });
+  const bytes = await ask.batch(run.table, run.record.number).catch(nullIfUnavailable);
+  if (bytes !== null && isNamed(bytes)) return bytes;
+  return fetchBlob(rerun, 'batch', named.cid, named.bytes);
 }
 
 /** Downloads a blob, which the HTTP client checks against its content id. */

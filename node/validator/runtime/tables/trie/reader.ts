@@ -145,11 +145,16 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
     },
     /** Answers a client's queries with bounded work, so perhaps in part. Null if nobody has the rest. */
     answer: async (source: TrieSource, view: TrieView, queries: readonly TrieQuery[]) => {
-      const answer = () => runInSlices(answerQueries(view, queries, answerBytes), source.signal);
-      const { witness, gaps } = await answer();
-      if (gaps.length === 0) return witness();
-      const requests = requestsFor(source, gaps).slice(0, requestCountMax);
-      return (await fetchAll(source, view, requests)) ? (await answer()).witness() : null;
+      for (let hasFetched = false; ; hasFetched = true) {
+        const answer = await runInSlices(answerQueries(view, queries, answerBytes), source.signal);
+        const { gaps } = answer;
+        const witness = gaps.length === 0 || hasFetched ? answer.witness() : null;
+        // A small answer may only lead up to lost rows. To the client, that would look like a lie.
+        if (witness !== null && (gaps.length === 0 || witness.length >= answerBytes / 4))
+          return witness;
+        const requests = requestsFor(source, gaps).slice(0, requestCountMax);
+        if (!(await fetchAll(source, view, requests))) return null;
+      }
     },
   };
 }
