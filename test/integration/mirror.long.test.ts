@@ -138,7 +138,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     })();
     for (let count = 0; count < 30; count++) {
       await steps[stepKinds[random.below(stepKinds.length)]!]();
-      if (count === 15) await catchUp().then(steps.recreate);
+      if (count === 15) await catchUp().then(() => steps.recreate());
     }
     isWriting = false;
     await killing;

@@ -3,7 +3,7 @@
 // Method: make random histories on four nodes in this process. The lies are replaced HTTP responses, and
 // a crash is a connection that closes at a random statement. mirror.long.test.ts kills real processes.
 import { randomBytes } from 'node:crypto';
-import { copyFileSync, readFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
@@ -17,13 +17,16 @@ import {
 } from '../../node/client/index.ts';
 import { openSession } from '../../node/client/tables/tables.ts';
 import { buildExample } from '../../node/extras/authoring/load-program.ts';
+import { openArchived } from '../../node/extras/mirror/archive.ts';
 import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
 import { type MirrorOptions, runMirror } from '../../node/extras/mirror/mirror.ts';
+import { fastestSuite } from '../../node/job-host/host.ts';
 import { startApi } from '../../node/validator/api/server.ts';
 import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { auditTableProof, devTrust } from '../../protocol/verify.ts';
 import { runWords } from '../support/cli/command-line.ts';
+import { isLong } from '../support/effort.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { all } from '../support/nodes/client-answers.ts';
 import {
@@ -40,7 +43,7 @@ afterAll(() => removeTemporaryFolder(directory));
 
 type Lie = (url: string, ask: (url: string) => Promise<Response>) => Promise<Response> | undefined;
 
-async function startSite(rules: 4 | 5) {
+async function startSite(rules: 4 | 5 | 6) {
   const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
   const network = await startEmbedded({ ...plain, seats: 4, rules, nonce: randomBytes(32) });
   const { executor, scratch, nodes } = network;
@@ -108,7 +111,46 @@ async function watched(
   return seen;
 }
 
-test.each([5, 4] as const)('a random history under rules %i equals its model', async (rules) => {
+const replacing =
+  (pattern: RegExp, by: (match: string) => string): Lie =>
+  (url, ask) =>
+    pattern.test(url) ? ask(url.replace(pattern, by)) : undefined;
+const withoutRows = replacing(/versions\/\d+/, () => 'versions/999');
+
+test('a mirror needs no rows from its node around a conversion, or for an empty table', async () => {
+  const { tables, mirror, stop } = await startSite(6);
+  try {
+    const { versions, steps } = await startHistory(tables, 'bank', seed);
+    await mirror('bank', 'converted.db');
+    const emptying = (separator: string) => () => steps.empty(separator);
+    for (const step of [
+      steps.convert,
+      steps.orders,
+      emptying('"'),
+      emptying('\0'),
+      steps.recreate,
+    ]) {
+      await step();
+      const { version } = await mirror('bank', 'converted.db', {}, withoutRows);
+      expect(version).toBe(versions.length - 1);
+    }
+    await inDatabase('converted.db', async (database) => {
+      await checkMirror(database, 'bank', versions);
+      for (const at of [1, 2, 3]) {
+        const request = { table: 'bank', at, trust: devTrust, suite: fastestSuite() };
+        const { rows, proof } = await (await openArchived(database, request)).prove(['a']);
+        expect(rows).toEqual([{ key: 'a', value: versions[at]!.a }]);
+        expect(await verify(proof, { trust: devTrust })).toMatchObject({ verdict: 'verified' });
+      }
+    });
+  } finally {
+    await stop();
+  }
+});
+
+const allRules = isLong ? ([6, 5, 4] as const) : ([5, 4] as const);
+
+test.each(allRules)('a random history under rules %i equals its model', async (rules) => {
   const { tables, mirror, stop } = await startSite(rules);
   try {
     const { random, versions, steps } = await startHistory(tables, 'bank', seed);
@@ -142,11 +184,16 @@ test.each([5, 4] as const)('a random history under rules %i equals its model', a
       const order = stepKinds
         .map((kind) => ({ kind, rank: random.below(1e6) }))
         .sort((a, b) => a.rank - b.rank);
-      for (const { kind } of order.slice(0, round === 1 && rules === 4 ? 2 : undefined))
+      for (const [at, { kind }] of order
+        .slice(0, round === 1 && rules === 4 ? 2 : undefined)
+        .entries()) {
+        if (rules === 6 && round === 0 && at === 3) await steps.convert();
         await steps[kind]();
+      }
       await catchUp();
-      if (round === 0) await steps.recreate();
+      if (round === 0) await steps.recreate(rules === 6 ? '-' : undefined);
     }
+    expect(kinds.delete('conversion')).toBe(rules === 6);
     expect([...kinds].sort()).toEqual(['batch', 'delete', 'edit', 'orders']);
     expect(crashCount).toBeGreaterThan(2);
   } finally {
@@ -154,7 +201,7 @@ test.each([5, 4] as const)('a random history under rules %i equals its model', a
   }
 });
 
-describe('one history', () => {
+describe.each(isLong ? [1, 2] : [1])('one history in format %i', (format) => {
   let site: Awaited<ReturnType<typeof startSite>>;
   let history: Awaited<ReturnType<typeof startHistory>>;
   let oldHead: Uint8Array;
@@ -170,8 +217,9 @@ describe('one history', () => {
     inDatabase(file, (database) => checkMirror(database, 'bank', history.versions));
 
   beforeAll(async () => {
-    site = await startSite(5);
-    history = await startHistory(site.tables, 'bank', seed);
+    for (const file of readdirSync(directory)) rmSync(join(directory, file), { recursive: true });
+    site = await startSite(format === 1 ? 5 : 6);
+    history = await startHistory(site.tables, 'bank', seed, format === 1 ? undefined : '-');
     await site.tables.create('other', { rows: [{ key: 'a', value: 1 }] });
     await history.steps.grow();
     await site.mirror('bank', 'early.db', { since: 1 }, (url, ask) => {
@@ -186,10 +234,6 @@ describe('one history', () => {
   });
   afterAll(() => site?.stop());
 
-  const replacing =
-    (pattern: RegExp, by: (match: string) => string): Lie =>
-    (url, ask) =>
-      pattern.test(url) ? ask(url.replace(pattern, by)) : undefined;
   const altering =
     (pattern: RegExp, change: (bytes: Uint8Array) => Uint8Array): Lie =>
     (url, ask) =>
@@ -231,14 +275,21 @@ describe('one history', () => {
     expect(await check(file)).toBe(history.versions.length - 1);
   });
 
-  test.each<[string, Lie]>([
-    ['an earlier list', replacing(/\d+\/list/, () => '1/list')],
-    ['another page', replacing(/pages\/1/, () => 'pages/0')],
-    [
-      'a page without its last row',
-      altering(/pages\/1/, (bytes) => bytes.slice(0, bytes.lastIndexOf(10, -2) + 1)),
-    ],
-  ])('a snapshot is refused if the node sends %s', async (name, lie) => {
+  test.each<[string, Lie]>(
+    format === 2
+      ? [
+          ['an earlier witness', replacing(/\d+\/witness/, () => '1/witness')],
+          ['an altered witness', altering(/witness/, flipped)],
+        ]
+      : [
+          ['an earlier list', replacing(/\d+\/list/, () => '1/list')],
+          ['another page', replacing(/pages\/1/, () => 'pages/0')],
+          [
+            'a page without its last row',
+            altering(/pages\/1/, (bytes) => bytes.slice(0, bytes.lastIndexOf(10, -2) + 1)),
+          ],
+        ],
+  )('a snapshot is refused if the node sends %s', async (name, lie) => {
     await expect(
       site.mirror('bank', `${name}.db`, { since: undefined }, lie),
     ).rejects.toMatchObject({ code: 'TABLE_ANSWER_WRONG' });

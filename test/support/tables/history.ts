@@ -29,7 +29,13 @@ function transferred(before: ModelRows, transfers: readonly Transfer[]): ModelRo
   return rows;
 }
 
-export async function startHistory(tables: TableAccount, name: string, seed: number) {
+/** With a separator, the table has format 2. */
+export async function startHistory(
+  tables: TableAccount,
+  name: string,
+  seed: number,
+  firstSeparator?: string,
+) {
   const random = chance(seed, 'history');
   const programs = [await buildExample('bank'), await otherBank()];
   const keys = ['a', 'b', 'c', 'd', ...oddKeys];
@@ -47,8 +53,10 @@ export async function startHistory(tables: TableAccount, name: string, seed: num
     const rows = Object.entries({ ...last(), ...Object.fromEntries(changes) });
     versions.push(Object.fromEntries(rows.filter(([, value]) => value !== null)) as ModelRows);
   };
-  const create = async (): Promise<void> => {
-    await tables.create(name, { program: programs[0] });
+  const create = async (separator?: string): Promise<void> => {
+    await tables.create(name, { program: programs[0], separator });
+  };
+  const fill = async (): Promise<void> => {
     await edit([
       ...keys.map((key) => [key, { cents: 1_000, note: key }] as const),
       ['text', { cents: 'none' }],
@@ -94,13 +102,23 @@ export async function startHistory(tables: TableAccount, name: string, seed: num
         code: 'TABLE_SENT_REFUSED',
       });
     },
-    recreate: async () => {
+    convert: async () => {
+      await tables.convert(name);
+      versions.push(last());
+    },
+    empty: async (separator?: string) => {
       await tables.delete(name);
       versions.push({});
-      await create();
+      await create(separator);
+      if (separator !== undefined) versions.push({});
+    },
+    recreate: async (separator?: string) => {
+      await steps.empty(separator);
+      await fill();
     },
   };
-  await create();
+  await create(firstSeparator);
+  await fill();
   return { random, versions, steps };
 }
 
