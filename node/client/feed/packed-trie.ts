@@ -8,7 +8,7 @@
 import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../../protocol/table/trie/node.ts';
 import { bitAt, sideOf, triePathOf } from '../../../protocol/table/trie/path.ts';
-import { TrieView } from '../../../protocol/table/trie/view.ts';
+import { type NodeOpener, TrieView } from '../../../protocol/table/trie/view.ts';
 import { byFirstByte, type LineChunks } from './format-replica.ts';
 
 /** A change hashes all rows of its small subtree again, and each subtree costs about 1 kB of objects. */
@@ -26,14 +26,23 @@ function rowOf(line: string, separator: string | null): TrieNode {
   return TrieNode.row(triePathOf(textAt(line), separator), line);
 }
 
-/** The view keeps all that it unpacks, so it should not live long. */
-export function unpackingView({ separator, top }: PackedTrie, onUnpack?: () => void): TrieView {
-  return new TrieView(separator, top, (stub) => {
-    const { content } = slotOf(stub);
+/** Keeps all that it unpacks, so it should not live long. */
+export class UnpackingView extends TrieView {
+  readonly unpacked: Map<TrieNode, TrieNode> = new Map();
+
+  constructor({ separator, top }: PackedTrie) {
+    super(separator, top);
+  }
+
+  override readonly tryOpen: NodeOpener = (node) => {
+    const content = node.isStub ? slotOf(node).content : node;
     if (!(content instanceof Uint8Array)) return content;
-    onUnpack?.();
-    return trieOf(linesOfBytes(content).map((line) => rowOf(line, separator)));
-  });
+    if (!this.unpacked.has(node)) {
+      const rows = linesOfBytes(content).map((line) => rowOf(line, this.separator));
+      this.unpacked.set(node, trieOf(rows)!);
+    }
+    return this.unpacked.get(node)!;
+  };
 }
 
 /** Returns false if some of the lines are not at hand. */
@@ -72,7 +81,7 @@ export async function packedTrieOf(
     if (piece !== null) pieces.push(packed(piece));
   }
   const top = trieOf(pieces);
-  return unpackingView({ separator, top: top && packed(top) });
+  return new UnpackingView({ separator, top: top && packed(top) });
 }
 
 /** Fills the slot of a stub from a witness of a version that has this stub. Returns whether it is filled. */

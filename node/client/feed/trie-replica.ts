@@ -36,7 +36,7 @@ import {
   packedTrieOf,
   packsOf,
   type TriePair,
-  unpackingView,
+  UnpackingView,
 } from './packed-trie.ts';
 import { type FeedSource, gapError } from './source.ts';
 
@@ -51,15 +51,18 @@ const allRowsOf = (stub: TrieNode): TrieGap => ({
 });
 
 function piecesOf(stub: TrieNode): TrieGap {
-  const size = { rows: Math.ceil(stub.rows / pieceCount) };
-  return { stub, query: spanQuery({ ...grains.whole, ...size }, spanOf(stub)) };
+  const rows = Math.ceil(stub.rows / pieceCount);
+  return { stub, query: spanQuery({ ...grains.whole, rows }, spanOf(stub)) };
 }
+
+/** Work on a complete trie need not look for gaps. Later versions inherit that without another pass. */
+type KeptTrie = PackedTrie & { isComplete: boolean | undefined };
 
 export class TrieReplica implements FormatReplica {
   readonly #source: FeedSource;
   readonly #blobs: TableBlobs;
   /** The versions, by their roots. */
-  readonly #tries = new Map<string, PackedTrie>();
+  readonly #tries = new Map<string, KeptTrie>();
 
   constructor(source: FeedSource, blobs: TableBlobs) {
     this.#source = source;
@@ -67,13 +70,13 @@ export class TrieReplica implements FormatReplica {
   }
 
   /** Returns its root. */
-  keep({ separator, top }: PackedTrie): Uint8Array {
+  keep({ separator, top }: PackedTrie, isComplete?: boolean): Uint8Array {
     const root = trieRoot(separator, top);
-    this.#tries.set(hex(root), { separator, top: top && packed(top) });
+    this.#tries.set(hex(root), { separator, top: top && packed(top), isComplete });
     return root;
   }
 
-  async trieAt({ version, root }: VersionName): Promise<PackedTrie> {
+  async trieAt({ version, root }: VersionName): Promise<KeptTrie> {
     if (!this.#tries.has(hex(root))) {
       const witness = await this.#source.witness(version, root, []);
       // An empty table needs nothing but its separator.
@@ -117,21 +120,18 @@ export class TrieReplica implements FormatReplica {
     sandbox: TableSandbox | null,
   ): Promise<T> {
     const base = await this.trieAt(at);
-    let view: TrieView | undefined;
-    let unpackedCount = 0;
-    const openTrie = (queries: readonly TrieQuery[]): Promise<TrieView> => {
-      if (view === undefined || unpackedCount > unpackedCountMax) {
-        unpackedCount = 0;
-        view = unpackingView(base, () => unpackedCount++);
-      }
-      return this.#fill(at, view, queries);
+    const isComplete = (base.isComplete ??= missingIn(base.top).length === 0);
+    let view = new UnpackingView(base);
+    const openTrie = async (queries: readonly TrieQuery[]): Promise<TrieView> => {
+      if (view.unpacked.size > unpackedCountMax) view = new UnpackingView(base);
+      return isComplete ? view : this.#fill(at, view, queries);
     };
     const tries = new LocalTries();
     const end = await driveTable(work, { blobs: this.#blobs, sandbox, tries, openTrie });
     const made: RunEnd = end;
     // A group leaves its trie, and a bulk batch only its patch.
     if ('root' in made && made.patch)
-      this.keep(tries.get(made.root) ?? (await this.#patched(at, base, made.patch)));
+      this.keep(tries.get(made.root) ?? (await this.#patched(at, base, made.patch)), isComplete);
     return end;
   }
 
@@ -142,7 +142,7 @@ export class TrieReplica implements FormatReplica {
       const reading = changesIn(blobs.get(cid)!, separator, allPaths);
       const changes = await driveTable(reading, { blobs, sandbox: null });
       const queries = changes.map(({ path }) => pathQuery(path, grains.whole));
-      const { open } = await this.#fill(at, unpackingView(base), queries);
+      const { open } = await this.#fill(at, new UnpackingView(base), queries);
       top = withChanges(top, changes, open);
       top &&= packed(top);
     }

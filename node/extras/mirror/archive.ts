@@ -3,7 +3,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
-import { unpackingView } from '../../client/feed/packed-trie.ts';
+import { UnpackingView } from '../../client/feed/packed-trie.ts';
 import { type BuiltVersion, buildVersion } from '../../client/feed/replica.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../../client/tables/many-rows.ts';
 import { pagedVersion } from '../../client/tables/paged-version.ts';
@@ -98,7 +98,7 @@ export async function rebuild(
 }
 
 async function readerOf(built: BuiltVersion): Promise<VersionPages> {
-  if ('trie' in built) return trieVersion(async (_, view) => view ?? unpackingView(built.trie));
+  if ('trie' in built) return trieVersion(async (_, view) => view ?? new UnpackingView(built.trie));
   const { blobs, pages } = built;
   const page = async (index: number) => blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
   return pagedVersion({ pages, page });
