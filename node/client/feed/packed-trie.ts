@@ -26,7 +26,7 @@ function rowOf(line: string, separator: string | null): TrieNode {
   return TrieNode.row(triePathOf(textAt(line), separator), line);
 }
 
-/** Keeps all that it unpacks, so it should not live long. */
+/** Keeps every subtree that it has decoded, so it should not live long. */
 export class UnpackingView extends TrieView {
   readonly unpacked: Map<TrieNode, TrieNode> = new Map();
 
@@ -114,6 +114,13 @@ export const packsOf = (top: TrieNode | null): Uint8Array[] =>
 
 export type TriePair = readonly [old: TrieNode | null, next: TrieNode | null];
 
+/** Divides a subtree that is not small at a bit of its prefix, or just after it. Null if it is missing. */
+function halvesOf(stub: TrieNode, bit: number): readonly [TrieNode | null, TrieNode | null] | null {
+  if (stub.bits > bit) return bitAt(stub.prefix, bit) === 0 ? [stub, null] : [null, stub];
+  const branch = slotOf(stub).content as TrieNode | null;
+  return branch && [branch.left, branch.right];
+}
+
 /**
  * Finds the subtrees whose rows have to be compared. One side of each pair is small or empty. Where the
  * two are equal, `next` takes over what is known of `old`.
@@ -132,13 +139,10 @@ export function differingPairs(...tops: TriePair) {
     if (isSmall(old) || isSmall(next)) return void pairs.push([old, next]);
     const [wide, narrow] = old.bits <= next.bits ? [old, next] : [next, old];
     if (sideOf(narrow.prefix, wide) !== 0) return void pairs.push([old, null], [null, next]);
-    const [olds, nexts] = [old, next].map((stub, side): TriePair | null => {
-      if (stub.bits > wide.bits)
-        return bitAt(stub.prefix, wide.bits) === 0 ? [stub, null] : [null, stub];
-      const branch = slotOf(stub).content as TrieNode | null;
-      if (branch === null) closed[side]!.push(stub);
-      return branch && [branch.left, branch.right];
-    });
+    const olds = halvesOf(old, wide.bits);
+    const nexts = halvesOf(next, wide.bits);
+    if (olds === null) closed[0].push(old);
+    if (nexts === null) closed[1].push(next);
     if (olds && nexts) for (const half of [0, 1] as const) visit(olds[half], nexts[half]);
   };
   visit(...tops);

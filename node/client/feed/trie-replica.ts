@@ -40,7 +40,7 @@ import {
 } from './packed-trie.ts';
 import { type FeedSource, gapError } from './source.ts';
 
-/** Work gets a new view once it has unpacked this many subtrees, which frees them. */
+/** Work gets a new view once it has decoded this many subtrees, which frees them. */
 const unpackedCountMax = 4_096;
 /** A comparison asks for about this many pieces of a subtree that differs. */
 const pieceCount = 16;

@@ -95,7 +95,8 @@ test.each([null, '/'])(
       Array.from({ length: 3_000 }, (_, at) => [`0/${at}`, `"${'x'.repeat(200)}"`]),
     );
     const next = edited(old, new Map([['0/7', '1']]));
-    const [from, to] = [await publish(old, format), await publish(next, format)];
+    const from = await publish(old, format);
+    const to = await publish(next, format);
     expectChanges(await new Replica(source).compare(from, to), old, next);
     expect(sent.bytes).toBeLessThan(30_000);
 
@@ -123,8 +124,16 @@ test.each([true, false])('applies bulk edits, given the rows: %s', async (hasRow
     const edit = randomEdit(count, someKeys(rows, oneIn));
     const input = bytesOfLines(linesOf(edit));
     const batch = { cid: replica.blobs.put(input), bytes: input.length };
-    const [table, writer] = [new Uint8Array(32), new Uint8Array(32)];
-    const terms = { table, writer, timeMs: 0, each: null, isEdit: true, fuel: 1n, rounds: 1 };
+    const table = new Uint8Array(32);
+    const terms = {
+      table,
+      writer: table,
+      timeMs: 0,
+      each: null,
+      isEdit: true,
+      fuel: 1n,
+      rounds: 1,
+    };
     const end = await replica.run(at, runTransition({ ...terms, root: at.root, batch }), null);
     const next = edited(rows, edit);
     const to = await publish(next, '/');
