@@ -54,7 +54,8 @@ test.each([
   let transferCount = 0;
   const transfers = (length: number) =>
     range(length).map(() => {
-      const [key, to] = [`a${transferCount % accountCount}`, `t${transferCount++}`];
+      const key = `a${transferCount % accountCount}`;
+      const to = `t${transferCount++}`;
       model.set(key, model.get(key)! - 1).set(to, 1);
       return { key, message: { to, cents: 1 } };
     });
@@ -88,7 +89,8 @@ test.each([
     };
     await Promise.all([kill(), write.finally(() => (isOver = true))]);
   };
-  const [front, back] = [seats.slice(1, tolerated + 2), seats.slice(-tolerated - 1)];
+  const front = seats.slice(1, tolerated + 2);
+  const back = seats.slice(-tolerated - 1);
 
   await killedDuring(front, tables.convert('t'), 200);
   await duringOrders(async () => {

@@ -4,6 +4,7 @@ import type { HolderAsker } from '../../../node/validator/network/ask-holders.ts
 import { answerTrieRequest } from '../../../node/validator/network/trie-requests.ts';
 import { startTrieKeeper } from '../../../node/validator/runtime/tables/trie/keeper.ts';
 import { trieReader } from '../../../node/validator/runtime/tables/trie/reader.ts';
+import { startTrieSurveyor } from '../../../node/validator/runtime/tables/trie/survey.ts';
 import { openTrieStore } from '../../../node/validator/storage/trie/trie-store.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
@@ -135,6 +136,7 @@ export async function loneKeeper(directory: string, history: TableHistory, limit
     counts,
     hooks,
     read,
+    scrub: () => startTrieSurveyor({ store, keeper, final, signal } as never).scrub(table),
     versions: () => keeper.versionsOf(table),
     flush: (timeMs = world.tip.header.timeMs) => store.flush(table, timeMs),
     /** Follows the head, and waits for one attempt to copy what is missing. Returns whether it has all. */

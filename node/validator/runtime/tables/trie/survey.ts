@@ -182,6 +182,10 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       const { version } = headIn(final(), table);
       while (headIn(final(), table).version === version && (await keeper.compact(table)))
         await wait(compactionPauseMs, signal);
+      // Only a restart reads the record of a version, so its loss would go unnoticed until then.
+      const latest = versions.get(headIn(final(), table).root);
+      if (latest !== null) versions.put(latest.root, latest.buckets);
+      await store.flush(table, final().chain.header.timeMs);
     },
     drained: work.drained,
   };

@@ -153,6 +153,9 @@ test.each(Object.keys(damages))('a seat recovers from %s, running or not', async
       if (isRestarted) await seat.close();
       damages[name]!(folder, random);
       if (isRestarted) seat = await open(folder, history);
+      // A node closes files when it has too many, and then cannot even append to a deleted one.
+      if (seed % 2 === 0) (await seat.versions()).segments.reopen();
+      history.change(numbered(50, seed));
       changeAtRandom(history, random);
       await seat.hold();
       await repair(seat);
@@ -172,6 +175,18 @@ test('twin: without peers it claims no damaged bucket, and does not retry at onc
   expect((await seat.keeper.claim(seat.table))!.buckets).toContain(false);
   expect(seat.counts.copied).toBe(0);
 });
+
+test.each([true, false])(
+  'a lost list of versions returns only with a scrub: %s',
+  async (scrubs) => {
+    const { history, folder, seat } = await filled(100);
+    for (const file of filesIn(folder, 'roots')) rmSync(file);
+    if (scrubs) await seat.scrub();
+    await seat.close();
+    const lines = await (await open(folder, history)).lines();
+    expect(lines).toEqual(scrubs ? linesIn(history.view) : null);
+  },
+);
 
 test('a repair fetches only the pages that are damaged', async () => {
   const history = new TableHistory('/');
