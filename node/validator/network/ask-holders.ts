@@ -39,7 +39,7 @@ export type AskingLimits = {
   readonly signal: AbortSignal;
 };
 
-export type AskedPeer = { readonly peer: string; readonly signal: AbortSignal };
+export type AskedHolder = { readonly peer: string; readonly signal: AbortSignal };
 
 export type HolderFetch = AskingLimits & {
   /** The number of pages or queries. Only fetches of about the same size are compared in speed. */
@@ -51,7 +51,7 @@ export type HolderFetch = AskingLimits & {
    */
   readonly ask: (
     send: (body: Uint8Array) => Promise<Uint8Array>,
-    asked: AskedPeer,
+    asked: AskedHolder,
   ) => Promise<number | null>;
 };
 

@@ -1,7 +1,7 @@
 /** Fetches table pages from their holders, as deltas where possible. */
 import { recent } from '../../../protocol/lru.ts';
 import { awakeMs } from '../../base/awake.ts';
-import type { AskedPeer, AskingLimits, HolderAsker } from './ask-holders.ts';
+import type { AskedHolder, AskingLimits, HolderAsker } from './ask-holders.ts';
 import { NetworkError } from './error.ts';
 import {
   encodeDeltaRequest,
@@ -31,7 +31,7 @@ export function pageFetcher(askHolders: HolderAsker): PageFetcher {
   /** Asks for deltas where possible. Older peers refuse that, and are then asked for whole pages. */
   const requestPages = async (
     send: (body: Uint8Array) => Promise<Uint8Array>,
-    { peer, signal }: AskedPeer,
+    { peer, signal }: AskedHolder,
     { table, cids, bases }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases'>>,
   ): Promise<readonly (Uint8Array | null)[] | null> => {
     if (bases.some((base) => base !== null) && awakeMs() >= (deltasFromMs.get(peer) ?? 0)) {

@@ -24,7 +24,7 @@ const segmentCount = 16;
 
 /** For each bucket its stub, which has a place if it is stored here, or null if it is empty. */
 export type Buckets = readonly (TrieNode | null)[];
-export type StoredVersion = {
+export type StoredTrie = {
   readonly root: Uint8Array;
   readonly buckets: Buckets;
   readonly top: TrieNode | null;
@@ -48,9 +48,9 @@ export class TrieVersions {
   needed: readonly Uint8Array[] = [];
   readonly #segmentBytesMin: number;
   readonly #damaged: () => void;
-  readonly #empty: StoredVersion;
+  readonly #empty: StoredTrie;
   readonly #index = new Map<string, Extent>();
-  readonly #decoded = recent<StoredVersion>(decodedCountMax);
+  readonly #decoded = recent<StoredTrie>(decodedCountMax);
   /** For each bucket, the offset below which its copies do not count; infinite if it is released. */
   readonly #trustedFrom = new Array<number>(bucketCount).fill(0);
   readonly #pins = new Set<{ readonly offset: number }>();
@@ -91,7 +91,7 @@ export class TrieVersions {
   }
 
   /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */
-  #read(root: Uint8Array, extent: Extent): (StoredVersion & { readonly copies: Buckets }) | null {
+  #read(root: Uint8Array, extent: Extent): (StoredTrie & { readonly copies: Buckets }) | null {
     const chunk = unlessLost(() => this.chunks.read(extent));
     if (chunk === undefined) return null;
     const own = chunk.stubs.slice(0, Number(chunk.text));
@@ -101,7 +101,7 @@ export class TrieVersions {
     return { root, top, buckets: bucketsOf(own), copies: bucketsOf(chunk.stubs) };
   }
 
-  get(root: Uint8Array): StoredVersion | null {
+  get(root: Uint8Array): StoredTrie | null {
     if (sameBytes(root, this.#empty.root)) return this.#empty;
     const name = byteText(root);
     const extent = this.#index.get(name);
@@ -113,7 +113,7 @@ export class TrieVersions {
   }
 
   /** Whether all rows of a bucket are here, as far as is known. */
-  has(version: StoredVersion | null, bucket: number): boolean {
+  has(version: StoredTrie | null, bucket: number): boolean {
     return version !== null && this.isIntact(version.buckets[bucket]!);
   }
 
@@ -125,7 +125,7 @@ export class TrieVersions {
   }
 
   /** Stores a version. A bucket without a place gets an intact copy with the same rows, if there is one. */
-  put(root: Uint8Array, given: Buckets): StoredVersion {
+  put(root: Uint8Array, given: Buckets): StoredTrie {
     const before = this.get(root)?.buckets;
     const buckets = given.map((stub, bucket) => {
       const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
@@ -146,13 +146,13 @@ export class TrieVersions {
   }
 
   /** Makes a version the latest, even if its root was stored long ago. */
-  renew({ buckets }: StoredVersion): void {
+  renew({ buckets }: StoredTrie): void {
     this.#noteCopies(buckets);
     for (const [bucket, stub] of buckets.entries()) if (stub === null) this.copies[bucket] = null;
   }
 
   /** Stops keeping buckets until `keep`, whatever running work still stores. */
-  release(version: StoredVersion | null, released: readonly number[]): void {
+  release(version: StoredTrie | null, released: readonly number[]): void {
     for (const bucket of released) {
       this.copies[bucket] = null;
       this.#trustedFrom[bucket] = Infinity;
@@ -185,7 +185,7 @@ export class TrieVersions {
   }
 
   /** Opens as much of a version as is here, even of a damaged bucket. */
-  view({ top, buckets }: StoredVersion): TrieView {
+  view({ top, buckets }: StoredTrie): TrieView {
     return new TrieView(this.separator, top, (stub) => {
       const bucket = bucketIndexOf(stub.prefix);
       const copy = this.copies[bucket]!;

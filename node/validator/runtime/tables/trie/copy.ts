@@ -11,7 +11,7 @@ import {
 } from '../../../../../protocol/table/trie/view.ts';
 import { mapLimit, runInSlices } from '../../../../base/async.ts';
 import { type Chunks, LostChunk, unlessLost } from '../../../storage/trie/chunks.ts';
-import type { StoredVersion, TrieVersions } from '../../../storage/trie/versions.ts';
+import type { StoredTrie, TrieVersions } from '../../../storage/trie/versions.ts';
 import type { TrieReader, TrieSource } from './reader.ts';
 
 const concurrentPageCount = 4;
@@ -39,7 +39,7 @@ export async function copyBucket(
   reader: TrieReader,
   source: TrieSource,
   versions: TrieVersions,
-  version: StoredVersion,
+  version: StoredTrie,
   bucket: number,
 ): Promise<boolean> {
   mark('B43');

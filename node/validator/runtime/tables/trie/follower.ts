@@ -25,7 +25,7 @@ import { unlessLost } from '../../../storage/trie/chunks.ts';
 import {
   type Buckets,
   bucketsOf,
-  type StoredVersion,
+  type StoredTrie,
   type TrieVersions,
 } from '../../../storage/trie/versions.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
@@ -218,11 +218,11 @@ async function applyLists(
 /** The buckets of the next version, while they are written. A bucket with a lost chunk drops out. */
 class VersionDraft {
   readonly #versions: TrieVersions;
-  readonly #base: StoredVersion;
+  readonly #base: StoredTrie;
   readonly #buckets = new Map<number, TrieNode | null>();
   readonly #firstCount: number;
 
-  constructor(versions: TrieVersions, base: StoredVersion, due: readonly number[]) {
+  constructor(versions: TrieVersions, base: StoredTrie, due: readonly number[]) {
     this.#versions = versions;
     this.#base = base;
     this.#firstCount = versions.chunks.writeCount;
