@@ -33,7 +33,9 @@ const edit = [
   { key: 'p3/3', message: { cents: 10 } },
   { key: 'p4/4', message: { cents: 20 } },
 ];
-let [dev, api, tables] = [] as unknown as [Started, string, TableAccount];
+let dev: Started;
+let api: string;
+let tables: TableAccount;
 
 async function anwansi(line: string, query?: string) {
   const [verb, ...words] = line.split(' ');

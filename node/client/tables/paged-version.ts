@@ -9,7 +9,7 @@ import { mapLimit } from '../../base/async.ts';
 import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import type { PageSource } from '../../verifier/tables/pages.ts';
 import type { TableEndpoints } from './endpoints.ts';
-import type { VersionName, VersionPages } from './version.ts';
+import type { VersionName, VersionPages } from './version-reader.ts';
 
 const concurrentPageCount = 8;
 const cachedPageCount = 64;

@@ -59,7 +59,8 @@ function spansOf(pieces: readonly TrieNode[]): readonly PathSpan[] {
 function* pairedRows(old: readonly TrieNode[], made: readonly TrieNode[]): Generator<RowValues> {
   const byKey = (rows: readonly TrieNode[]) =>
     new Map(rows.map(({ line }) => [textAt(line!), line]));
-  const [before, after] = [byKey(old), byKey(made)];
+  const before = byKey(old);
+  const after = byKey(made);
   for (const key of new Set([...after.keys(), ...before.keys()]))
     yield [
       key,

@@ -28,18 +28,14 @@ import {
 import { fillView } from '../../program/local-tries.ts';
 import { wrongAnswer } from '../../verifier/tables/error.ts';
 import type { TableEndpoints } from './endpoints.ts';
-import type { VersionName, VersionPages, VersionRows } from './version.ts';
+import type { TrieOpener, VersionName, VersionPages, VersionRows } from './version-reader.ts';
+
+export type { TrieOpener };
 
 /** About what a row adds to an answer besides its line. It only decides how many pages share a request. */
 const rowOverheadBytes = 100;
 const cachedRequestCount = 8;
 const sampledKeyCount = 16;
-
-/**
- * Returns a view that can answer the queries.
- * @param view - A view that an earlier call has returned, to add to. Default: a new one.
- */
-export type TrieOpener = (queries: readonly TrieQuery[], view?: TrieView) => Promise<TrieView>;
 
 export function remoteTrie(
   ask: Pick<TableEndpoints, 'witness'>,
@@ -93,7 +89,10 @@ function requestsOf(pages: readonly TablePage[]): readonly (readonly number[])[]
   let total = 0;
   return pages.map(({ rows, bytes }, index) => {
     const size = bytes + rowOverheadBytes * rows;
-    if (total + size > answerBytes) [request, total] = [[], 0];
+    if (total + size > answerBytes) {
+      request = [];
+      total = 0;
+    }
     total += size;
     request.push(index);
     return request;

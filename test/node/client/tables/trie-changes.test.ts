@@ -12,7 +12,8 @@ const keyOf = (at: number): string => `p${at % 5}/${at}`;
 const numbered = (length: number) => new Map(Array.from({ length }, (_, at) => [keyOf(at), at]));
 
 function compare(before: AnyRows, after: AnyRows, separator: Separator) {
-  const [old, made] = [viewOf(before, separator), viewOf(after, separator)];
+  const old = viewOf(before, separator);
+  const made = viewOf(after, separator);
   return differingRows(
     async () => old,
     async () => made,

@@ -18,9 +18,8 @@ reachEveryLine('table', linesElsewhere('table', [[115, 115]]));
 
 const scene = trieScene();
 const { world, table } = scene;
-const [converted, latest] = [scene.honest.earlier, scene.honest.latest].map(
-  (proof) => decodeRowsProof(proof) as TrieRowsProof,
-) as [TrieRowsProof, TrieRowsProof];
+const converted = decodeRowsProof(scene.honest.earlier) as TrieRowsProof;
+const latest = decodeRowsProof(scene.honest.latest) as TrieRowsProof;
 const witnessOf = (...keys: string[]) =>
   witnessFor(world.host.tries.get(world.head(table).root)!, keys);
 
