@@ -185,6 +185,7 @@ const kinds = {
   order: [digest, publicKey, number],
   'table-orders': [digest],
   'order-page': [digest, number],
+  'order-room': [digest],
   'table-group': [digest],
   outcomes: [digest, publicKey],
   outcome: [digest, publicKey, number],

@@ -58,7 +58,7 @@ export class TrieOverlay implements GroupRows {
       // How many rows are fetched together has no effect on the result.
       const count = minBigInt((allowance.fuel - fuel) / usualRowFuel + 1n, fetchedRowCountMax);
       const fetched = keys.slice(rows.length, rows.length + Number(count));
-      yield* this.#fetch(fetched.filter((key) => !this.#rows.has(key)));
+      yield* this.#load(fetched.filter((key) => !this.#rows.has(key)));
       for (const key of fetched) {
         const row = this.#rows.get(key)!;
         fuel += BigInt(levelFuel * (row.depth + 1)) + byteFuel * BigInt(bytesOf(row));
@@ -69,7 +69,7 @@ export class TrieOverlay implements GroupRows {
     return { rows: rows.sort(inPathOrder), fuel, pages: 0 };
   }
 
-  *#fetch(keys: readonly string[]): TableWork<void> {
+  *#load(keys: readonly string[]): TableWork<void> {
     if (keys.length === 0) return;
     const paths = keys.map(this.#pathOf);
     const view = yield* openTrie(

@@ -17,7 +17,7 @@ import {
   type TriePart,
   triePartCodec,
 } from './round-formats.ts';
-import { grains, pathQuery, select, spanQuery, TrieView } from './view.ts';
+import { type FoundTrieRow, grains, pathQuery, select, spanQuery, TrieView } from './view.ts';
 
 /** The number of rows that are in memory at once. A call never includes rows from two slices. */
 const sliceRowCount = 1_024;
@@ -25,14 +25,12 @@ const sliceRowCount = 1_024;
 /** The depth that the fixed charge for a row covers. Only chosen keys go beyond it. */
 const usualDepthMax = 128;
 
-type FoundRow = ReturnType<TrieView['find']>;
-
 /** The messages of one row, as `[from, message]`. `found` is set if the row exists and gets `each`. */
 type RowInbox = {
   readonly path: string;
   readonly key: string;
   readonly messages: string[];
-  readonly found?: FoundRow;
+  readonly found?: FoundTrieRow;
 };
 
 type TrieStep = {

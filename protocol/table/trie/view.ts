@@ -35,7 +35,12 @@ export const grains = {
 } as const satisfies Record<string, TrieGrain>;
 
 /** Asks for the largest closed subtrees in a span, until they have `count` rows. */
-export type TrieQuery = PathSpan & { readonly grain: TrieGrain; readonly count: number };
+export type TrieQuery = PathSpan & {
+  readonly grain: TrieGrain;
+  readonly count: number;
+  /** Set if the span has only the path `from`. It only saves work, and is not sent. */
+  readonly isPath?: true;
+};
 
 export function spanQuery(grain: TrieGrain, { from, to } = allPaths, count = anyCount): TrieQuery {
   return { from, to, grain, count };
@@ -43,7 +48,7 @@ export function spanQuery(grain: TrieGrain, { from, to } = allPaths, count = any
 
 /** With the grain `whole`, it opens the way to the row, but not the row. That is enough to replace it. */
 export function pathQuery(path: string, grain: TrieGrain = grains.rows): TrieQuery {
-  return { from: path, to: `${path.slice(0, -1)}\x01`, grain, count: 1 };
+  return { from: path, to: `${path.slice(0, -1)}\x01`, grain, count: 1, isPath: true };
 }
 
 /** A stub that a view cannot open, and what a query needs of it. */
@@ -92,6 +97,8 @@ export function select(
   return found;
 }
 
+export type FoundTrieRow = { readonly row: TrieNode | null; readonly depth: number };
+
 export class TrieView {
   readonly separator: string | null;
   readonly top: TrieNode | null;
@@ -133,7 +140,9 @@ export class TrieView {
   /** What is missing to answer the queries. */
   gaps(queries: readonly TrieQuery[]): TrieGap[] {
     const found: TrieSelection = { pieces: [], gaps: [] };
-    for (const query of queries) select(this.top, query, this.tryOpen, found);
+    for (const query of queries)
+      if (!query.isPath || this.#descend(query.from, this.tryOpen) === null)
+        select(this.top, query, this.tryOpen, found);
     return found.gaps;
   }
 
@@ -143,17 +152,20 @@ export class TrieView {
   }
 
   /** The row with a path, or null, and the number of branches on the way. Its query must have no gaps. */
-  find(path: string): { readonly row: TrieNode | null; readonly depth: number } {
+  find(path: string): FoundTrieRow {
+    return this.#descend(path, this.open)!;
+  }
+
+  /** Null if a stub on the way stays closed. */
+  #descend(path: string, open: NodeOpener): FoundTrieRow | null {
     let depth = 0;
-    for (
-      let node = this.top, known = 0;
-      node !== null && sideOf(path, node, known) === 0;
-      depth++
-    ) {
-      const opened = this.open(node);
-      known = node.bits;
+    let known = 0;
+    for (let node = this.top; node !== null && sideOf(path, node, known) === 0; depth++) {
+      const opened = open(node);
+      if (opened === null) return null;
       if (opened.line !== null) return { row: opened, depth };
-      node = bitAt(path, opened.bits) === 0 ? opened.left : opened.right;
+      known = node.bits;
+      node = bitAt(path, known) === 0 ? opened.left : opened.right;
     }
     return { row: null, depth };
   }

@@ -176,6 +176,11 @@ export function startHolder(parts: HolderParts): TableHolder {
   const confirmations = startConfirmations(parts);
   /** For each table, the epoch and roots that were last settled. */
   const settled = new Map<Hex, string>();
+  /**
+   * A conversion that fails leaves a trie behind. Only one that this process has seen is removed, because
+   * after a restart the state can be older than a conversion that the seat has confirmed.
+   */
+  const converting = new Set<Hex>();
 
   /** Confirms a new version of format 2 once the seat has its share. Missing buckets are copied meanwhile. */
   const holdNextTrie = async (table: Uint8Array): Promise<void> => {
@@ -188,6 +193,7 @@ export function startHolder(parts: HolderParts): TableHolder {
   };
   const holdTrie = async (table: Uint8Array, head: TableHead, isSeat: boolean): Promise<true> => {
     settled.delete(hex(table));
+    converting.delete(hex(table));
     if (!isSeat && !tries.has(table) && !shelf.hasAny(table)) return true;
     tries.survey(table);
     await tries.hold(table, head);
@@ -222,8 +228,10 @@ export function startHolder(parts: HolderParts): TableHolder {
     };
     const next = storingOf(final, table);
     const isConverting = next !== null && formatOf(next) === 2;
-    // A conversion that has failed leaves a trie behind.
-    await (isConverting ? holdNextTrie(table) : tries.drop(table));
+    if (isConverting) {
+      converting.add(name);
+      await holdNextTrie(table);
+    } else if (converting.delete(name)) await tries.drop(table);
     const versions: readonly TableSize[] = next === null || isConverting ? [head] : [next, head];
     // A group leaves held data behind, even if it changes nothing.
     const groupMs = run !== null && isGroup(run) ? run.timeMs : 0;

@@ -1,5 +1,5 @@
 /**
- * Stores a trie as *chunks*: small subtrees of about eight rows, or eight stubs that point to other chunks.
+ * Stores a trie as *chunks*: small subtrees of up to four rows, or about eight stubs that point to other chunks.
  *
  * A chunk never changes. A new version appends the chunks on the way to its changed rows, and shares all
  * others. The size of a chunk is this node's own choice, and affects no hash.
@@ -23,6 +23,8 @@ import type { Extent, Segments } from './segments.ts';
 
 /** A chunk spans this many bits of a balanced trie, and at most twice as many levels of any other. */
 const chunkBits = 3;
+/** The lowest chunks span fewer, because changing one row hashes all rows of its chunk. */
+const leafBits = 2;
 /** A long row counts as one row for each such number of bytes. */
 const rowBytes = 512;
 const headerBytes = 6;
@@ -53,8 +55,8 @@ export type Chunk = { readonly stubs: readonly TrieNode[]; readonly text: string
 
 /** Chunks end where the level changes, so their bounds hardly move when rows come and go. */
 function levelOf({ rows, bytes }: TrieNode): number {
-  const size = Math.max(rows, bytes / rowBytes, 2);
-  return Math.ceil(Math.log2(size) / chunkBits);
+  const bits = Math.log2(Math.max(rows, bytes / rowBytes));
+  return bits <= leafBits ? 0 : Math.ceil((bits - leafBits) / chunkBits);
 }
 
 let scratch = Buffer.allocUnsafeSlow(65_536);

@@ -129,7 +129,6 @@ test.each<[string, Forgery, number]>([
         settle: async () => void settled++,
       },
       supply,
-      tries: { drop: async () => {} },
       keys: world.keys.seat(seat),
       final: () => ({ chain: world.tip, rules: world.rules }),
       submit: () => confirmations++,
