@@ -15,7 +15,7 @@ import { openBenchReplicas, openingCents, type TableShape } from './writer-table
 
 const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
 /** Transfers in flight, and in one block of the replicas. */
-const flight = Number(process.env.BENCH_FLIGHT ?? 4_096);
+const flight = Number(process.env.BENCH_FLIGHT ?? 16_384);
 const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
 
 const bank = (rowCount: number): TableShape => ({ name: 'bank', rowCount });
@@ -72,7 +72,7 @@ async function transferRate(site: TableSite, count = flight, ms = roundMs): Prom
 }
 
 /** A short run for the compiler, and for the writers to learn the size of an order. */
-const warmUp = (site: TableSite): Promise<number> => transferRate(site, flight / 8, roundMs / 2);
+const warmUp = (site: TableSite): Promise<number> => transferRate(site, flight / (site.name === 'the release' ? 64 : 4), roundMs / 2);
 
 const own = sitePool();
 
@@ -83,12 +83,22 @@ async function againstPeers(what: string, shape: TableShape, effort: Effort): Pr
     const block = () => replicas.block(flight, 'block');
     for (const site of sites) await warmUp(site);
     await block();
-    // A group of the release holds about 100 transfers of a ledger, so more than 1,024 would only wait.
+    // A group of the release holds at most about 100 or 4,000 transfers, so more would only wait.
+    const releaseFlight = Math.min(flight, shape.name === 'ledger' ? 512 : 4_096);
     const flightOf = ({ name }: TableSite): number =>
-      name === 'the release' && shape.name === 'ledger' ? Math.min(flight, 1_024) : flight;
+      name === 'the release' ? releaseFlight : flight;
+    const signedCount = Math.min(flight, 1_024);
+    const signedBlock = () => replicas.block(signedCount, 'each');
     const rates = await alternate(`${what}: transfers`, '/s', effort.runs(5), [
       ...each(sites, (site) => transferRate(site, flightOf(site))),
-      { name: 'PBFT', measure: async () => flight * (await rateOf(1, roundMs, block)) },
+      {
+        name: 'PBFT, a signature each',
+        measure: async () => signedCount * (await rateOf(1, roundMs / 2, signedBlock)),
+      },
+      {
+        name: 'PBFT, one for a block',
+        measure: async () => flight * (await rateOf(1, roundMs / 2, block)),
+      },
     ]);
     const memory = await memoryRows(what, sites[0]!);
     await checkAll([...sites, replicas]);
@@ -269,7 +279,7 @@ export const writersMirror = onLargeBank(
 /** Kills a validator right after writes. The time runs from its next process until every node serves a row. */
 async function restartMs(site: TableSite): Promise<number> {
   const before = validatorsOf(site);
-  await keepUp(flight / 8, roundMs / 8, site.send);
+  await keepUp(flight / 32, roundMs / 8, site.send);
   process.kill(before[0]!, 'SIGKILL');
   await until('a new process', () => validatorsOf(site).some((pid) => !before.includes(pid)));
   const serves = async (): Promise<boolean> => {

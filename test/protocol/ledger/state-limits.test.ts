@@ -533,9 +533,10 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     },
   ),
   'table-orders': ofOrders((store) => store.count(), waitingOrderCountMax),
+  'order-room': ofOrders((store) => store.room(), waitingOrderCountMax),
   'order-page': ofOrders(
     (store) => store.page(0),
-    times(orderPageCount, { ...orderName, ahead: queuedCountMax + 1 }),
+    times(orderPageCount, { ...orderName, ahead: queuedCountMax + 1, places: 24 }),
   ),
   'table-group': ofOrders((store) => store.group(), {
     terms: {
