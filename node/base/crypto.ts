@@ -9,6 +9,7 @@ import {
   verify as verifyNatively,
 } from 'node:crypto';
 import { concatBytes, hex, sameBytes, unhex } from '../../protocol/bytes.ts';
+import type { HashFunction } from '../../protocol/crypto/hash.ts';
 import { seatSecrets, validPublicKey, verifySignature } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import { vrfProver, vrfVerify } from '../../protocol/crypto/vrf.ts';
@@ -26,9 +27,17 @@ export const identity: Uint8Array = Uint8Array.of(1, ...new Uint8Array(31));
 const keyObjects: Recent<KeyObject> = recent(keyObjectCountMax);
 
 /** SHA-256 from the native library. */
-export function nativeSha256(bytes: Uint8Array): Uint8Array {
-  // For short data, a string is three times as fast as a Buffer.
-  const text = hash('sha256', bytes, 'binary');
+export const nativeSha256: HashFunction = /* @__PURE__ */ Object.assign(sha256Bytes, {
+  asText: sha256AsText,
+});
+
+/** For short data, a string is three times as fast as a Buffer. */
+function sha256AsText(bytes: Uint8Array): string {
+  return hash('sha256', bytes, 'binary');
+}
+
+function sha256Bytes(bytes: Uint8Array): Uint8Array {
+  const text = sha256AsText(bytes);
   const digest = new Uint8Array(32);
   for (let at = 0; at < digest.length; at++) digest[at] = text.charCodeAt(at);
   return digest;

@@ -2,13 +2,16 @@
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 as portable } from '@noble/hashes/sha2.js';
 import { assert, mark } from '../assert.ts';
-import { type Brand, hex, utf8 } from '../bytes.ts';
+import { type Brand, byteText, hex, utf8 } from '../bytes.ts';
 import { type HashDomain, tagBytes } from './domain.ts';
 
 /** 32 bytes of SHA-256. */
 export type Digest = Brand<Uint8Array, 'Digest'>;
 
-export type HashFunction = (bytes: Uint8Array) => Uint8Array;
+/** `asText` gives the same digest with one character for each byte, if that is cheaper than converting it. */
+export type HashFunction = ((bytes: Uint8Array) => Uint8Array) & {
+  readonly asText?: (bytes: Uint8Array) => string;
+};
 
 let backend: HashFunction = portable;
 
@@ -27,6 +30,11 @@ export function installSha256(next: HashFunction): void {
 /** SHA-256 of bytes, without a domain: for content addresses and Merkle nodes only. */
 export function sha256(bytes: Uint8Array): Digest {
   return backend(bytes) as Digest;
+}
+
+/** {@link sha256} with one character for each byte. */
+export function sha256Text(bytes: Uint8Array): string {
+  return backend.asText?.(bytes) ?? byteText(backend(bytes));
 }
 
 /** HMAC-SHA-256. */

@@ -62,7 +62,7 @@ export const boundaries = {
     allowed: protocol,
     except: [...notForVerifying, 'protocol/attest/'],
     packages: protocolPackages,
-    linesMax: 15_500,
+    linesMax: 16_700,
   },
   verifier: {
     builds: [bundleOptions.verifier, bundleOptions.worker],
@@ -138,7 +138,7 @@ export const boundaries = {
       // Bundles the sandbox, in a clone.
       'esbuild',
     ],
-    linesMax: 69_900,
+    linesMax: 75_000,
   },
   'attestation process': {
     builds: [nodeProcess('node/validator/attest/check-child.ts')],

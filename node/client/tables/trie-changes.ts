@@ -1,5 +1,4 @@
 /** Finds the rows that differ between two versions of a table in format 2. */
-import { hex } from '../../../protocol/bytes.ts';
 import { linesOfBytes, quoted, textAt } from '../../../protocol/table/row.ts';
 import type { TrieNode } from '../../../protocol/table/trie/node.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
@@ -41,8 +40,8 @@ export async function* differingRows(
 }
 
 function missingFrom(others: readonly TrieNode[], pieces: readonly TrieNode[]): TrieNode[] {
-  const digests = new Set(others.map(({ digest }) => hex(digest)));
-  return pieces.filter(({ digest }) => !digests.has(hex(digest)));
+  const digests = new Set(others.map(({ digest }) => digest));
+  return pieces.filter(({ digest }) => !digests.has(digest));
 }
 
 /** In path order, without those that lie within another. */

@@ -35,6 +35,7 @@ export type { TrieOpener };
 /** About what a row adds to an answer besides its line. It only decides how many pages share a request. */
 const rowOverheadBytes = 100;
 const cachedRequestCount = 8;
+const aheadRequestCount = 2;
 const sampledKeyCount = 16;
 
 export function remoteTrie(
@@ -111,6 +112,16 @@ export async function trieVersion(open: TrieOpener): Promise<VersionPages> {
     const view = await open(indexes.map((index) => pageQuery(pages[index]!)));
     return indexes.map((index) => linesOfPage(view, pages[index]!));
   };
+  const linesOf = (indexes: readonly number[]): Promise<readonly Uint8Array[]> => {
+    const request = fetched.get(`${indexes[0]}`) ?? {};
+    fetched.set(`${indexes[0]}`, request);
+    request.lines ??= fetchPages(indexes).catch((error: unknown) => {
+      // The caller may try again.
+      delete request.lines;
+      throw error;
+    });
+    return request.lines;
+  };
   return {
     ...trieRows(open),
     pages,
@@ -129,16 +140,14 @@ export async function trieVersion(open: TrieOpener): Promise<VersionPages> {
     },
     page: async (index) => {
       const indexes = requests[index]!;
-      const first = indexes[0]!;
-      const request = fetched.get(`${first}`) ?? {};
-      fetched.set(`${first}`, request);
-      try {
-        return (await (request.lines ??= fetchPages(indexes)))[index - first]!;
-      } catch (error) {
-        // The caller may try again.
-        delete request.lines;
-        throw error;
+      const lines = linesOf(indexes);
+      // The node prepares the next answers while this one is hashed. Their failures are thrown later.
+      let next = index === indexes[0] && index > 0 ? requests[indexes.at(-1)! + 1] : undefined;
+      for (let count = 0; next !== undefined && count < aheadRequestCount; count++) {
+        linesOf(next).catch(() => undefined);
+        next = requests[next.at(-1)! + 1];
       }
+      return (await lines)[index - indexes[0]!]!;
     },
   };
 }

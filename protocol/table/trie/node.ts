@@ -1,7 +1,7 @@
 /** The nodes of a table's trie, their digests, and how a sorted list of them becomes a trie. */
 import { mark } from '../../assert.ts';
-import { sameBytes, utf8 } from '../../bytes.ts';
-import { sha256, sha256OfParts } from '../../crypto/hash.ts';
+import { byteText, utf8 } from '../../bytes.ts';
+import { sha256OfParts, sha256Text } from '../../crypto/hash.ts';
 import { type Cid, cidCodec, rawCid, rawCodec } from '../../merkle/cid.ts';
 import { digestBytes } from '../../params.ts';
 import { InvalidRow, rowValueBytesMax, utf8Length } from '../row.ts';
@@ -30,7 +30,7 @@ export class TrieNode implements PathPrefix {
   readonly line: string | null;
   /** Where a host keeps the contents of a stub. The protocol never reads it. */
   readonly place: unknown;
-  #digest: Uint8Array | null;
+  #digest: string | null;
 
   private constructor(
     prefix: string,
@@ -40,7 +40,7 @@ export class TrieNode implements PathPrefix {
     left: TrieNode | null,
     right: TrieNode | null,
     line: string | null,
-    digest: Uint8Array | null,
+    digest: string | null,
     place: unknown,
   ) {
     this.prefix = prefix;
@@ -78,8 +78,11 @@ export class TrieNode implements PathPrefix {
     return this.left === null && this.line === null;
   }
 
-  /** Computed when it is first needed, so reading rows hashes none of them. */
-  get digest(): Uint8Array {
+  /**
+   * One character for each byte, because a typed array would double the size of a node. It is computed
+   * when it is first needed, so reading rows hashes none of them.
+   */
+  get digest(): string {
     this.#digest ??=
       this.line === null ? branchDigest(this.left!, this.right!) : rowDigest(this.line);
     return this.#digest;
@@ -103,21 +106,21 @@ const afterTag = scratch.subarray(1);
 const views = new Array<Uint8Array | undefined>(1_024);
 const encoder = new TextEncoder();
 
-function digestOfScratch(length: number): Uint8Array {
-  if (length >= views.length) return sha256(scratch.subarray(0, length));
-  return sha256((views[length] ??= scratch.subarray(0, length)));
+function digestOfScratch(length: number): string {
+  if (length >= views.length) return sha256Text(scratch.subarray(0, length));
+  return sha256Text((views[length] ??= scratch.subarray(0, length)));
 }
 
-function rowDigest(line: string): Uint8Array {
+function rowDigest(line: string): string {
   const { read, written } = encoder.encodeInto(line, afterTag);
   // Only colluding seats can have written a line that does not fit.
-  if (read < line.length) return sha256OfParts(Uint8Array.of(tags.row), utf8(line));
+  if (read < line.length) return byteText(sha256OfParts(Uint8Array.of(tags.row), utf8(line)));
   scratch[0] = tags.row;
   return digestOfScratch(1 + written);
 }
 
 /** @see spec/protocol/trie.md Z102 */
-function branchDigest(left: TrieNode, right: TrieNode): Uint8Array {
+function branchDigest(left: TrieNode, right: TrieNode): string {
   mark('Z102');
   // Both are hashed first, because that uses the same buffer.
   void [left.digest, right.digest];
@@ -136,8 +139,9 @@ export function writeSummary(summary: TrieSummary, into: Uint8Array, offset: num
   into[at++] = bits >> 8;
   into[at++] = bits;
   for (let index = 0; index < prefix.length; index++) into[at++] = prefix.charCodeAt(index);
-  into.set(digest, writeCount(bytes, into, writeCount(rows, into, at)));
-  return offset + summaryLength(summary);
+  at = writeCount(bytes, into, writeCount(rows, into, at));
+  for (let index = 0; index < digestBytes; index++) into[at++] = digest.charCodeAt(index);
+  return at;
 }
 
 /** Writes a number below 2^48, and returns the offset after it. */
@@ -155,22 +159,27 @@ export function readCount(from: Uint8Array, at: number): number {
   return count;
 }
 
+const unitLists = new Array<number[] | undefined>(pathBytesMax + 1);
+
+/** Like `byteText`, but much faster than with a subarray. */
+function textAtOffset(from: Uint8Array, offset: number, length: number): string {
+  const units = (unitLists[length] ??= Array.from({ length }, () => 0));
+  for (let index = 0; index < length; index++) units[index] = from[offset + index]!;
+  return String.fromCharCode.apply(null, units);
+}
+
 /** @throws InvalidRow */
 export function readSummary(from: Uint8Array, offset: number): TrieSummary {
   const bits = (from[offset]! << 8) | from[offset + 1]!;
   const length = (bits + 7) >> 3;
   if (length > pathBytesMax || offset + fixedSummaryBytes + length > from.length)
     throw new InvalidRow('a summary is cut off');
-  let prefix = '';
-  let at = offset + 2;
-  while (prefix.length < length) prefix += String.fromCharCode(from[at++]!);
+  const at = offset + 2 + length;
+  const prefix = textAtOffset(from, offset + 2, length);
   const rows = readCount(from, at);
   if (rows === 0 || prefixOf(prefix, bits) !== prefix)
     throw new InvalidRow('a summary is not canonical');
-  const digest = new Uint8Array(digestBytes);
-  const start = at + 2 * countBytes;
-  // A copy, so that a stub does not keep a large buffer alive.
-  for (let index = 0; index < digestBytes; index++) digest[index] = from[start + index]!;
+  const digest = textAtOffset(from, at + 2 * countBytes, digestBytes);
   return { prefix, bits, rows, bytes: readCount(from, at + countBytes), digest };
 }
 
@@ -192,7 +201,7 @@ export function stubsOf(summaries: Uint8Array): TrieNode[] {
 export function isSameTrie(a: TrieSummary | null, b: TrieSummary | null): boolean {
   if (a === null || b === null) return a === b;
   const hasSameSize = a.rows === b.rows && a.bytes === b.bytes;
-  return hasSameSize && a.bits === b.bits && a.prefix === b.prefix && sameBytes(a.digest, b.digest);
+  return hasSameSize && a.bits === b.bits && a.prefix === b.prefix && a.digest === b.digest;
 }
 
 /**

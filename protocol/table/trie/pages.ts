@@ -1,4 +1,6 @@
 /** The pages of a version in format 2, in which readers download it. They have the form of those of format 1. */
+
+import { byteText } from '../../bytes.ts';
 import { codec, tryDecode } from '../../codec/codec.ts';
 import { bytesUpTo, struct } from '../../codec/schema.ts';
 import { type Cid, cidDigest, rawCid } from '../../merkle/cid.ts';
@@ -6,7 +8,7 @@ import { bucketBits } from '../holders.ts';
 import type { TablePage } from '../paged/page.ts';
 import { bytesOfLines } from '../row.ts';
 import { TrieNode } from './node.ts';
-import { bitText, prefixOfBitText, separatorShape, spanOf } from './path.ts';
+import { bitText, pathBytes, prefixOfBitText, separatorShape, spanOf } from './path.ts';
 import { grains, spanQuery, type TrieGrain, type TrieQuery, type TrieView } from './view.ts';
 import { viewOfWitness } from './witness.ts';
 
@@ -17,14 +19,19 @@ export const outlineQuery: TrieQuery = /* @__PURE__ */ spanQuery(grains.pages);
 export function pagesOfOutline(view: TrieView): readonly TablePage[] {
   return view.pieces(outlineQuery).map((page) => ({
     prefix: bitText(page),
-    cid: rawCid(page.digest),
+    cid: rawCid(pathBytes(page.digest)),
     rows: page.rows,
     bytes: page.bytes,
   }));
 }
 
 export function stubOfPage({ prefix, cid, rows, bytes }: TablePage): TrieNode {
-  return TrieNode.stub({ ...prefixOfBitText(prefix), rows, bytes, digest: cidDigest(cid as Cid) });
+  return TrieNode.stub({
+    ...prefixOfBitText(prefix),
+    rows,
+    bytes,
+    digest: byteText(cidDigest(cid as Cid)),
+  });
 }
 
 export function pageQuery({ prefix }: TablePage): TrieQuery {

@@ -5,8 +5,9 @@
  * as a key. A shorter string stands for the path that continues with zeros.
  */
 import { mark } from '../../assert.ts';
-import { byteText, utf8 } from '../../bytes.ts';
+import { byteText, concatBytes, utf8 } from '../../bytes.ts';
 import { nullable, type Shape } from '../../codec/schema.ts';
+import { domainPrefix, sha256Text } from '../../crypto/hash.ts';
 import { sizedText } from '../../machine/value.ts';
 import { digestBytes } from '../../params.ts';
 import { bucketBits } from '../holders.ts';
@@ -23,13 +24,32 @@ export type PathPrefix = { readonly prefix: string; readonly bits: number };
 export type PathSpan = { readonly from: string; readonly to: string | null };
 export const allPaths: PathSpan = { from: '', to: null };
 
+const keyDomain = /* @__PURE__ */ domainPrefix('table-key');
+const keyOffset = keyDomain.length + 4;
+const keyInput = /* @__PURE__ */ concatBytes(keyDomain, new Uint8Array(4 + rowKeyBytesMax));
+const keyInputs = new Array<Uint8Array | undefined>(rowKeyBytesMax + 1);
+
+/** `pathOf` as a string. Opening any row needs it, so an ASCII key is hashed without allocations. */
+function hashedPartition(key: string): string {
+  const { length } = key;
+  let units = 0;
+  for (let at = 0; at < length && at < rowKeyBytesMax; at++) {
+    const unit = key.charCodeAt(at);
+    keyInput[keyOffset + at] = unit;
+    units |= unit;
+  }
+  if (units > 0x7f || length > rowKeyBytesMax) return byteText(pathOf(key));
+  keyInput[keyOffset - 1] = length;
+  return sha256Text((keyInputs[length] ??= keyInput.subarray(0, keyOffset + length)));
+}
+
 /** @see spec/protocol/trie.md Z100 */
 export function triePathOf(key: string, separator: string | null): string {
   mark('Z100');
   const end = separator === null ? -1 : key.indexOf(separator);
-  if (end < 0) return `${byteText(pathOf(key))}\0`;
+  if (end < 0) return `${hashedPartition(key)}\0`;
   const rest = utf8(key.slice(end)).map((byte) => byte + 1);
-  return `${byteText(pathOf(key.slice(0, end)))}${byteText(rest)}\0`;
+  return `${hashedPartition(key.slice(0, end))}${byteText(rest)}\0`;
 }
 
 export function bitAt(path: string, bit: number): number {

@@ -58,7 +58,7 @@ import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.t
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import * as limit from '../../../protocol/params.ts';
 import { ownerCountMax, writerCountMax } from '../../../protocol/table/change.ts';
-import { orderBytesMax, orderGrowthMax } from '../../../protocol/table/order-formats.ts';
+import { largeOrderLimits, orderGrowthMax } from '../../../protocol/table/order-formats.ts';
 import {
   eachBytesMax,
   messageFuelMax,
@@ -480,10 +480,12 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   table: ofTables((store) => store.head(id), {
     ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
     ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
+    ...{ separator: 'x'.repeat(8), patch: cid },
   }),
   'table-eras': at(({ cursor }) => cursor.place(tableErasCodec, erasKey(id)), {
     next: count,
     version: count,
+    converted: count,
     eras: times(eraCountMax, {
       version: count,
       origin: 'program' as const,
@@ -515,7 +517,8 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       kind: 'waiting',
       order: {
         ...orderName,
-        lines: bytes(orderBytesMax),
+        lines: bytes(largeOrderLimits.bytes),
+        fuelMax: largeOrderLimits.fuel,
         fuel: asked.fuel,
         rounds: 8,
         program: cid,
@@ -530,6 +533,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       count: 256,
       log,
       cost: { fee: tokens, work: tokens, deposit: tokens, refund: tokens },
+      fuelMax: largeOrderLimits.fuel,
     },
   ),
   'table-orders': ofOrders((store) => store.count(), waitingOrderCountMax),

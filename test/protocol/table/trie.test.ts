@@ -4,7 +4,7 @@
 import * as dagCbor from '@ipld/dag-cbor';
 import { describe, expect, test } from 'vitest';
 import { fillView } from '../../../node/program/local-tries.ts';
-import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { byteText, hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { atOnce } from '../../../protocol/steps.ts';
@@ -255,7 +255,7 @@ describe('a witness', () => {
       const bits = pick([0, 1, 7, 8, 9, 256, 264, 1_864, 1_865]);
       const prefix = pick(['\0', '\x80', '\xff']).padEnd(Math.ceil(bits / 8), '\0');
       const count = () => pick([0, 1, 2, 2 ** 47, 2 ** 48 - 1]);
-      return { bits, prefix, rows: count(), bytes: count(), digest: hash('dev', bits) };
+      return { bits, prefix, rows: count(), bytes: count(), digest: byteText(hash('dev', bits)) };
     };
     const outcomes = new Set<boolean>();
     for (let turn = 0; turn < rounds(50_000, 2_000); turn++) {

@@ -13,6 +13,7 @@ import {
   type TableStore,
   tableStore,
 } from '../../../../../protocol/ledger/tables/store.ts';
+import { tableHolders } from '../../../../../protocol/ledger/tables/storing.ts';
 import { seatIndex } from '../../../../../protocol/replica/epoch.ts';
 import { bucketCount } from '../../../../../protocol/table/holders.ts';
 import { formatOf, type TableOutcomeSize } from '../../../../../protocol/table/round-formats.ts';
@@ -42,7 +43,7 @@ const allBuckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
 export type TrieKeeperParts = ShareParts & {
   readonly store: TrieStore;
   readonly reader: TrieReader;
-  /** All seats keep a table of up to this size if it has recent groups. */
+  /** All seats keep a table below this size if it has recent groups, or if most seats hold each bucket. */
   readonly replicatedBytesMax: number;
   /** Called when a bucket has been copied. */
   readonly copied: (table: Uint8Array) => void;
@@ -103,9 +104,14 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     );
   };
   const share: TrieKeeper['share'] = (table) => {
+    const { rules } = final();
+    const head = headOf(table);
+    // Fetching a third of the rows as witnesses costs a lane more than keeping them.
+    const isWidelyHeld = 2 * tableHolders(head, rules)[0]!.length > rules.seats.length;
     const keepsAll =
-      seatIndex(final().rules.seats, keys) !== null &&
-      isReplicated(finalState(), table, headOf(table), parts.replicatedBytesMax);
+      seatIndex(rules.seats, keys) !== null &&
+      head.bytes < parts.replicatedBytesMax &&
+      (isWidelyHeld || isReplicated(finalState(), table, head, parts.replicatedBytesMax));
     return keepsAll ? allBuckets : ownBuckets(table);
   };
   /** A node also follows the buckets that it has yet to hand over. */

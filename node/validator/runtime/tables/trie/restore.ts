@@ -39,7 +39,7 @@ type TableRoot = { readonly table: Uint8Array; readonly root: Uint8Array };
 export type OfferedWitness = TableRoot & { readonly witness: Uint8Array };
 
 /** `outline` has the branches from the bucket down to its offered pages, which are stored by their digests. */
-type OfferedBucket = { readonly outline: TrieView; readonly pages: Map<Hex, TrieNode> };
+type OfferedBucket = { readonly outline: TrieView; readonly pages: Map<string, TrieNode> };
 type TableOffers = {
   readonly versions: TrieVersions;
   readonly buckets: Map<number, OfferedBucket>;
@@ -66,7 +66,7 @@ function offeredView({ versions, buckets }: TableOffers, root: Uint8Array): Trie
   return new TrieView(versions.separator, trieOf(stubs), (stub) => {
     const offered = buckets.get(bucketIndexOf(stub.prefix));
     if (offered === undefined) return null;
-    const stored = offered.pages.get(hex(stub.digest)) ?? stub;
+    const stored = offered.pages.get(stub.digest) ?? stub;
     if (stored.place !== null) return unlessLost(() => versions.chunks.open(stored)) ?? null;
     const { top, tryOpen } = offered.outline;
     return tryOpen(isSameTrie(stub, top) ? top! : stub);
@@ -137,13 +137,13 @@ export function trieRestorer(
       buckets.set(index, { outline: new TrieView(view.separator, bucket), pages: new Map() });
     const { outline, pages } = buckets.get(index)!;
     // The same page is never stored twice, whichever version its witness names.
-    const stored = pages.get(hex(page.digest));
+    const stored = pages.get(page.digest);
     if (stored !== undefined && placeOfStub(stored)!.oldest >= versions.segments.start)
       return 'available';
     const way = viewOfWitness(root, witnessOf(view, [{ ...query, grain: grains.whole }]))!;
     const [opened] = way.pieces(spanQuery(grains.whole, spanOf(bucket)));
     outline.graft(new TrieView(view.separator, opened!));
-    pages.set(hex(page.digest), versions.chunks.save(page));
+    pages.set(page.digest, versions.chunks.save(page));
     return 'restored';
   };
 
