@@ -143,15 +143,15 @@ test('a batch that exceeds a small order goes as a large one', async () => {
   ]);
 });
 
-test('a large batch with an id is paid once', async () => {
-  const { messages, paid } = payments(500);
+test('a large order with an id is paid once, and is no longer than earlier releases allow', async () => {
+  const { messages, paid } = payments(32);
   const apply = () => tables.apply('bank', { messages, id: 'payroll' });
   const first = await counted(apply);
   expect([first.kinds, first.result.repeated]).toEqual([['large'], false]);
   expect(await apply()).toMatchObject({ repeated: true, version: first.result.version });
-  expect(await paid()).toBe(500);
+  expect(await paid()).toBe(32);
   await expect(
-    tables.apply('bank', { messages: payments(1_500).messages, id: 'long' }),
+    tables.apply('bank', { messages: payments(33).messages, id: 'long' }),
   ).rejects.toMatchObject({
     code: 'TABLE_NOT_SMALL',
     mayBeApplied: false,

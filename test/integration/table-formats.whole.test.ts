@@ -94,11 +94,16 @@ test('owners approve a conversion, and its record is never shown as an edit', as
   expect(document.data.proved.record).toMatchObject({ isEdit: false, isConversion: true });
 });
 
-test('a node cannot pass off an edit as a conversion that has begun', async () => {
-  await tables.create('plain', { rows });
+test.each(['edit', 'earlier'])('a node cannot pass off a conversion as begun: %s', async (name) => {
+  await tables.create(name, { rows });
+  if (name === 'earlier') {
+    await tables.convert(name);
+    await tables.delete(name);
+    await tables.create(name);
+  }
   const session = await openSession({ node });
-  const table = tables.address('plain');
-  const view = await tables.status('plain');
+  const table = tables.address(name);
+  const view = await tables.status(name);
   const log = await session.ask.transitions(table);
   const begun = { ...log.data[0]!, conversion: true, expected: null, budget: '0' };
   const views = [{ ...view, queue: [begun] }];

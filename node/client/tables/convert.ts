@@ -64,6 +64,7 @@ export async function convertTable(
     if (proved === null)
       throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the conversion was not accepted');
     if (!isConversion(proved.record)) throw wrongAnswer('a batch in place of a conversion');
+    if (proved.record.number < head.transitions) throw wrongAnswer('an earlier conversion');
     const cost = await costOf(session, table, [{ proved, price }]);
     return { ...(await resultOf(session, table, proved, null, cost)), resumed: Boolean(begun) };
   } catch (error) {

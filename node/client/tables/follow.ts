@@ -200,13 +200,6 @@ async function followTable<T>(
   }
 }
 
-/** `rules` is the protocol version of the last proved block. */
-type ProvedState = {
-  readonly cursor: StateCursor;
-  readonly proofs: readonly Uint8Array[];
-  readonly rules: number;
-};
-
 /**
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
@@ -215,10 +208,10 @@ export async function provedAfter(
   { node, trust, suite, signal, network }: TableSession,
   latestMs: number,
   keys: readonly Uint8Array[],
-): Promise<ProvedState | 'open'> {
+): Promise<{ readonly cursor: StateCursor; readonly proofs: readonly Uint8Array[] } | 'open'> {
   const entries: ProvedEntry[] = [];
   const proofs: Uint8Array[] = [];
-  let reached: { epoch: number; height: number; version?: number } = { epoch: 0, height: 0 };
+  let reached = { epoch: 0, height: 0 };
   for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
     const { proved, proof, code } = auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
@@ -233,8 +226,7 @@ export async function provedAfter(
     entries.push(proved);
     proofs.push(bytes);
   }
-  const cursor = new StateCursor(mapUpdate(emptyMap, entries));
-  return { cursor, proofs: proofs.slice(1), rules: reached.version ?? 1 };
+  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1) };
 }
 
 /** An absent entry may have been removed, unless all removed outcomes are older than the order. */

@@ -17,17 +17,15 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import {
-  largeOrderLimits,
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
 } from '../../../protocol/table/order-formats.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
-import { findOrder, followOrder, provedAfter } from './follow.ts';
+import { findOrder, followOrder } from './follow.ts';
 import { declaredFuel } from './large-size.ts';
 import {
   failureCodeOf,
@@ -37,9 +35,7 @@ import {
   resendCountMax,
   type SentOrder,
   sendOrder,
-  takesLargeOrders,
 } from './order.ts';
-import { nullIfUnavailable } from './read.ts';
 import type { TableSession } from './session.ts';
 
 const idBytesMax = 200;
@@ -85,7 +81,6 @@ export async function sendWithId(
   const { id, batch, firstSentMs = 0 } = request;
   if (!Number.isSafeInteger(firstSentMs) || firstSentMs > Date.now() + startMarginMs)
     throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
-  await checkNetworkFits(session, request);
   // Another call with this id may still succeed, so the expiry of our transactions settles nothing.
   const order = { ...request, fuelMax: fuelMaxFor(request), settled: () => undefined };
   const own: SentOrder[] = [];
@@ -128,33 +123,20 @@ export function checkIdFits(id: unknown, batch: TableBatch | null): void {
       'TABLE_MALFORMED',
       'an edit, or a message for each row, cannot have an id',
     );
-  if (!fitsOrder(batch, true)) throw tooLargeError();
-}
-
-function tooLargeError(): TableError {
-  const { messages, bytes } = largeOrderLimits;
-  return new TableError(
-    notSmallCode,
-    `a batch with an id can have at most ${orderMessageCountMax} messages and ${orderBytesMax} bytes` +
-      `, or ${messages} and ${bytes} from protocol version 6`,
-  );
-}
-
-/** Another call may have sent the batch as a large order, unless a recent block proves earlier rules. */
-async function checkNetworkFits(session: TableSession, request: IdRequest): Promise<void> {
-  if (fitsOrder(request.batch, false) || (await takesLargeOrders(session, request.table))) return;
-  const sinceMs = isDevGenesis(session.genesis) ? 0 : Date.now() - startMarginMs;
-  const state = await provedAfter(session, sinceMs, []).catch(nullIfUnavailable);
-  if (state !== null && state !== 'open' && !featuresOf(state.rules).largeOrders) request.settled();
-  throw tooLargeError();
+  // A longer batch could be a large order, but a retry from release 0.5 would report that it had no effect.
+  if (!fitsOrder(batch, false))
+    throw new TableError(
+      notSmallCode,
+      `a batch with an id can have at most ${orderMessageCountMax} messages and ${orderBytesMax} bytes`,
+    );
 }
 
 /**
  * TABLE_NOT_SMALL is the outcome of an id (Z75), so there is no second try with more fuel. Each message
  * therefore gets what a small order would give it alone, or else the caller's `fuel`.
  */
-function fuelMaxFor({ batch: { bytes, count }, fuel }: IdRequest): bigint | undefined {
-  if (count === 1 && bytes.length <= orderBytesMax && fuel === undefined) return undefined;
+function fuelMaxFor({ batch: { count }, fuel }: IdRequest): bigint | undefined {
+  if (count === 1 && fuel === undefined) return undefined;
   return declaredFuel(count, Math.max(Number(orderFuelMax) / 2, Number(fuel ?? 0)));
 }
 
