@@ -12,7 +12,7 @@ import { grains, pathQuery, spanQuery, type TrieView } from './view.ts';
 
 /** The fuel for each level of the trie on the way to a row. */
 export const levelFuel = 8_192;
-const usualRowFuel = BigInt(32 * levelFuel);
+const typicalRowFuel = BigInt(32 * levelFuel);
 const fetchedRowCountMax = 1_024n;
 
 /** `start` and `depth` describe the row at the start of the group. */
@@ -56,7 +56,7 @@ export class TrieOverlay implements GroupRows {
     let fuel = 0n;
     while (rows.length < keys.length) {
       // How many rows are fetched together has no effect on the result.
-      const count = minBigInt((allowance.fuel - fuel) / usualRowFuel + 1n, fetchedRowCountMax);
+      const count = minBigInt((allowance.fuel - fuel) / typicalRowFuel + 1n, fetchedRowCountMax);
       const fetched = keys.slice(rows.length, rows.length + Number(count));
       yield* this.#load(fetched.filter((key) => !this.#rows.has(key)));
       for (const key of fetched) {

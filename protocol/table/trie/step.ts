@@ -23,7 +23,7 @@ import { type FoundTrieRow, grains, pathQuery, select, spanQuery, TrieView } fro
 const sliceRowCount = 1_024;
 
 /** The depth that the fixed charge for a row covers. Only chosen keys go beyond it. */
-const usualDepthMax = 128;
+const coveredDepthMax = 128;
 
 /** The messages of one row, as `[from, message]`. `found` is set if the row exists and gets `each`. */
 type RowInbox = {
@@ -157,8 +157,8 @@ function* stepSlice(
     const name = quoted(key);
     const found = isUnread(inbox) ? view!.find(path) : inbox.found;
     const line = round.isEdit ? null : (earlier.get(path) ?? found?.row)?.line;
-    if (found !== undefined && found.depth > usualDepthMax)
-      tally.fuel += BigInt(levelFuel * (found.depth - usualDepthMax));
+    if (found !== undefined && found.depth > coveredDepthMax)
+      tally.fuel += BigInt(levelFuel * (found.depth - coveredDepthMax));
     const value = valueOfLine(line, name);
     if (value !== 'null') work.bytes += utf8Length(line!) + 1;
     for (const message of messages) work.bytes += utf8Length(message);

@@ -480,7 +480,8 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   table: ofTables((store) => store.head(id), {
     ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
     ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
-    ...{ separator: 'x'.repeat(8), patch: cid },
+    separator: 'x'.repeat(8),
+    patch: cid,
   }),
   'table-eras': at(({ cursor }) => cursor.place(tableErasCodec, erasKey(id)), {
     next: count,

@@ -226,7 +226,7 @@ describe('a conversion', () => {
     expect([faultsSince(1), faultsSince(1, [])]).toEqual([['edit 5-5'], ['edit 5-5']]);
   });
 
-  test.each([true, false])('is no fault without its record, after an edit: %s', (isLoaded) => {
+  test.each([true, false])('passes an audit without its record, after an edit: %s', (isLoaded) => {
     if (isLoaded) load();
     const since = world.head(table).version;
     send(0, world.conversion(table));

@@ -44,7 +44,9 @@ test.each([
     });
     return word === 'silent' ? null : answerTrieRequest({ claim } as never, body);
   };
-  const [settle, release, failed] = [vi.fn(), vi.fn(), vi.fn()];
+  const settle = vi.fn();
+  const release = vi.fn();
+  const failed = vi.fn();
   const versions = { get: () => null, copies: new Array(64).fill(null).with(0, {}), release };
   const surveyor = startTrieSurveyor({
     store: { flush: async () => {} },

@@ -312,8 +312,11 @@ async function growthOf(limits: KeeperLimits): Promise<number> {
   return (largest - (limits.retiredBytesMax ?? 0)) / fresh;
 }
 
-test('under steady writes, the files stay near twice the rows plus the limit', async () => {
-  expect(await growthOf({ retiredBytesMax: 200_000 })).toBeLessThan(2.5);
+test('under steady writes, the files stay within the bound of B44 plus the limit', async () => {
+  // Relocation begins at twice the size plus two segments of a sixteenth, and copies up to a quarter of
+  // that before the oldest segment is free. One more segment is only partly needed.
+  const bound = (2 + 2 / 16) * 1.25 + 1 / 16;
+  expect(await growthOf({ retiredBytesMax: 200_000 })).toBeLessThan(bound);
 });
 
 test('twin: they do not if no segment ever ends', async () => {
