@@ -72,7 +72,8 @@ async function transferRate(site: TableSite, count = flight, ms = roundMs): Prom
 }
 
 /** A short run for the compiler, and for the writers to learn the size of an order. */
-const warmUp = (site: TableSite): Promise<number> => transferRate(site, flight / (site.name === 'the release' ? 64 : 4), roundMs / 2);
+const warmUp = (site: TableSite): Promise<number> =>
+  transferRate(site, flight / (site.name === 'the release' ? 64 : 4), roundMs / 2);
 
 const own = sitePool();
 
