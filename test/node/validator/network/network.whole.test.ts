@@ -56,6 +56,7 @@ const judgeLines = [
     `W${line}`,
     'test/node/validator/network/peer-budget.apart.test.ts',
   ]),
+  ['W119', 'test/node/validator/runtime/tables/trie-survey.apart.test.ts'],
   ['W110', 'test/node/validator/runtime/forget.test.ts'],
   ['W95', 'test/node/validator/network/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [
