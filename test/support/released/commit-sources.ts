@@ -1,6 +1,6 @@
 /** Extracts the sources of an earlier commit from the repository's git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { symlinkSync, unlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
@@ -20,7 +20,12 @@ export function extractCommit(commit: string, folder: string): void {
 export function installCommit(commit: string, folder: string): void {
   extractCommit(commit, folder);
   unlinkSync(join(folder, 'node_modules'));
-  const copy = ['--archive', join(packageRoot, 'node_modules'), folder];
+  const from = join(packageRoot, 'node_modules');
+  const to = join(folder, 'node_modules');
+  mkdirSync(to, { recursive: true });
+  // Other tests create and remove files in the caches meanwhile, which would fail the copy.
+  const names = readdirSync(from).filter((name) => !/^\.(cache|vite)/.test(name));
+  const copy = ['--archive', '--remove-destination', ...names.map((name) => join(from, name)), to];
   // Hard links are faster, but work only within one file system.
   if (spawnSync('cp', ['--link', ...copy]).status !== 0) execFileSync('cp', copy);
 }

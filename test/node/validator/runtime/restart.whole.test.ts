@@ -56,7 +56,6 @@ reachEveryLine('storage', {
   B42: 'test/node/validator/runtime/tables/trie.test.ts',
   B43: 'test/node/validator/runtime/tables/trie.test.ts',
   B44: 'test/node/validator/runtime/tables/trie.test.ts',
-  B45: 'test/integration/table-trie-restore.long.test.ts',
   B40: 'test/node/validator/storage/damaged-databases.test.ts',
   B45: 'test/integration/table-trie-restore.long.test.ts',
   B29: 'test/node/validator/storage/page-store.whole.test.ts',
