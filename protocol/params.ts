@@ -13,6 +13,8 @@ export const costTableVersion = 1;
  */
 export const paidJobVersion = 2;
 export const largeRewriterVersion = 2;
+/** From rules 6 on: the rewriter of tables' programs, which may import a function that reads rows. */
+export const tableRewriterVersion = 3;
 
 /** Bytes of a SHA-256 digest, an Ed25519 key, an Ed25519 signature, an ECVRF proof, a CID. */
 export const digestBytes = 32;

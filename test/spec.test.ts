@@ -25,6 +25,7 @@ const letters: Readonly<Record<string, string>> = {
   orders: 'Z',
   statements: 'Z',
   trie: 'Z',
+  transactions: 'Z',
   'peer-limits': '',
   receipt: 'V F',
   sampling: 'S F',

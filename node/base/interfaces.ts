@@ -16,6 +16,12 @@ import type { Verdict } from '../../protocol/errors.ts';
 import type { FoldFuel } from '../../protocol/execution/evaluate.ts';
 import type { TurnInput } from '../../protocol/machine/turn.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
+import type {
+  RowChannel,
+  RowFetch,
+  SequenceResult,
+  SequenceTask,
+} from '../../protocol/table/transact/sequence.ts';
 
 export type { FoldFuel, Topic };
 
@@ -319,6 +325,36 @@ export type CallOutcome =
     }
   | { readonly kind: 'local'; readonly class: LocalFailureClass; readonly reason: string };
 
+/** The rows of a table, as the host of an order has them. `load` resolves to false if it has failed. */
+export type HostRows = Omit<RowChannel, 'wait'> & {
+  readonly load: (wanted: RowFetch) => Promise<boolean>;
+};
+
+/** The transactions of one order. With `explains`, the outcome has a note for each message that has run. */
+export type TransactRun = {
+  readonly programPath: string;
+  readonly task: SequenceTask;
+  readonly rows: HostRows;
+  readonly explains: boolean;
+};
+
+/** What this computer saw of one transaction. It is not part of any result. */
+export type MessageNote = {
+  /** Where the program refused the message or failed, if it says so. */
+  readonly source: string;
+  readonly log: readonly string[];
+  /** The fuel of the call, without what its order pays for rows. */
+  readonly fuel: bigint;
+};
+
+export type TransactOutcome =
+  | {
+      readonly kind: 'transacted';
+      readonly result: SequenceResult;
+      readonly notes: readonly MessageNote[];
+    }
+  | Extract<CallOutcome, { readonly kind: 'local' }>;
+
 /** The arguments of `anw_check`, which tests whether a value is correct for an item. */
 export type CheckQuestion = {
   readonly parameters: Uint8Array;
@@ -417,6 +453,8 @@ export type Executor = {
   readonly runTurn?: (run: TurnRun, signal: AbortSignal) => Promise<CallOutcome>;
   /** Like `runTurn`, for the turns of a shared lane. */
   readonly runSharedLane?: (runs: readonly TurnRun[], signal: AbortSignal) => Promise<CallOutcome>;
+  /** Calls `anw_transact` for each message of an order. */
+  readonly transact?: (run: TransactRun, signal: AbortSignal) => Promise<TransactOutcome>;
   readonly close: () => Promise<void>;
 };
 

@@ -17,6 +17,8 @@ export function admittedParts(
   if (judgement.kind === 'rejected') throw refuse(judgement);
   const { exports, manifest, firstRefusal: first } = judgement;
   if (first === undefined) return { bytes, exports, manifest };
+  // Every table can have such a program, and `refuseTableProgram` keeps it from jobs and machines.
+  if (exports.transact) return { bytes, exports, manifest };
   const why = first.code === 'PROGRAM_UNKNOWN_EXPORT' ? 'it encodes its items' : first.reason;
   const firstRefusal = (advice: string) => refuse({ ...first, reason: `${why}; ${advice}` });
   return { bytes, exports, manifest, firstRefusal };

@@ -1,5 +1,6 @@
 /** Distinguishes job, machine and table programs, so that a program is not run as the wrong kind. */
 import { readModule } from '../../protocol/wasm/sections.ts';
+import { exportsTransact } from '../sandbox/executor/program.ts';
 import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';
 import type { Program } from './program.ts';
@@ -10,9 +11,9 @@ export function packTableMark(program: Uint8Array): Uint8Array {
   return withSection(program, kindSection, 'table');
 }
 
-/** Whether the program's project marked it as a table program. The ledger does not check this. */
+/** Whether the program has transactions, or its project marked it as a table's. The ledger does not check this. */
 export function isTableProgram(program: Uint8Array): boolean {
-  return sectionText(program, kindSection) === 'table';
+  return sectionText(program, kindSection) === 'table' || exportsTransact(program);
 }
 
 /** The custom section with the sources of a Python program. */

@@ -1,12 +1,19 @@
 /** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
-import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
+import type {
+  TableReply,
+  TableRequest,
+  TableWork,
+  TransactRequest,
+  TrieRequest,
+} from '../../protocol/table/host.ts';
 import { emptyTableList } from '../../protocol/table/paged/page.ts';
 import type { TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
-import type { CallOutcome } from '../base/interfaces.ts';
+import type { CallOutcome, TransactOutcome } from '../base/interfaces.ts';
 import { fillView, type LocalTries, type WitnessSource } from './local-tries.ts';
 import type { SandboxedProgram } from './program.ts';
+import { transactInSandbox } from './transact-host.ts';
 
 export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
 export type TableRead = Extract<TableRequest, { kind: 'read' }>;
@@ -48,9 +55,14 @@ export type MemoryTableHost = {
   /** Provides the parts of that version that are missing. */
   readonly witness?: WitnessSource;
   /** Replaces both for reading, in a host that stores that version itself. */
-  readonly openTrie?: (queries: readonly TrieQuery[]) => Promise<TrieView>;
+  readonly openTrie?: (queries: readonly TrieQuery[], view?: TrieView) => Promise<TrieView>;
   /** Called after each call with its fuel, its time, and where it failed. */
   readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
+  /** Called after each order of transactions. It makes the programs explain each message, which takes time. */
+  readonly onTransactions?: (
+    outcome: Exclude<TransactOutcome, { kind: 'local' }>,
+    request: TransactRequest,
+  ) => void;
 };
 
 const noParameters = new Uint8Array(0);
@@ -63,6 +75,14 @@ export async function driveTable<T>(work: TableWork<T>, host: MemoryTableHost): 
   let next = work.next();
   while (!next.done) next = work.next(await reply(next.value, host));
   return next.value;
+}
+
+async function openTrie(request: TrieRequest, host: MemoryTableHost): Promise<TrieView> {
+  const { root, queries, view = host.tries?.get(root) } = request;
+  if (host.openTrie !== undefined) return host.openTrie(queries, request.view);
+  const source = host.witness ?? (async () => new Uint8Array(0));
+  if (view !== undefined && (await fillView(view, queries, source))) return view;
+  throw new TableHostError(`rows of the version ${formatCid(root as Cid)} are missing`);
 }
 
 async function reply(request: TableRequest, host: MemoryTableHost): Promise<TableReply> {
@@ -84,11 +104,12 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       return [blobs.put(bytes, cid)];
     }
     case 'trie': {
-      if (host.openTrie !== undefined) return host.openTrie(request.queries);
-      const view = host.tries?.get(request.root);
-      const source = host.witness ?? (async () => new Uint8Array(0));
-      if (view !== undefined && (await fillView(view, request.queries, source))) return view;
-      throw new TableHostError(`rows of the version ${formatCid(request.root as Cid)} are missing`);
+      const { queries, hints = [] } = request;
+      const open = (asked: readonly TrieQuery[]) => openTrie({ ...request, queries: asked }, host);
+      // If the failure is not that of a hint, the second attempt reports it.
+      return hints.length === 0
+        ? open(queries)
+        : open([...queries, ...hints]).catch(() => open(queries));
     }
     case 'made':
       host.tries?.derive(request.base, request.top);
@@ -101,6 +122,19 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       if (outcome.kind === 'local') throw new TableHostError(outcome.reason);
       host.onCall?.(outcome, input);
       return outcome;
+    }
+    case 'transact': {
+      if (sandbox === null) throw new TableHostError('the transition needs its program');
+      const explains = host.onTransactions !== undefined;
+      const outcome = await transactInSandbox(
+        request,
+        sandbox,
+        (one) => reply(one, host),
+        explains,
+      );
+      if (outcome.kind === 'local') throw new TableHostError(outcome.reason);
+      host.onTransactions?.(outcome, request);
+      return outcome.result;
     }
     case 'pause':
       sandbox?.signal.throwIfAborted();

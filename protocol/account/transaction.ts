@@ -156,6 +156,7 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
 }
 
 function knowsTableChange(features: RulesFeatures, change: TableChange): boolean {
+  if ('entry' in change) return features.tableTransactions;
   if (change.kind === 'order')
     return 'fuelMax' in change
       ? features.largeOrders

@@ -5,7 +5,8 @@ import type { StepReply } from '../machine/turn.ts';
 import { fuelCallMax } from '../params.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
-import { byteFuel, callBaseFuel, type RoundInput } from './round-formats.ts';
+import { byteFuel } from './limits.ts';
+import { callBaseFuel, type RoundInput } from './round-formats.ts';
 import {
   blaming,
   bytesOfLines,

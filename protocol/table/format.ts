@@ -4,6 +4,7 @@ import { CodecError } from '../codec/error.ts';
 import { tableFailure } from './failure.ts';
 import type { GroupRows } from './group-rows.ts';
 import { type TableWork, unlessFailed } from './host.ts';
+import { byteFuel } from './limits.ts';
 import type { GroupLog } from './order-formats.ts';
 import { gatherPages } from './paged/gather.ts';
 import { PageOverlay } from './paged/overlay.ts';
@@ -11,7 +12,6 @@ import { type PageLimits, pageLimits, readPageList } from './paged/page.ts';
 import { stepPagedPart } from './paged/step.ts';
 import { newPartTally, type PartTally } from './part.ts';
 import {
-  byteFuel,
   callBaseFuel,
   type FailedPart,
   type Gathered,

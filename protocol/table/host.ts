@@ -3,11 +3,37 @@ import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../machine/turn.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
+import type { RowChannel, RowFetch, SequenceResult, SequenceTask } from './transact/sequence.ts';
 import type { TrieNode } from './trie/node.ts';
 import type { TrieQuery, TrieView } from './trie/view.ts';
 
 /** Holders store pages and change lists long-term; `other` blobs are needed only while the transition runs. */
 export type TableBlobKind = 'page' | 'list' | 'other';
+
+/** The reply is a view of this root that has no gaps for the queries. Otherwise the host abstains. */
+export type TrieRequest = {
+  readonly kind: 'trie';
+  readonly root: Uint8Array;
+  readonly queries: readonly TrieQuery[];
+  /** Queries that are worth answering at the same time, if that is possible. */
+  readonly hints?: readonly TrieQuery[];
+  /** An earlier reply. The host extends it, and replies with it again. */
+  readonly view?: TrieView;
+};
+
+/** The host runs `runSequence` next to the program, connects it to `rows`, and replies with its result. */
+export type TransactRequest = {
+  readonly kind: 'transact';
+  /** The index of the order in its group. */
+  readonly place: number;
+  readonly task: SequenceTask;
+  readonly rows: TransactRows;
+};
+
+/** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
+export type TransactRows = Omit<RowChannel, 'wait'> & {
+  readonly load: (wanted: RowFetch) => TableWork<void>;
+};
 
 export type TableRequest =
   /** The reply is the blobs' bytes. The host abstains if a blob is missing or exceeds `bytesMax`. */
@@ -29,8 +55,7 @@ export type TableRequest =
     }
   /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }
-  /** The reply is a view of this root that has no gaps for the queries. Otherwise the host abstains. */
-  | { readonly kind: 'trie'; readonly root: Uint8Array; readonly queries: readonly TrieQuery[] }
+  | TrieRequest
   /** Offers the trie that a group has made, so that the host need not apply its patch. No reply is needed. */
   | {
       readonly kind: 'made';
@@ -40,10 +65,11 @@ export type TableRequest =
     }
   /** A call of `anw_render` with this input as its value, and without parameters. */
   | { readonly kind: 'call'; readonly input: Uint8Array; readonly fuel: bigint }
+  | TransactRequest
   /** Lets the host do something else after a few milliseconds of work. No reply is needed. */
   | { readonly kind: 'pause' };
 
-export type TableReply = readonly Uint8Array[] | StepReply | TrieView | undefined;
+export type TableReply = readonly Uint8Array[] | StepReply | TrieView | SequenceResult | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 
 export const pause: TableRequest = { kind: 'pause' };

@@ -4,15 +4,19 @@ import {
   bigUint,
   bytesUpTo,
   extended,
+  extendedTwice,
+  fixedBytes,
   list,
   nullable,
+  oneOf,
   type ShapeOf,
   struct,
   uint,
 } from '../codec/schema.ts';
 import { addressShape, tokensShape } from '../machine/value.ts';
-import { ledgerValueBytesMax, timeMsMax } from '../params.ts';
+import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../params.ts';
 import { tableFailureShape } from './failure.ts';
+import { largeOrderLimits } from './limits.ts';
 import {
   cidShape,
   countShape,
@@ -28,14 +32,6 @@ export const orderBytesMax = 2_048;
 export const orderMessageCountMax = 32;
 export const orderFuelMax = 2n ** 27n;
 export const orderGrowthMax = 2 * orderMessageCountMax * rowValueBytesMax;
-/** The limits of a large order, which declares its fuel. `rowBytes` counts rows before and after each round. */
-export const largeOrderLimits = {
-  bytes: 48_640,
-  messages: 8_192,
-  pages: 4_096,
-  fuel: 2n ** 33n,
-  rowBytes: 16 * 1024 * 1024,
-} as const;
 /** The failure of an order that has to be sent as a bulk batch instead. */
 export const notSmallCode = 'TABLE_NOT_SMALL';
 /** The failure of a group in which every order has failed for its own reason. */
@@ -51,6 +47,11 @@ export const largeGroupLimits = {
   rowBytes: 16 * 1024 * 1024,
   lineBytes: 960 * 1024,
 } as const;
+/** A group starts no further order once their outcomes have this size. */
+export const groupOutcomeBytes = 4 * 1024 * 1024;
+/** The size of a group's log without its outcomes, and with them. */
+export const logBytesMax = { plain: 1024 * 1024, withOutcomes: 10 * 1024 * 1024 } as const;
+export const ownerCountMax = 16;
 /** The rate is the price of this much fuel. */
 export const rateFuel = 1_000_000n;
 
@@ -68,7 +69,13 @@ export const orderFields = {
 };
 /** Makes an order large. */
 export const largeOrderField = { fuelMax: bigUint(largeOrderLimits.fuel, 1n) };
-export const orderShape = extended({ writer: addressShape, ...orderFields }, largeOrderField);
+/** Makes each line of a large order a transaction. Without it, the lines go to the program's `step`. */
+export const entryField = { entry: oneOf(['transact']) };
+export const orderShape = extendedTwice(
+  { writer: addressShape, ...orderFields },
+  largeOrderField,
+  entryField,
+);
 export type TableOrder = ShapeOf<typeof orderShape>;
 
 const groupTermsFields = {
@@ -82,23 +89,36 @@ const groupTermsFields = {
   /** The bytes by which the table may grow. */
   room: uint(2 ** 52),
 };
-/** From rules 6, the terms name the table's format, and the patch that led to its root. */
-export const groupTermsShape = extended(groupTermsFields, { format: uint(2, 1), ...patchField });
+/**
+ * From rules 6, the terms name the table's format, and the patch that led to its root. In format 2, they also
+ * have what a transaction learns about its table.
+ */
+export const groupTermsShape = extendedTwice(
+  groupTermsFields,
+  { format: uint(2, 1), ...patchField },
+  { owners: list(addressShape, ownerCountMax, 1), createdMs: uint(timeMsMax) },
+);
 
-const groupLogShape = struct({
-  terms: groupTermsShape,
-  orders: list(orderShape, groupOrderCountMax, 1),
-});
-/** Everything that a group depends on, apart from its program and the table's pages. */
+const groupLogShape = extended(
+  { terms: groupTermsShape, orders: list(orderShape, groupOrderCountMax, 1) },
+  { outcomes: list(bytesUpTo(largeOrderLimits.outcomeBytes), groupOrderCountMax, 1) },
+);
+/**
+ * Everything that a group depends on, apart from its program and the table's pages. If transactions have run,
+ * the stored log also has the outcomes of each started order. They are a result, and never an input.
+ */
 export type GroupLog = ShapeOf<typeof groupLogShape>;
 export const groupLogCodec: Codec<GroupLog> = /* @__PURE__ */ codec(
   'group log',
-  1024 * 1024,
+  logBytesMax.withOutcomes,
   groupLogShape,
 );
-export const logNameShape = struct({ cid: cidShape, bytes: uint(1024 * 1024, 1) });
+export const logNameShape = struct({ cid: cidShape, bytes: uint(logBytesMax.withOutcomes, 1) });
 
-const orderResultShape = struct({
+/** Only for an order of transactions: the root of its outcomes, or null if it has failed. */
+export const outcomesField = { outcomes: nullable(fixedBytes(digestBytes)) };
+
+const orderResultFields = {
   failure: nullable(tableFailureShape),
   fuel: bigUint(2n ** 40n),
   /** The bytes that the order has added to the rows, or in format 2 to the table's weight. */
@@ -107,7 +127,8 @@ const orderResultShape = struct({
   messages: uint(largeOrderLimits.messages),
   refusals: nullable(cidShape),
   refused: uint(largeOrderLimits.messages),
-});
+};
+const orderResultShape = extended(orderResultFields, outcomesField);
 export type OrderResult = ShapeOf<typeof orderResultShape>;
 
 export const groupResultShape = extended(

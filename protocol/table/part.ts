@@ -3,13 +3,8 @@ import { mark } from '../assert.ts';
 import { type AddressedRow, runRows, type StepTally } from './call.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import { type TableWork, writeUnlessEmpty } from './host.ts';
-import {
-  byteFuel,
-  callBaseFuel,
-  type PartOutput,
-  type RoundInput,
-  roundBytesMax,
-} from './round-formats.ts';
+import { byteFuel } from './limits.ts';
+import { callBaseFuel, type PartOutput, type RoundInput, roundBytesMax } from './round-formats.ts';
 import { bytesOfLines, lineCountMax, tooManyLines } from './row.ts';
 
 /**

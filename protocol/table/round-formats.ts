@@ -36,7 +36,6 @@ export const eachBytesMax = 4_096;
  */
 export const messageFuelMax = 2n ** 30n;
 export const callBaseFuel = 2n ** 22n;
-export const byteFuel = 16n;
 /** The number of bytes that one entry of the page list is charged as. */
 export const listEntryCost = 64;
 

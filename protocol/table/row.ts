@@ -169,7 +169,8 @@ export function bytesOfLines(lines: readonly string[]): Uint8Array {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-function textOfBytes(bytes: Uint8Array): string {
+/** @throws InvalidRow */
+export function textOfBytes(bytes: Uint8Array): string {
   try {
     return decoder.decode(bytes);
   } catch (error) {

@@ -35,6 +35,12 @@ export const noiseExports: ReadonlyMap<string, FunctionType> = new Map([
   ['anw_decode', 'iiiii>I'],
 ]);
 
+/** Since rewriter 3: the export that runs one transaction of a table, and the only import. */
+export const transactExport = { name: 'anw_transact', type: 'ii>I' } as const;
+export const readImport = { module: 'anw', name: 'read', type: 'iiii>i' } as const;
+/** The exports that a program with `anw_transact` can omit. */
+export const jobExports: readonly string[] = ['anw_map', 'anw_combine'];
+
 /** Which optional exports a program has. */
 export type ProgramExports = {
   /** `anw_count` and `anw_item`: the program generates its items and takes no input. */
@@ -44,6 +50,8 @@ export type ProgramExports = {
   readonly sample: boolean;
   /** `anw_encode` and `anw_decode`; absent in a program without them. */
   readonly encodes?: true;
+  /** `anw_transact`; absent in a program without it. */
+  readonly transact?: true;
 };
 
 /**

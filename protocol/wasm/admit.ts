@@ -1,17 +1,20 @@
 /** Admission of programs: decides from the bytes alone whether seats may run them. */
 import { mark } from '../assert.ts';
 import { compareBytes } from '../bytes.ts';
-import { largeRewriterVersion, rewriterVersion } from '../params.ts';
+import { largeRewriterVersion, rewriterVersion, tableRewriterVersion } from '../params.ts';
 import {
   abiMarker,
   abiPrefix,
   type FunctionType,
+  jobExports,
   memoryExport,
   noiseExports,
   optionalExports,
   type ProgramExports,
+  readImport,
   requiredExports,
   reservedPrefix,
+  transactExport,
 } from './abi.ts';
 import { ProgramError, type ProgramRejectionCode } from './error.ts';
 import { shownName } from './imports.ts';
@@ -86,7 +89,7 @@ function examine(bytes: Uint8Array, { validate }: ProgramValidation, rewriter: n
     refuse('PROGRAM_NOT_WASM', 0, reason);
   }
   const outline = readModule(bytes, limitsOfRewriter(rewriter));
-  if (outline.imports !== null) {
+  if (outline.imports !== null && !mayImport(outline, rewriter)) {
     mark('X6');
     refuse('PROGRAM_IMPORTS', outline.imports.offset, outline.imports.reason);
   }
@@ -95,6 +98,14 @@ function examine(bytes: Uint8Array, { validate }: ProgramValidation, rewriter: n
   const manifest = manifestOf(bytes, outline.customs);
   mark('X14');
   return { exports, manifest, memoryPagesMax: pages, setupFuel: outline.setupFuel };
+}
+
+/** @see spec/protocol/transactions.md Z140 */
+function mayImport({ imports, types, exports }: ModuleOutline, rewriter: number): boolean {
+  if (rewriter !== tableRewriterVersion) return false;
+  mark('Z140');
+  const isRead = types[imports?.readType ?? -1] === readImport.type;
+  return isRead && exports.some(({ name }) => name === transactExport.name);
 }
 
 function memoryPages({ memories, exports }: ModuleOutline, end: number): number {
@@ -122,6 +133,7 @@ function memoryPages({ memories, exports }: ModuleOutline, end: number): number 
 function programExports(outline: ModuleOutline, end: number, rewriter: number): ProgramExports {
   const noise = rewriter === largeRewriterVersion ? noiseExports : [];
   const known = new Map([...requiredExports, ...optionalExports, ...noise]);
+  if (rewriter === tableRewriterVersion) known.set(transactExport.name, transactExport.type);
   const names = new Set<string>();
   for (const entry of outline.exports) {
     checkName(entry, known.has(entry.name));
@@ -137,7 +149,9 @@ function programExports(outline: ModuleOutline, end: number, rewriter: number): 
     mark('X9');
     return refuse('PROGRAM_MISSING_EXPORT', end, `the export ${name} is missing`);
   };
-  for (const name of requiredExports.keys()) if (!names.has(name)) missing(name);
+  const transact = names.has(transactExport.name);
+  for (const name of requiredExports.keys())
+    if (!names.has(name) && !(transact && jobExports.includes(name))) missing(name);
   const generates = names.has('anw_count');
   // With only one of the pair, a job would fail when it runs, after it was paid for.
   if (generates !== names.has('anw_item')) missing(generates ? 'anw_item' : 'anw_count');
@@ -146,6 +160,7 @@ function programExports(outline: ModuleOutline, end: number, rewriter: number): 
   if (encodes !== names.has('anw_decode')) missing(encodes ? 'anw_decode' : 'anw_encode');
   return {
     ...(encodes && { encodes }),
+    ...(transact && { transact }),
     generates,
     render: names.has('anw_render'),
     check: names.has('anw_check'),
@@ -170,8 +185,9 @@ function checkName({ name, offset }: ModuleExport, known: boolean): void {
 }
 
 function checkType(outline: ModuleOutline, entry: ModuleExport, expected: FunctionType): void {
-  // There are no imports, so function indexes start at the module's own first function.
-  const index = entry.kind === 'function' ? outline.functions[entry.index] : undefined;
+  // An admitted import is function 0, and cannot be an export of the ABI.
+  const own = entry.index - Number(outline.imports !== null);
+  const index = entry.kind === 'function' ? outline.functions[own] : undefined;
   const found = index === undefined ? entry.kind : outline.types[index];
   if (found === expected) return;
   mark('X10');

@@ -1,4 +1,5 @@
 /** Names the imports of a module, for the error that refuses them. */
+import { readImport } from './abi.ts';
 import type { Reader } from './reader.ts';
 
 /** The kinds of imports, by their number in the binary format. */
@@ -45,6 +46,19 @@ const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
 ];
 
 const defaultRemedy = 'a program cannot have imports: define what it needs inside the module';
+
+/**
+ * The index of the import's type, if an import section has only the function that reads rows.
+ * @throws {@link ProgramError} when its entry cannot be read.
+ */
+export function readImportType(section: Reader): number | null {
+  const isRead =
+    section.u32() === 1 &&
+    section.name() === readImport.module &&
+    section.name() === readImport.name &&
+    importKinds[section.byte()] === 'function';
+  return isRead ? section.u32() : null;
+}
 
 /**
  * Describes the first entry of an import section and how to remove it. Returns null for an empty

@@ -45,7 +45,7 @@ export type Instrumented =
 export type InstrumentOptions = {
   /** Limits for the module. Defaults to the limits for programs. */
   readonly limits?: Partial<InstrumentLimits>;
-  /** `none` for programs; `any` for tests with other modules. */
+  /** `none` for programs, or `read` under rewriter 3; `any` for tests with other modules. */
   readonly imports?: ImportRule;
 };
 

@@ -2,7 +2,7 @@
 import { mark } from '../assert.ts';
 import { reservedPrefix } from './abi.ts';
 import { ProgramError } from './error.ts';
-import { firstImport, shownName } from './imports.ts';
+import { firstImport, readImportType, shownName } from './imports.ts';
 import { engineLimits, type InstrumentLimits } from './limits.ts';
 import { Reader } from './reader.ts';
 import {
@@ -15,8 +15,8 @@ import {
   unsupported,
 } from './sections.ts';
 
-/** Which imports the rewriter allows: none for programs, any for tests of engines. */
-export type ImportRule = 'none' | 'any';
+/** Which imports the rewriter allows: none for programs, `read` for those of tables, any for tests of engines. */
+export type ImportRule = 'none' | 'read' | 'any';
 
 /** A function type: its value types as the bytes of the binary format. */
 export type Signature = {
@@ -93,7 +93,7 @@ export function parseModule(
     if (next <= place) reader.malformed(`section ${id} is out of order`);
     place = next;
     sections.set(id, { start: section.at, end: section.end });
-    if (id === 2 && imports === 'none') refuseImports(section, offset);
+    if (id === 2 && imports !== 'any') refuseImports(section, offset, imports);
     readSection(draft, id, section);
     section.finish();
   }
@@ -128,10 +128,12 @@ function emptyDraft(
   };
 }
 
-function refuseImports(section: Reader, offset: number): void {
+function refuseImports(section: Reader, offset: number, rule: ImportRule): void {
   const { at } = section;
   const reason = firstImport(section);
-  if (reason !== null) {
+  section.at = at;
+  const isAllowed = rule === 'read' && readImportType(section) !== null;
+  if (reason !== null && !isAllowed) {
     mark('X36');
     throw new ProgramError('PROGRAM_IMPORTS', offset, reason);
   }

@@ -2,7 +2,7 @@
 import { mark } from '../assert.ts';
 import type { FunctionType } from './abi.ts';
 import { ProgramError } from './error.ts';
-import { firstImport } from './imports.ts';
+import { firstImport, readImportType } from './imports.ts';
 import { Reader } from './reader.ts';
 
 /**
@@ -60,7 +60,12 @@ export type ModuleOutline = {
   /** Fuel for initializing an instance: memory, tables, globals, exports, segments. */
   readonly setupFuel: number;
   /** The position of the import section, and its first import; null without imports. */
-  readonly imports: { readonly offset: number; readonly reason: string } | null;
+  readonly imports: {
+    readonly offset: number;
+    readonly reason: string;
+    /** The index of its type, if the only import is the function that reads rows. */
+    readonly readType: number | null;
+  } | null;
 };
 
 type OutlineDraft = { -readonly [K in keyof ModuleOutline]: ModuleOutline[K] };
@@ -147,8 +152,10 @@ function readSection(
       draft.types = section.list(readFunctionType);
       break;
     case 2: {
+      const { at } = section;
       const reason = firstImport(section);
-      if (reason !== null) draft.imports = { offset, reason };
+      section.at = at;
+      if (reason !== null) draft.imports = { offset, reason, readType: readImportType(section) };
       return;
     }
     case 3:

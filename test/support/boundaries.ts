@@ -97,7 +97,7 @@ export const boundaries = {
     allowed: [...protocol, 'node/sandbox/executor/', 'node/base/cache/'],
     except: [...notForVerifying, ...within('protocol/', 'attest consensus ledger receipt')],
     packages: ['@noble/hashes', 'cborg'],
-    linesMax: 6_800,
+    linesMax: 7_750,
   },
   validator: {
     builds: [

@@ -173,6 +173,20 @@ export const tableDeclarations = {
     answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
     problems: [404, 503],
   },
+  orderOutcomes: {
+    method: 'get',
+    path: '/v1/tables/{address}/orders/{writer}/{tag}/outcomes',
+    summary: 'The messages of a successful order of transactions, and the outcome of each',
+    params: ofOrder,
+    answers: {
+      200: {
+        description:
+          'The list `[lines, outcomes]`. Both are bytes, with one line for each message. The receipt has their Merkle root.',
+        content: cborContent,
+      },
+    },
+    problems: [404, 503],
+  },
   tableRow: {
     method: 'get',
     // The key is a query parameter, because a key such as `..` would not survive in a path.

@@ -122,8 +122,9 @@ export class TrieReplica implements FormatReplica {
     const base = await this.trieAt(at);
     const isComplete = (base.isComplete ??= missingIn(base.top).length === 0);
     let view = new UnpackingView(base);
-    const openTrie = async (queries: readonly TrieQuery[]): Promise<TrieView> => {
-      if (view.unpacked.size > unpackedCountMax) view = new UnpackingView(base);
+    const openTrie = async (queries: readonly TrieQuery[], kept?: TrieView): Promise<TrieView> => {
+      if (kept === undefined && view.unpacked.size > unpackedCountMax)
+        view = new UnpackingView(base);
       return isComplete ? view : this.#fill(at, view, queries);
     };
     const tries = new LocalTries();

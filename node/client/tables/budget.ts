@@ -10,6 +10,7 @@ import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { minBigInt } from '../../../protocol/machine/value.ts';
+import { byteFuel } from '../../../protocol/table/limits.ts';
 import {
   orderCharges,
   orderGrowthMax,
@@ -18,7 +19,6 @@ import {
 } from '../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import {
-  byteFuel,
   callBaseFuel,
   formatOf,
   listEntryCost,

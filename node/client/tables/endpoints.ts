@@ -63,6 +63,10 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       const request = { ...at(table, {}), query: { proof: true, key } };
       return download(transport, routes.tableRow, request, proofBytesMax, asking);
     },
+    orderOutcomes: (table: Uint8Array, writer: Uint8Array, tag: string) => {
+      const request = at(table, { writer: hex(writer), tag });
+      return download(transport, routes.orderOutcomes, request, roundBytesMax, asking);
+    },
     list: (table: Uint8Array, version: number) =>
       download(transport, routes.tablePageList, at(table, { version }), listBlobBytesMax, asking),
     witness: (table: Uint8Array, version: number, queries: readonly TrieQuery[]) => {

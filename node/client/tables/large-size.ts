@@ -5,8 +5,8 @@
  * message traps or loops. A writer therefore declares twice the fuel that its recent messages have used.
  */
 import { minBigInt } from '../../../protocol/machine/value.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
-  largeOrderLimits,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,

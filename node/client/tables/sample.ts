@@ -6,8 +6,8 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
+import { byteFuel } from '../../../protocol/table/limits.ts';
 import {
-  byteFuel,
   callBaseFuel,
   messageFuelMax,
   type RoundInput,

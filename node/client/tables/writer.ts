@@ -15,8 +15,8 @@
 import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
 import { placesOf } from '../../../protocol/ledger/tables/order-store.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
-  largeOrderLimits,
   notSmallCode,
   orderBytesMax,
   orderFuelMax,

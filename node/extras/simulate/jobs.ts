@@ -97,6 +97,7 @@ export class SimulatedJobs {
           return program.call(request);
         case 'trie':
         case 'made':
+        case 'transact':
           throw new AssertionError('no simulation creates or loads a table of format 2');
         case 'pause':
           return undefined;

@@ -16,6 +16,7 @@
  * Receipts identify programs by content, so the bytes that this folder writes must not change.
  */
 
+import { utf8 } from '../../../protocol/bytes.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { op, stub, typeCodes, unsigned } from './instructions.ts';
@@ -59,6 +60,10 @@ export type LinkableEngine = {
   readonly bodies: readonly Uint8Array[];
   /** Code for each imported function, in import order. */
   readonly stubs: readonly (readonly number[])[];
+  /** An import that takes the place of the first stub, which nothing may call. */
+  readonly imported?: Pick<OwnFunction, 'name' | 'parameters' | 'results'> & {
+    readonly module: string;
+  };
 };
 
 /** @param stubs - Code that replaces each imported function. */
@@ -86,11 +91,11 @@ export type LinkOptions = {
 };
 
 /**
- * Writes a module without imports. Stubs replace the imported functions, and added functions come last,
+ * Writes a module with at most one import. Stubs replace the imported functions, and added functions come last,
  * so that all of the engine's indexes remain valid.
  */
 export function link(
-  { bytes, bodies, stubs }: LinkableEngine,
+  { bytes, bodies, stubs, imported }: LinkableEngine,
   { pages, exported = new Map(), own = [], data }: LinkOptions,
 ): Uint8Array {
   const module = parseModule(bytes, generous, 'any');
@@ -103,15 +108,23 @@ export function link(
   const added = own.map(({ locals, code }) =>
     locals === 0 ? stub(code) : Uint8Array.of(1, locals, typeCodes.i32, ...code, op.end),
   );
+  const imports = imported === undefined ? [] : [imported];
+  const importEntries = imports.map(({ module: from, name }) => [
+    ...sized(utf8(from)),
+    ...sized(utf8(name)),
+    externalKinds.function,
+    ...unsigned(module.types.length + own.length),
+  ]);
   return encodeModule({
-    type: encodeList(own.map(encodeType), sectionReader(module, sectionIds.type)),
-    function: encodeList(types.map(unsigned)),
+    type: encodeList([...own, ...imports].map(encodeType), sectionReader(module, sectionIds.type)),
+    import: imported && encodeList(importEntries),
+    function: encodeList(types.slice(imports.length).map(unsigned)),
     table: sectionContent(module, sectionIds.table),
     memory: encodeMemory(pages),
     global: sectionContent(module, sectionIds.global),
     export: encodeList([memoryExport, ...exports].map(encodeExport)),
     element: sectionContent(module, sectionIds.element),
-    code: encodeList([...stubs.map(stub), ...bodies, ...added].map(sized)),
+    code: encodeList([...stubs.slice(imports.length).map(stub), ...bodies, ...added].map(sized)),
     data: data ? encodeList(data.map(encodeData)) : sectionContent(module, sectionIds.data),
   });
 }

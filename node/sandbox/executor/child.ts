@@ -105,6 +105,9 @@ const host: TaskHost = {
 /** Loaded on demand, because most children never run a machine. */
 let turns: Promise<typeof import('./turn.ts')> | undefined;
 
+/** Loaded on demand, for the same reason. */
+let transactions: Promise<typeof import('./child-transactions.ts')> | undefined;
+
 async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResult> {
   try {
     if (task.kind === 'machine') {
@@ -112,6 +115,10 @@ async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResu
         throw new HostFailure('unavailable', `cannot load what a turn needs: ${error.message}`);
       });
       return (await turns).runMachineTask(task, host);
+    }
+    if (task.kind === 'transact') {
+      transactions ??= import('./child-transactions.ts');
+      return (await transactions).runInChild(task, host);
     }
     if (task.kind === 'examine') return { kind: 'examined', report: examineEngine(task.vectors) };
     const count = parts.reduce((sum, { indices }) => sum + indices.length, 0);

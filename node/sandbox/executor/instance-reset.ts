@@ -17,7 +17,7 @@ export type ResettableModule = { readonly bytes: Uint8Array; readonly globals: r
 /**
  * Exports all state that a call can change and that the host could not otherwise set.
  *
- * An admitted program has no imports and no instruction that changes a table (X42). An instance can
+ * An admitted program imports no state, and has no instruction that changes a table (X42). An instance can
  * therefore change only its memory, its mutable globals, and which data segments are dropped. Returns
  * null if those changes cannot be undone exactly: dropped passive data cannot be restored, and
  * JavaScript may change the bits of a NaN and cannot read vectors.

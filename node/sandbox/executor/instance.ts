@@ -7,6 +7,7 @@ import { depthLimit, runOutcome } from '../../../protocol/wasm/outcome.ts';
 import type { LocalFailureClass } from '../../base/interfaces.ts';
 import { type Exports, engine, type Global, type Memory, type Module } from './engine.ts';
 import { renewalOf } from './instance-reset.ts';
+import { programImports } from './read-import.ts';
 import { failureMessage } from './trap-message.ts';
 import { type FunctionNames, numbered, trapPlace } from './trap-place.ts';
 
@@ -53,6 +54,8 @@ export type ProgramCall = {
   readonly seed?: Uint8Array;
   /** The fuel limit of the call. */
   readonly fuel: bigint;
+  /** Wraps all that runs in the instance. The program is then not asked to explain a failure. */
+  readonly around?: <T>(instance: RunningInstance, call: () => T) => T;
 };
 
 /** The result of a call, with the used fuel; for a failure, with a readable reason. */
@@ -101,12 +104,12 @@ function instantiate(module: Module): Exports {
 function newInstance(module: Module): { readonly exports: Exports } {
   if (garbageBytes > garbageBytesMax) collect();
   try {
-    return new engine.Instance(module, {});
+    return new engine.Instance(module, programImports);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     // Memory of old instances may just not be collected yet.
     collect();
-    return new engine.Instance(module, {});
+    return new engine.Instance(module, programImports);
   }
 }
 
@@ -128,12 +131,13 @@ export function takeUsedFuel(): bigint {
 }
 
 /** An instance with its counters set. */
-type Instance = {
+export type RunningInstance = {
   readonly exports: Exports;
   readonly memory: Memory;
   readonly fuel: Global;
   readonly depth: Global;
 };
+type Instance = RunningInstance & { readonly explainsFailure: boolean };
 
 function broken(reason: string): HostFailure {
   return new HostFailure(
@@ -143,7 +147,11 @@ function broken(reason: string): HostFailure {
 }
 
 /** Runs `use` on a fresh instance and classifies its errors. @throws {@link HostFailure} */
-function withInstance<T>(module: Module, fuelLeft: bigint, use: (instance: Instance) => T): T {
+function withInstance<T>(
+  module: Module,
+  fuelLeft: bigint,
+  use: (instance: RunningInstance) => T,
+): T {
   let bytes = 0;
   let isKept = false;
   try {
@@ -208,7 +216,7 @@ function start(instance: Instance): void {
  * @see spec/protocol/execution.md X73
  */
 function enter(
-  { exports, fuel, depth }: Instance,
+  { exports, fuel, depth, explainsFailure }: Instance,
   name: string,
   values: (number | bigint)[],
 ): number | bigint | undefined {
@@ -241,7 +249,7 @@ function enter(
     );
   const shown = name === startExport ? 'the start function' : name;
   // If the program reports what went wrong and where, omit the stack of compiled functions.
-  const message = failureMessage(exports, { fuel, depth });
+  const message = explainsFailure ? failureMessage(exports, { fuel, depth }) : '';
   const what = { trap: 'trapped', 'out-of-fuel': 'used up its fuel', 'too-deep': 'went too deep' };
   if (message !== '') throw new Failure(outcome, `${shown} ${what[outcome]}: ${message}`);
   const detail = outcome === 'trap' ? `: ${engineMessage}` : '';
@@ -311,7 +319,7 @@ function callOnce(
   call: ProgramCall,
   read: (result: number | bigint, memory: Memory) => Uint8Array,
 ): CallResult {
-  const { seed } = call;
+  const { seed, around } = call;
   const lent = seed === undefined ? call.arguments : [...call.arguments, seed];
   const argumentBytes = lent.reduce((sum, argument) => sum + sizeOf(argument), 0);
   try {
@@ -319,7 +327,7 @@ function callOnce(
     if (begun === null)
       throw new Failure('out-of-fuel', `${call.fuel} units do not pay for a call of ${call.name}`);
     usedFuel += call.fuel - begun;
-    return withInstance(module, begun, (instance) => {
+    const run = (instance: Instance): CallResult => {
       start(instance);
       const values: (number | bigint)[] = [];
       for (const argument of call.arguments) values.push(...lend(instance, argument));
@@ -328,6 +336,10 @@ function callOnce(
       const result = callExport(instance, call.name, values);
       const value = read(result, instance.memory);
       return { ok: true, value, fuel: call.fuel - BigInt(instance.fuel.value) };
+    };
+    return withInstance(module, begun, (given) => {
+      const instance = { ...given, explainsFailure: around === undefined };
+      return around === undefined ? run(instance) : around(instance, () => run(instance));
     });
   } catch (error) {
     if (!(error instanceof Failure)) throw error;

@@ -8,10 +8,13 @@ import type {
   FailureClass,
   ItemSource,
   LocalFailureClass,
+  MessageNote,
   SubtaskOutcome,
   SubtaskRun,
+  TransactOutcome,
 } from '../../base/interfaces.ts';
 import { plainText } from '../../base/text.ts';
+import { checkSequenceResult } from './row-channel.ts';
 import {
   type CallTask,
   callLimits,
@@ -20,6 +23,7 @@ import {
   type Task,
   type TaskResult,
 } from './task.ts';
+import { logBytesMax } from './trap-message.ts';
 
 /** Packs subtasks into one task for a child. They may differ only in their items, plans and noise. */
 export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
@@ -46,7 +50,10 @@ export function executorCalls(
   call: (task: CallTask, signal: AbortSignal, turn?: string) => Promise<CallOutcome>,
   place: (path: string) => string,
 ): Required<
-  Omit<Executor, 'width' | 'runSubtask' | 'runSubtasks' | 'runTurn' | 'runSharedLane' | 'close'>
+  Omit<
+    Executor,
+    'width' | 'runSubtask' | 'runSubtasks' | 'runTurn' | 'runSharedLane' | 'transact' | 'close'
+  >
 > {
   const sourceOf = (item: ItemSource): string | bigint => {
     assert(item.kind !== 'stored', 'stored items are fetched before they reach a sandbox');
@@ -101,6 +108,10 @@ function isAnswer(task: Task, result: TaskResult): boolean {
         result.value.length <= ledgerValueBytesMax &&
         isUsed(result.fuel, task.fuel)
       );
+    case 'transact':
+      if (result.kind !== 'transacted') return false;
+      checkSequenceResult(task.task, result.result);
+      return result.notes.length <= task.task.lines.length && result.notes.every(isNote);
     case 'subtasks':
       break;
     default: {
@@ -127,6 +138,8 @@ function isAnswer(task: Task, result: TaskResult): boolean {
   );
 }
 
+const isNote = ({ source, log, fuel }: MessageNote): boolean =>
+  typeof fuel === 'bigint' && [source, ...log].every((text) => typeof text === 'string');
 const isBytes = (value: unknown, length: number): boolean =>
   value instanceof Uint8Array && value.length === length;
 const isUsed = (fuel: unknown, limit: bigint): boolean =>
@@ -221,12 +234,24 @@ export function callOutcome(result: TaskResult): CallOutcome {
       };
     case 'subtasks':
     case 'examined':
+    case 'transacted':
       return wrongReply;
     case 'failed':
       return { ...result, reason: sanitizedLine(result.reason) };
     default:
       return sanitizedLocal(result);
   }
+}
+
+export function transactOutcome(result: TaskResult): TransactOutcome {
+  if (result.kind === 'local') return sanitizedLocal(result);
+  if (result.kind !== 'transacted') return wrongReply;
+  const notes = result.notes.map(({ source, log, fuel }) => ({
+    source: sanitizedLine(source),
+    log: log.slice(0, logBytesMax).map((line) => sanitizedLine(line, logBytesMax)),
+    fuel,
+  }));
+  return { ...result, notes };
 }
 
 function sanitizedLocal<T extends Extract<TaskResult, { readonly kind: 'local' }>>(result: T): T {

@@ -29,7 +29,13 @@ import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { rotation } from '../../base/fair-queue.ts';
 import type { Executor, TurnRun } from '../../base/interfaces.ts';
 import { childEntry } from './child-bundle.ts';
-import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
+import {
+  callOutcome,
+  executorCalls,
+  subtaskOutcomes,
+  subtaskTask,
+  transactOutcome,
+} from './outcome.ts';
 import { type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
 import { testEngine } from './self-test.ts';
@@ -46,6 +52,8 @@ const testGuard: TaskTimeout = { wallMs: 30_000, each: 'task' };
 const haltedCountMaxDefault = 8;
 /** Milliseconds that a canceled task gets to finish. Starting a new child would take as long. */
 const graceMsDefault = 250;
+/** Milliseconds that a transaction may wait for rows, in addition to the time for its fuel. */
+const rowWaitMs = 30_000;
 /** Milliseconds between sweeps that stop spare children, which the next job may still need. */
 const spareMs = 30_000;
 /** Milliseconds between checks of a child's memory. It cannot allocate much in less time. */
@@ -181,8 +189,15 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const timeout: TaskTimeout = { wallMs: guard(batchFuelMax), each: 'step' };
     return callOutcome(await submit(task, timeout, signal, runs[0]!.turn ?? turns[0]!.programPath));
   };
+  const transact: ChildPool['transact'] = async (run, signal) => {
+    const programPath = absolute(run.programPath);
+    const timeout: TaskTimeout = { wallMs: guard(run.task.fuel) + rowWaitMs, each: 'step' };
+    const task: Task = { ...run, kind: 'transact', programPath };
+    return transactOutcome(await submit(task, timeout, signal, programPath));
+  };
   return {
     width: () => places,
+    transact,
     runTurn: (run, signal) => runTurns([run], false, signal),
     runSharedLane: (runs, signal) => runTurns(runs, true, signal),
     runSubtasks,

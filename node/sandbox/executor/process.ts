@@ -5,8 +5,10 @@ import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { immediate } from '../../base/async.ts';
-import { serveEntries } from './entry-channel.ts';
+import { type Answerer, serveQuestions } from './channel.ts';
+import { entryAnswerer } from './entry-channel.ts';
 import { answers } from './outcome.ts';
+import { rowAnswerer } from './row-channel.ts';
 import type { ChildCommand } from './sandbox.ts';
 import {
   type ChildMessage,
@@ -158,13 +160,10 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     }
   });
 
-  serveEntries(
+  serveQuestions(
     child.stdout!,
     child.stdin!,
-    (turn, key) => {
-      if (pending?.task.kind !== 'machine') throw new Error('no turn is under way');
-      return pending.task.entry!(turn, key);
-    },
+    () => pending && answererOf(pending.task),
     () => {
       child.kill('SIGKILL');
       pending?.settle(local('killed', 'invalid request from the sandbox process'));
@@ -223,6 +222,11 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   };
 }
 
+function answererOf(task: Task): Answerer | null {
+  if (task.kind === 'machine') return entryAnswerer(task.entry!);
+  return task.kind === 'transact' ? rowAnswerer(task.task, task.rows!) : null;
+}
+
 /** An idle child must not keep its parent alive. The child exits when the channel closes. */
 function keepAlive(child: ChildProcess, needed: boolean): void {
   const parts = [child, child.channel, ...(child.stdio.slice(0, 3) as (Socket | null)[])];
@@ -245,6 +249,7 @@ async function send(
   };
   const { task } = whole;
   if (task.kind === 'machine') return post({ ...whole, task: { ...task, entry: null } });
+  if (task.kind === 'transact') return post({ ...whole, task: { ...task, rows: null } });
   if (task.kind !== 'subtasks') return post(whole);
   const { items } = task;
   for (let first = 0; first < items.length; first += partItemCount) {

@@ -5,11 +5,13 @@ import {
   itemBytesMax,
   largeRewriterVersion,
   rewriterVersion,
+  tableRewriterVersion,
   valueBytesMax,
 } from '../../../protocol/params.ts';
-import type { ProgramExports } from '../../../protocol/wasm/abi.ts';
+import { type ProgramExports, transactExport } from '../../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../../protocol/wasm/admit.ts';
-import type { ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
+import { ProgramError, type ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
 import type { CheckQuestion } from '../../base/interfaces.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
@@ -60,11 +62,12 @@ export function openProgram(
 
 /**
  * Call this before running a program for a job or a machine.
- * @throws {@link HostFailure} `inadmissible` if the program needs a later rewriter.
+ * @throws {@link HostFailure} `inadmissible` if the program needs another rewriter.
  */
 export function requireRewriter(program: OpenedProgram, rewriter: number): OpenedProgram {
-  const { firstRefusal } = program;
-  if (firstRefusal === undefined || rewriter === largeRewriterVersion) return program;
+  const { firstRefusal, exports } = program;
+  const needed = exports.transact ? tableRewriterVersion : largeRewriterVersion;
+  if (firstRefusal === undefined || rewriter === needed) return program;
   throw inadmissible(firstRefusal);
 }
 
@@ -294,12 +297,24 @@ export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): Pro
 /** The rejections by rewriter 1 that may not apply under rewriter 2. */
 const widened = /^PROGRAM_(TOO_LARGE|LIMIT|UNKNOWN_EXPORT)$/;
 
-/** The verdict of rewriter 1, or else that of rewriter 2 with the reason why rewriter 1 rejected it. */
+/** Whether a program has the export for which only rewriter 3 can admit it. */
+export function exportsTransact(bytes: Uint8Array): boolean {
+  try {
+    return readModule(bytes).exports.some(({ name }) => name === transactExport.name);
+  } catch (error) {
+    if (error instanceof ProgramError) return false;
+    throw error;
+  }
+}
+
+/** The verdict of rewriter 1, or else that of a later one with the reason why rewriter 1 rejected it. */
 export function judgeForAny(
   bytes: Uint8Array,
 ): ProgramAdmission & { readonly firstRefusal?: ProgramErrorDetail } {
   const first = judgeProgram(bytes);
-  if (first.kind === 'ok' || !widened.test(first.code)) return first;
-  const second = judgeProgram(bytes, largeRewriterVersion);
+  if (first.kind === 'ok') return first;
+  const isForTable = exportsTransact(bytes);
+  if (!isForTable && !widened.test(first.code)) return first;
+  const second = judgeProgram(bytes, isForTable ? tableRewriterVersion : largeRewriterVersion);
   return second.kind === 'ok' ? { ...second, firstRefusal: first } : second;
 }

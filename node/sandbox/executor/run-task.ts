@@ -2,6 +2,7 @@
 
 import { evaluatePlan, type Folded } from '../../../protocol/execution/evaluate.ts';
 import { unpaidFuelMax } from '../../../protocol/execution/fuel.ts';
+import { largeRewriterVersion } from '../../../protocol/params.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { type CallResult, HostFailure, takePeakBytes, takeUsedFuel } from './instance.ts';
 import {
@@ -48,12 +49,15 @@ export type TaskItems = {
   readonly at: (place: number) => TaskItem;
 };
 
-type ProgramTask = Exclude<Task, { readonly kind: 'examine' | 'machine' }>;
+type ProgramTask = Exclude<Task, { readonly kind: 'examine' | 'machine' | 'transact' }>;
 
 /** Runs a task. @throws errors that {@link localFailure} converts */
 export function runTask(task: ProgramTask, items: TaskItems, host: TaskHost): TaskResult {
   takeUsedFuel();
   const program = host.programAt(task.programPath);
+  // Only a table may run a program of rewriter 3, and its steps are calls of `anw_render`.
+  if (task.kind !== 'render' && task.kind !== 'admit')
+    requireRewriter(program, largeRewriterVersion);
   if (task.kind === 'subtasks') return runSubtasks(task, program, items, host);
   const begunNs = host.workedNs();
   const startMs = performance.now();

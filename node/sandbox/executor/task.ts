@@ -6,9 +6,12 @@ import type { Owner } from '../../../protocol/machine/update.ts';
 import type { OwnedEntry } from '../../../protocol/machine/value.ts';
 import type {
   CallOutcome,
+  HostRows,
   ItemSource,
   LocalFailureClass,
   SubtaskOutcome,
+  TransactOutcome,
+  TransactRun,
 } from '../../base/interfaces.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 
@@ -31,6 +34,7 @@ export type Task =
   | SubtaskTask
   | CallTask
   | MachineTask
+  | TransactTask
   /** Tests whether the engine follows the specification. */
   | { readonly kind: 'examine'; readonly vectors: EngineVectors };
 
@@ -47,6 +51,13 @@ export type MachineTask = {
   readonly fuel: bigint;
   /** Null in the child, which asks its parent instead (`entry-channel.ts`). */
   readonly entry: ((turn: number, key: string) => OwnedEntry | null) | null;
+};
+
+/** The transactions of one order. */
+export type TransactTask = Omit<TransactRun, 'rows'> & {
+  readonly kind: 'transact';
+  /** Null in the child, which asks its parent instead (`row-channel.ts`). */
+  readonly rows: HostRows | null;
 };
 
 /** A task that produces one value. */
@@ -108,6 +119,7 @@ export type TaskResult =
   | { readonly kind: 'subtasks'; readonly results: readonly SubtaskResult[] }
   | ValueResult
   | FailedResult
+  | Extract<TransactOutcome, { readonly kind: 'transacted' }>
   | { readonly kind: 'examined'; readonly report: EngineReport }
   | { readonly kind: 'local'; readonly class: LocalFailureClass; readonly reason: string };
 

@@ -2,12 +2,19 @@
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
-import type { Executor, Files } from '../../base/interfaces.ts';
+import type { Executor, Files, TransactRun } from '../../base/interfaces.ts';
 import { HostFailure } from './instance.ts';
-import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
+import {
+  callOutcome,
+  executorCalls,
+  subtaskOutcomes,
+  subtaskTask,
+  transactOutcome,
+} from './outcome.ts';
 import { type OpenedProgram, openProgram } from './program.ts';
 import { localFailure, runTask, type TaskHost } from './run-task.ts';
 import type { CallTask, TaskItem, TaskResult } from './task.ts';
+import { runTransactTask } from './transactions.ts';
 
 /** An executor with the files that it can read. */
 export type FiledExecutor = Executor & { readonly files: Files };
@@ -41,12 +48,15 @@ export function threadExecutor(): FiledExecutor {
     step: () => undefined,
     workedNs: () => BigInt(Math.round(performance.now() * 1e6)),
   };
-  const attempt = async (signal: AbortSignal, run: () => TaskResult): Promise<TaskResult> => {
+  const attempt = async (
+    signal: AbortSignal,
+    run: () => TaskResult | Promise<TaskResult>,
+  ): Promise<TaskResult> => {
     // Lets other work run between two calls.
     await new Promise((resolve) => setTimeout(resolve, 0));
     if (signal.aborted) return { kind: 'local', class: 'killed', reason: 'cancelled' };
     try {
-      return run();
+      return await run();
     } catch (error) {
       return localFailure(error);
     }
@@ -54,8 +64,18 @@ export function threadExecutor(): FiledExecutor {
   const noItems = { count: 0, at: () => 0n };
   const call = async (task: CallTask, signal: AbortSignal) =>
     callOutcome(await attempt(signal, () => runTask(task, noItems, host)));
+  const transact = async (run: TransactRun): Promise<TaskResult> => {
+    const { programPath, rows } = run;
+    const work = runTransactTask(run, host.programAt(programPath), rows, host.step);
+    for (let next = work.next(); ; next = work.next()) {
+      if (next.done) return next.value;
+      if (!(await rows.load(next.value)))
+        throw new HostFailure('unavailable', 'rows of the table are unavailable');
+    }
+  };
   return {
     ...executorCalls(call, (path) => path),
+    transact: async (run, signal) => transactOutcome(await attempt(signal, () => transact(run))),
     runSubtask: async (run, signal) => {
       const task = subtaskTask([run]);
       const at = (place: number): TaskItem => {

@@ -12,7 +12,10 @@ const messageExport = 'trap_message';
  * failure, so that an interpreter can report the line at which its program ran out of fuel.
  */
 const explainExport = 'explain_trap';
-/** Fuel for that function: some tens of milliseconds at most. */
+/** The exported function that returns, in the same way, the lines that a transaction has logged. */
+const logExport = 'explain_log';
+export const logBytesMax = 4_096;
+/** Fuel for those functions: some tens of milliseconds at most. */
 const explainFuel = 2n ** 26n;
 /** Maximum length of a message, in bytes; the rest is left out. */
 const messageBytesMax = 1_024;
@@ -24,20 +27,33 @@ export function trapMessage({ memory, [messageExport]: global }: Exports): strin
   const place = addressOf(global);
   if (place === null || place + 8 > buffer.byteLength) return '';
   const view = new DataView(buffer, place, 8);
-  return textAt(buffer, view.getUint32(0, true), view.getUint32(4, true));
+  return oneLine(textAt(buffer, view.getUint32(0, true), view.getUint32(4, true), messageBytesMax));
 }
 
-/**
- * A program's own failure message, from its function or its global; empty if there is none.
- * @param counters - The instance's fuel and depth counters, which are restored afterwards.
- */
-export function failureMessage(
-  exports: Exports,
-  { fuel, depth }: { readonly fuel: Global; readonly depth: Global },
+/** An instance's fuel and depth counters, which are restored afterwards. */
+type Counters = { readonly fuel: Global; readonly depth: Global };
+
+/** A program's own failure message, from its function or its global; empty if there is none. */
+export function failureMessage(exports: Exports, counters: Counters): string {
+  if (typeof exports[explainExport] !== 'function') return trapMessage(exports);
+  return oneLine(returnedText(exports, explainExport, counters, messageBytesMax));
+}
+
+/** What a transaction has logged. */
+export function loggedLines(exports: Exports, counters: Counters): readonly string[] {
+  const text = returnedText(exports, logExport, counters, logBytesMax).trimEnd();
+  return text === '' ? [] : text.split('\n').map(oneLine);
+}
+
+/** Empty if the function is missing or fails. */
+function returnedText(
+  { memory, ...exports }: Exports,
+  name: string,
+  { fuel, depth }: Counters,
+  bytesMax: number,
 ): string {
-  const { memory, [explainExport]: explain } = exports;
-  if (typeof explain !== 'function' || !(memory instanceof engine.Memory))
-    return trapMessage(exports);
+  const explain = exports[name];
+  if (typeof explain !== 'function' || !(memory instanceof engine.Memory)) return '';
   const fuelLeft = fuel.value;
   const depthLeft = depth.value;
   [fuel.value, depth.value] = [explainFuel, depthLimit];
@@ -46,7 +62,7 @@ export function failureMessage(
     if (typeof text !== 'bigint') return '';
     const start = Number(BigInt.asUintN(32, text >> 32n));
     const length = Number(BigInt.asUintN(32, text));
-    return textAt(memory.buffer, start, length);
+    return textAt(memory.buffer, start, length, bytesMax);
   } catch {
     // It failed again: then there is no message.
     return '';
@@ -55,11 +71,15 @@ export function failureMessage(
   }
 }
 
-function textAt(buffer: ArrayBufferLike, start: number, length: number): string {
+function textAt(buffer: ArrayBufferLike, start: number, length: number, bytesMax: number): string {
   if (start + length > buffer.byteLength) return '';
-  const bytes = new Uint8Array(buffer, start, Math.min(length, messageBytesMax));
-  // One line, without escape sequences and bidirectional marks: the program is untrusted.
-  const text = new TextDecoder().decode(bytes.slice());
+  return new TextDecoder().decode(
+    new Uint8Array(buffer, start, Math.min(length, bytesMax)).slice(),
+  );
+}
+
+/** Removes escape sequences and bidirectional marks, because the program is untrusted. */
+function oneLine(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]+/gu, ' ').trim();
 }
 

@@ -26,6 +26,7 @@ import {
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
+import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
@@ -41,6 +42,7 @@ import {
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
+import { groupLogReader } from './group-logs.ts';
 import { orderWaiter } from './order-waiters.ts';
 import { acceptsGzip, bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
@@ -233,6 +235,7 @@ const arrivalMsMax = 3_000;
 
 function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
   const awaitEnd = orderWaiter(node);
+  const readLog = groupLogReader(node, reader.blob);
   const orderAt = ({ address, writer, tag }: ParamsOf<typeof routes.orderReceipt>) => {
     const order = { table: unhex(address)!, writer: unhex(writer)!, tag: BigInt(tag) };
     const read = () =>
@@ -263,6 +266,18 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly R
         await reader.blob(order.table, entry.record.refusals, signal),
         bytesType,
       );
+    }),
+    route(routes.orderOutcomes, async ({ params, request: { signal } }) => {
+      const { order, read } = orderAt(params);
+      const entry = read();
+      if (entry?.kind !== 'ended' || !entry.outcomes || entry.log === null)
+        unknown(`no outcomes of transactions with the tag ${order.tag}`);
+      const log = await readLog(order.table, entry.record.number, entry.log.cid, signal);
+      const lines = log?.orders[entry.place]?.lines;
+      const outcomes = log?.outcomes?.[entry.place];
+      if (lines === undefined || outcomes === undefined)
+        unknown('no outcomes in the log of the group');
+      return bytesResponse(orderOutcomesCodec.encode({ lines, outcomes }), cborType);
     }),
   ];
 }

@@ -7,13 +7,15 @@ import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
 import { minBigInt, total } from '../../machine/value.ts';
 import { slowItemMsMax } from '../../params.ts';
+import { largeOrderLimits } from '../../table/limits.ts';
 import {
   type GroupResult,
   groupOrderCountMax,
   groupResultCodec,
   largeGroupLimits,
-  largeOrderLimits,
+  logBytesMax,
   noSuccessCode,
+  type OrderResult,
   orderGrowthMax,
   orderLimitsOf,
   orderMessageCountMax,
@@ -34,6 +36,7 @@ import { failOrder } from './order-outcomes.ts';
 import { inRotation, readyOrders, removeOrders } from './order-queue.ts';
 import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
+import { controlOf } from './owners.ts';
 import { type TableRun, tableStore } from './store.ts';
 import { beginStoring, completeRun, tableHolders } from './storing.ts';
 
@@ -92,7 +95,7 @@ export function orderGroup(
     leaveRun(ledger, table);
     return;
   }
-  const { root, version, adversary } = head;
+  const { root, version, adversary, createdMs } = head;
   const lossExponent = turnLossExponent(head, block.height);
   const { perLane } = planOf(
     { lossExponent, adversary, tier: 'ledger', subtasks: 1 },
@@ -109,6 +112,7 @@ export function orderGroup(
       rate: price * BigInt(perLane),
       room: roomFor(ledger, head),
       ...(rules.features.largeOrders && { format: formatOf(head), patch: head.patch ?? null }),
+      ...(createdMs !== undefined && { owners: controlOf(head).owners, createdMs }),
     },
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
     isHeld: false,
@@ -147,12 +151,15 @@ export function groupWeight({ cursor }: TaskLedger, { table }: GroupTask): numbe
 
 /** The format of a result allows more than a group of rules 5 can return. */
 function fitsGroup(result: GroupResult, { terms: { format }, orders }: RunningGroup): boolean {
-  const isSmall = ({ growth, messages, refused }: GroupResult['results'][number]): boolean =>
-    growth <= orderGrowthMax && Math.max(messages, refused) <= orderMessageCountMax;
+  const isSmall = ({ growth, messages, refused, outcomes }: OrderResult): boolean =>
+    growth <= orderGrowthMax &&
+    Math.max(messages, refused) <= orderMessageCountMax &&
+    outcomes === undefined;
+  const fitsRules5 = result.log.bytes <= logBytesMax.plain && result.results.every(isSmall);
   return (
     result.results.length <= orders.length &&
     hasFormat(result, format === 2 ? 2 : 1) &&
-    (format !== undefined || result.results.every(isSmall))
+    (format !== undefined || fitsRules5)
   );
 }
 

@@ -66,14 +66,20 @@ function writeOutcome(
   ledger: TaskLedger,
   table: Uint8Array,
   order: TableOrder,
-  ended: Omit<EndedOrder, 'kind'>,
+  ended: Omit<EndedOrder, 'kind' | 'outcomes'>,
+  outcomes: Uint8Array | null = null,
 ): void {
   mark('Z72');
   const { cursor, timeMs } = ledger;
-  const { writer, tag, budget, fuelMax } = order;
+  const { writer, tag, budget, fuelMax, entry } = order;
   const { fee, work, deposit, refund } = ended.cost;
   const store = orderStore(cursor, table);
-  store.order(order).set({ kind: 'ended', ...ended, ...(fuelMax !== undefined && { fuelMax }) });
+  store.order(order).set({
+    kind: 'ended',
+    ...ended,
+    ...(fuelMax !== undefined && { fuelMax }),
+    ...(entry !== undefined && { outcomes }),
+  });
   ledger.credit(writer, budget - work - deposit);
   cursor.events.push({
     kind: 'order-ended',
@@ -181,7 +187,8 @@ export function endGroup(
       deposit: shares[place]!,
       refund: count === 1 && sameBytes(order.writer, head.owner) ? freed : 0n,
     };
-    writeOutcome(ledger, table, order, { record, place, count, log, cost });
+    const outcomes = end.kind === 'done' ? own?.outcomes : null;
+    writeOutcome(ledger, table, order, { record, place, count, log, cost }, outcomes);
     return record;
   });
   const first = records[0]!.outcome;

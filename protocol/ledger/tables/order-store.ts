@@ -6,6 +6,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
   extended,
+  extendedTwice,
   list,
   nullable,
   type ShapeOf,
@@ -16,6 +17,7 @@ import {
 import { hash, uint64 } from '../../crypto/hash.ts';
 import { addressShape, tokensShape } from '../../machine/value.ts';
 import { seatCountMax, timeMsMax } from '../../params.ts';
+import { largeOrderLimits } from '../../table/limits.ts';
 import {
   batchTagShape,
   type GroupLog,
@@ -23,10 +25,10 @@ import {
   groupResultShape,
   groupTermsShape,
   largeOrderField,
-  largeOrderLimits,
   logNameShape,
   orderBytesMax,
   orderShape,
+  outcomesField,
   type TableOrder,
 } from '../../table/order-formats.ts';
 import { countShape } from '../../table/round-formats.ts';
@@ -47,7 +49,7 @@ export function isGroup({ writer }: { readonly writer: Uint8Array }): boolean {
 
 const orderEntryShape = union({
   waiting: struct({ order: orderShape }),
-  ended: extended(
+  ended: extendedTwice(
     {
       /** The order as a transition. Its number, versions and roots are those of its whole group. */
       record: transitionShape,
@@ -65,6 +67,7 @@ const orderEntryShape = union({
       }),
     },
     largeOrderField,
+    outcomesField,
   ),
 });
 export type OrderEntry = ShapeOf<typeof orderEntryShape>;

@@ -60,11 +60,11 @@ const headFields = {
   transitions: countShape,
   isDeleted: bool,
 };
-/** Only a table of format 2 has the fields `separator` and `patch`. */
+/** Only a table of format 2 has the last fields. `createdMs` is the time of its creation or conversion. */
 const headShape = extendedEither(
   headFields,
   { control: controlShape },
-  { separator: separatorShape, ...patchField },
+  { separator: separatorShape, ...patchField, createdMs: uint(timeMsMax) },
 );
 /** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;

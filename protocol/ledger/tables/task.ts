@@ -5,11 +5,11 @@ import type { Job } from '../../job/job.ts';
 import { batchFuelMax } from '../../machine/turn.ts';
 import { minBigInt } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
-import { fuelMax, slowItemMsMax } from '../../params.ts';
+import { fuelMax, slowItemMsMax, tableRewriterVersion } from '../../params.ts';
 import { isConversion } from '../../table/change.ts';
+import { byteFuel } from '../../table/limits.ts';
 import { groupLimits, largeGroupLimits } from '../../table/order-formats.ts';
 import {
-  byteFuel,
   callBaseFuel,
   formatOf,
   type Gathered,
@@ -42,6 +42,7 @@ function tableJob(
   );
   return taskJob(ledger, {
     ...own,
+    ...(ledger.rules.features.tableTransactions && { rewriter: tableRewriterVersion }),
     input: { kind: 'generated', items: own.subtasks },
     lossExponent,
     adversary,

@@ -88,11 +88,28 @@ function* rerunGroup(
     return fails('AUDIT_REEXECUTION', "the group's log contradicts the receipt that names it");
   const result = yield* unlessFailed(runGroup(log, limits));
   if ('failure' in result) return compare(record, result, 'group');
+  const hasTransactions =
+    log.outcomes !== undefined || result.results.some(({ outcomes }) => outcomes);
+  if (hasTransactions && !sameBytes(result.log.cid, blobCid(input)))
+    return fails(
+      'AUDIT_REEXECUTION',
+      'running the group again gives other outcomes than its log has',
+    );
   const { length } = result.results;
   if (order !== undefined && (order.count !== length || order.place >= length))
     return fails(
       'AUDIT_REEXECUTION',
       `the group runs ${length} orders, but the receipt says ${order.count}`,
+    );
+  const root = order && result.results[order.place]!.outcomes;
+  if (
+    record.outcome.kind === 'done' &&
+    root &&
+    !(order.outcomes && sameBytes(root, order.outcomes))
+  )
+    return fails(
+      'AUDIT_REEXECUTION',
+      'running the order again gives other outcomes than its receipt',
     );
   return compare(record, order ? orderEnd(result, order.place) : groupEnd(result), 'group');
 }
@@ -111,6 +128,7 @@ function fitsRecord({ terms, orders }: GroupLog, { table, record, order }: Recor
     own.fuel === record.fuel &&
     own.rounds === record.rounds &&
     own.fuelMax === order.fuelMax &&
+    (own.entry === undefined) === (order.outcomes === undefined) &&
     sameBytes(own.writer, record.writer) &&
     sameBytes(blobCid(own.lines), record.batch!.cid)
   );

@@ -1,6 +1,7 @@
 /** Gathers on a table of format 2: divide a round's work by paths, or build the trie after the last round. */
 import { mark } from '../../assert.ts';
 import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { byteFuel } from '../limits.ts';
 import {
   type GatherMeter,
   gatherRefusals,
@@ -11,7 +12,6 @@ import {
 } from '../messages.ts';
 import { readPageList } from '../paged/page.ts';
 import {
-  byteFuel,
   type Gathered,
   type GatherInput,
   listEntryCost,

@@ -1,22 +1,29 @@
 /** The rows of a group on a table of format 2. Changes stay in memory until the group ends. */
-import { mark } from '../../assert.ts';
+import { assert, mark } from '../../assert.ts';
 import { minBigInt } from '../../machine/value.ts';
 import type { GroupRow, GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
-import { byteFuel, rowWeight, type TableOutcomeSize } from '../round-formats.ts';
+import { byteFuel, levelFuel } from '../limits.ts';
+import { rowWeight, type TableOutcomeSize } from '../round-formats.ts';
 import { quoted } from '../row.ts';
-import { applyChanges } from './changes.ts';
+import { applyChanges, type RowChange, withChanges } from './changes.ts';
+import type { TrieNode } from './node.ts';
 import { ChangeWriter, openTrie, publishVersion } from './patch.ts';
 import { inPathOrder } from './path.ts';
-import { grains, pathQuery, spanQuery, type TrieView } from './view.ts';
+import {
+  type FoundTrieRow,
+  grains,
+  pathQuery,
+  spanQuery,
+  type TrieQuery,
+  type TrieView,
+} from './view.ts';
 
-/** The fuel for each level of the trie on the way to a row. */
-export const levelFuel = 8_192;
 const typicalRowFuel = BigInt(32 * levelFuel);
 const fetchedRowCountMax = 1_024n;
 
 /** `start` and `depth` describe the row at the start of the group. */
-type TrieRow = GroupRow & {
+export type TrieRow = GroupRow & {
   readonly path: string;
   readonly start: string;
   readonly depth: number;
@@ -26,20 +33,34 @@ export function valueOfLine(line: string | null | undefined, name: string): stri
   return line?.slice(name.length + 2, -1) ?? 'null';
 }
 
+/** New values of rows, as the changes of a trie. */
+export function changesOf(values: Iterable<readonly [TrieRow, string]>): RowChange[] {
+  const changes = Array.from(values, ([{ path, name }, value]) => ({
+    path,
+    line: `[${name},${value}]`,
+  }));
+  return changes.sort(inPathOrder);
+}
+
 /** @see spec/protocol/trie.md Z108 */
 export class TrieOverlay implements GroupRows {
   readonly listBytes = 0;
   readonly pagesRead = 0;
   readonly rowWeight = rowWeight;
+  /** The version at the start of the group. It keeps all that the group has opened. */
+  readonly view: TrieView;
   readonly #root: Uint8Array;
   readonly #patch: Uint8Array | null;
-  readonly #pathOf: TrieView['pathOf'];
   readonly #rows = new Map<string, TrieRow>();
+  /** The trie that `present` has last returned, and the rows that were set since. */
+  #top: TrieNode | null;
+  readonly #newer = new Map<TrieRow, string>();
 
   private constructor(root: Uint8Array, patch: Uint8Array | null, view: TrieView) {
     this.#root = root;
     this.#patch = patch;
-    this.#pathOf = (key) => view.pathOf(key);
+    this.view = view;
+    this.#top = view.top;
   }
 
   static *open(root: Uint8Array, patch: Uint8Array | null): TableWork<TrieOverlay> {
@@ -58,7 +79,7 @@ export class TrieOverlay implements GroupRows {
       // How many rows are fetched together has no effect on the result.
       const count = minBigInt((allowance.fuel - fuel) / typicalRowFuel + 1n, fetchedRowCountMax);
       const fetched = keys.slice(rows.length, rows.length + Number(count));
-      yield* this.#load(fetched.filter((key) => !this.#rows.has(key)));
+      yield* this.load(fetched);
       for (const key of fetched) {
         const row = this.#rows.get(key)!;
         fuel += BigInt(levelFuel * (row.depth + 1)) + byteFuel * BigInt(bytesOf(row));
@@ -69,34 +90,59 @@ export class TrieOverlay implements GroupRows {
     return { rows: rows.sort(inPathOrder), fuel, pages: 0 };
   }
 
-  *#load(keys: readonly string[]): TableWork<void> {
-    if (keys.length === 0) return;
-    const paths = keys.map(this.#pathOf);
-    const view = yield* openTrie(
-      this.#root,
-      paths.map((path) => pathQuery(path)),
-    );
-    for (const [at, key] of keys.entries()) {
-      const path = paths[at]!;
-      const { row, depth } = view.find(path);
-      const name = quoted(key);
-      const value = valueOfLine(row?.line, name);
-      this.#rows.set(key, { key, name, value, path, start: value, depth });
-    }
+  /** Makes the view answer the queries, and the hints if that is possible. */
+  *open(queries: readonly TrieQuery[], hints: readonly TrieQuery[] = []): TableWork<void> {
+    const { view } = this;
+    const extended = yield* openTrie(this.#root, queries, { view, hints });
+    assert(extended === view, 'the host extends the view of a group');
   }
 
-  set(row: GroupRow, value: string): void {
+  /** Brings the rows of some keys to hand. */
+  *load(keys: readonly string[]): TableWork<void> {
+    const unknown = keys.filter((key) => !this.#rows.has(key));
+    if (unknown.length === 0) return;
+    const paths = unknown.map((key) => this.view.pathOf(key));
+    yield* this.open(paths.map((path) => pathQuery(path)));
+    for (const [at, key] of unknown.entries())
+      this.#keep(key, paths[at]!, this.view.find(paths[at]!));
+  }
+
+  /** Null if the host would have to fetch the row. */
+  rowAtHand(key: string): TrieRow | null {
+    const known = this.#rows.get(key);
+    if (known !== undefined) return known;
+    const path = this.view.pathOf(key);
+    const found = this.view.tryFind(path);
+    return found && this.#keep(key, path, found);
+  }
+
+  #keep(key: string, path: string, found: FoundTrieRow): TrieRow {
+    const name = quoted(key);
+    const value = valueOfLine(found.row?.line, name);
+    const row = { key, name, value, path, start: value, depth: found.depth };
+    this.#rows.set(key, row);
+    return row;
+  }
+
+  set({ key }: GroupRow, value: string): void {
+    const row = this.#rows.get(key)!;
+    if (value !== row.value) this.#newer.set(row, value);
     row.value = value;
   }
 
+  /** The trie with the changes so far. Nothing in it is hashed. */
+  present(): TrieNode | null {
+    this.#top = withChanges(this.#top, changesOf(this.#newer), this.view.open);
+    this.#newer.clear();
+    return this.#top;
+  }
+
   *write(): TableWork<TableOutcomeSize> {
+    const { view } = this;
     const base = this.#root;
-    const changes = [...this.#rows.values()]
-      .filter(({ value, start }) => value !== start)
-      .sort(inPathOrder)
-      .map(({ path, name, value }) => ({ path, line: `[${name},${value}]` }));
-    const queries = changes.map(({ path }) => pathQuery(path, grains.whole));
-    const view = yield* openTrie(base, [spanQuery(grains.buckets), ...queries]);
+    const changed = [...this.#rows.values()].filter(({ value, start }) => value !== start);
+    const changes = changesOf(changed.map((row) => [row, row.value]));
+    yield* this.open([spanQuery(grains.buckets)]);
     const top = yield* applyChanges(view, changes);
     const writer = new ChangeWriter();
     yield* writer.add(changes);

@@ -5,7 +5,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { blobBlockBytes } from '../../params.ts';
 import { bucketBits } from '../holders.ts';
-import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
+import { blobsOf, pause, stretchLineCount, type TableWork, type TrieRequest } from '../host.ts';
 import { cidShape, type TableOutcomeSize } from '../round-formats.ts';
 import { bytesOfLines, linesOfBytes, textAt, utf8Length } from '../row.ts';
 import type { RowChange } from './changes.ts';
@@ -44,10 +44,14 @@ export const patchCodec: Codec<TablePatch> = /* @__PURE__ */ codec(
 /** The root of an empty table without a separator, which no host has to know. */
 export const emptyTrieRoot: Uint8Array = /* @__PURE__ */ trieRoot(null, null);
 
-/** Returns a view that can answer the queries. A later request can take away that ability. */
-export function* openTrie(root: Uint8Array, queries: readonly TrieQuery[]): TableWork<TrieView> {
-  if (sameBytes(root, emptyTrieRoot)) return new TrieView(null, null);
-  return (yield { kind: 'trie', root, queries }) as TrieView;
+/** Returns a view that can answer the queries. Without `more.view`, a later request can end that ability. */
+export function* openTrie(
+  root: Uint8Array,
+  queries: readonly TrieQuery[],
+  more: Pick<TrieRequest, 'view' | 'hints'> = {},
+): TableWork<TrieView> {
+  if (sameBytes(root, emptyTrieRoot)) return more.view ?? new TrieView(null, null);
+  return (yield { kind: 'trie', root, queries, ...more }) as TrieView;
 }
 
 /** Writes changes, which must come in path order, as lists. @see spec/protocol/trie.md Z106 */

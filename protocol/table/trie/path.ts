@@ -52,6 +52,16 @@ export function triePathOf(key: string, separator: string | null): string {
   return `${hashedPartition(key.slice(0, end))}${byteText(rest)}\0`;
 }
 
+/**
+ * The paths of the keys that begin with a prefix, from one such key on.
+ * @param prefix - Contains the separator, so all of those keys are in one partition.
+ */
+export function rangeSpan(prefix: string, from: string, separator: string | null): PathSpan {
+  const shared = triePathOf(prefix, separator).slice(0, -1);
+  const { to } = spanOf({ prefix: shared, bits: 8 * shared.length });
+  return { from: triePathOf(from, separator), to };
+}
+
 export function bitAt(path: string, bit: number): number {
   // Beyond the end, `charCodeAt` gives NaN, which a shift turns into 0.
   return (path.charCodeAt(bit >> 3) >> (7 - (bit & 7))) & 1;

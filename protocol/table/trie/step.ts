@@ -3,12 +3,13 @@ import { mark } from '../../assert.ts';
 import { textEnd } from '../../json.ts';
 import type { AddressedRow } from '../call.ts';
 import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { levelFuel } from '../limits.ts';
 import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import { partBytesMax, type RoundInput } from '../round-formats.ts';
 import { compareKeys, InvalidRow, linesOfBytes, quoted, textAt, utf8Length } from '../row.ts';
 import { applyChanges, type RowChange } from './changes.ts';
 import { summariesOf, TrieNode, trieOf } from './node.ts';
-import { levelFuel, valueOfLine } from './overlay.ts';
+import { valueOfLine } from './overlay.ts';
 import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
 import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
 import {

@@ -156,6 +156,11 @@ export class TrieView {
     return this.#descend(path, this.open)!;
   }
 
+  /** Like `find`, but null if that part of the trie is not at hand. */
+  tryFind(path: string): FoundTrieRow | null {
+    return this.#descend(path, this.tryOpen);
+  }
+
   /** Null if a stub on the way stays closed. */
   #descend(path: string, open: NodeOpener): FoundTrieRow | null {
     let depth = 0;

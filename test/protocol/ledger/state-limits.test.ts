@@ -58,7 +58,8 @@ import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.t
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import * as limit from '../../../protocol/params.ts';
 import { ownerCountMax, writerCountMax } from '../../../protocol/table/change.ts';
-import { largeOrderLimits, orderGrowthMax } from '../../../protocol/table/order-formats.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { orderGrowthMax } from '../../../protocol/table/order-formats.ts';
 import {
   eachBytesMax,
   messageFuelMax,

@@ -9,10 +9,10 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { gather, stepParts } from '../../../protocol/table/format.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
   type GroupLog,
   groupResultCodec,
-  largeOrderLimits,
   type TableOrder,
 } from '../../../protocol/table/order-formats.ts';
 import { emptyTableList, pageLimits } from '../../../protocol/table/paged/page.ts';

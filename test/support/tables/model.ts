@@ -6,7 +6,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { StepReply } from '../../../protocol/machine/turn.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
-import type { TableWork } from '../../../protocol/table/host.ts';
+import type { TableWork, TransactRequest, TrieRequest } from '../../../protocol/table/host.ts';
 import {
   emptyTableList,
   type PageLimits,
@@ -14,6 +14,8 @@ import {
   pagesOfList,
   type TablePage,
 } from '../../../protocol/table/paged/page.ts';
+import type { TransactCall } from '../../../protocol/table/transact/message.ts';
+import { runSequence, type SequenceResult } from '../../../protocol/table/transact/sequence.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { changesIn, patchCodec } from '../../../protocol/table/trie/patch.ts';
@@ -77,6 +79,16 @@ export function bankProgram(input: Uint8Array): StepReply {
   return { kind: 'ok', value: utf8(`${out.join('\n')}\n`), fuel: 1_000n * BigInt(lines.length) };
 }
 
+/** A transaction that gives its key's row the message as its value. It replies with the earlier value and its input. */
+export const swappingProgram: TransactCall = (input, _fuel, read) => {
+  const given = JSON.parse(new TextDecoder().decode(input));
+  const answer = read(utf8(JSON.stringify(given.key)));
+  if (answer === null) return { kind: 'failed', class: 'trap' };
+  const reply = { ...given, before: JSON.parse(new TextDecoder().decode(answer)) };
+  const write = `=${JSON.stringify([given.key, given.message])}\n<${JSON.stringify(reply)}\n`;
+  return { kind: 'ok', value: utf8(given.message === 'refuse' ? '!"no"\n' : write), fuel: 1_000n };
+};
+
 export const linesOf = (values: readonly unknown[]): Uint8Array =>
   utf8(values.map((one) => `${JSON.stringify(one)}\n`).join(''));
 
@@ -85,6 +97,7 @@ export class TableHost {
   readonly blobs = new Map([[hex(emptyTableList.cid), emptyTableList.bytes]]);
   readonly tries = new LocalTries();
   program = bankProgram;
+  transaction = swappingProgram;
 
   constructor() {
     this.tries.add(new TrieView(null, null));
@@ -117,10 +130,25 @@ export class TableHost {
         next = work.next([cid]);
       } else if (asked.kind === 'read') next = work.next(asked.cids.map((cid) => this.get(cid)));
       else if (asked.kind === 'write') next = work.next(asked.blobs.map((blob) => this.put(blob)));
-      else if (asked.kind === 'trie') next = work.next(this.view(asked.root, asked.queries));
+      else if (asked.kind === 'trie') next = work.next(this.#open(asked));
+      else if (asked.kind === 'transact') next = work.next(this.#transact(asked));
       else next = work.next(asked.kind === 'call' ? this.program(asked.input) : undefined);
     }
     return next.value;
+  }
+
+  #open({ root, queries, view }: TrieRequest): TrieView {
+    if (view === undefined) return this.view(root, queries);
+    view.graft(this.view(root, queries));
+    return view;
+  }
+
+  #transact({ task, rows }: TransactRequest): SequenceResult {
+    const sequence = runSequence(task, rows, () => this.transaction);
+    for (let next = sequence.next(); ; next = sequence.next()) {
+      if (next.done) return next.value;
+      this.run(rows.load(next.value));
+    }
   }
 
   /** Applies a patch as a holder does, to a trie that is completely in memory. */

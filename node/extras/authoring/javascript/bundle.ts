@@ -30,10 +30,10 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
   const plain = await rebundle({ folder, start: { entryPoints: [`./${entry}`] } });
-  if (isTable && !plain.exports.includes('step'))
+  if (isTable && !plain.exports.includes('step') && !plain.exports.includes('transact'))
     throw buildFailed(
       `the build of ${entry}`,
-      'the program of a table must export a step function: write "export function step(row, message, context) {…"',
+      'the program of a table must export a transact or step function: write "export function transact(message, db, context) {…"',
     );
   if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
   // Include the kind checks only if they are used, so that changing them does not alter other

@@ -11,6 +11,7 @@ import { importNames, openModule } from '../../../program/linker/module.ts';
 import { sectionIds, word } from '../../../program/linker/sections.ts';
 import { generous } from '../../../program/linker/tree.ts';
 import { type Exports, engine as host } from '../../../sandbox/executor/engine.ts';
+import { withReadImport } from './read-rows.ts';
 
 /** QuickJS as WebAssembly, with the C functions through which quickjs-emscripten calls it. */
 const enginePackage = '@jitl/quickjs-wasmfile-release-sync';
@@ -20,7 +21,9 @@ const enginePackage = '@jitl/quickjs-wasmfile-release-sync';
  * every call of a program would pay for each of its pages.
  */
 const publishedStackBytes = 5 * 2 ** 20;
-export const stackBytes = 2 ** 19;
+const usualStackBytes = 2 ** 19;
+/** Each transaction starts from a copy of the whole memory, which is faster if that fits the processor's cache. */
+const transactionStackBytes = 2 ** 18;
 
 /** The engine, ready to be linked to a program. */
 export type OpenedEngine = {
@@ -29,6 +32,7 @@ export type OpenedEngine = {
   readonly functions: ReadonlyMap<string, number>;
   /** Where its stack ends and its heap begins. */
   readonly heapAt: number;
+  readonly stackBytes: number;
 };
 
 /** Stubs that replace imports. */
@@ -50,14 +54,18 @@ const grow = [
 
 type Loaded = Readonly<Record<string, (...values: (number | string)[]) => number>>;
 
-let opened: Promise<OpenedEngine> | undefined;
+const opened = new Map<boolean, Promise<OpenedEngine>>();
 
-/** @throws Error if the package is missing or is not the expected version. */
-export function openEngine(): Promise<OpenedEngine> {
-  return (opened ??= readEngine());
+/**
+ * @param readsRows - Makes the engine's host function call the import of transactions.
+ * @throws Error if the package is missing or is not the expected version.
+ */
+export function openEngine(readsRows = false): Promise<OpenedEngine> {
+  if (!opened.has(readsRows)) opened.set(readsRows, readEngine(readsRows));
+  return opened.get(readsRows)!;
 }
 
-async function readEngine(): Promise<OpenedEngine> {
+async function readEngine(readsRows: boolean): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
@@ -104,9 +112,12 @@ async function readEngine(): Promise<OpenedEngine> {
     [local, localTime],
   ]);
   assert(stubs.size === 4 && !stubs.has(undefined), 'the engine is the version that is expected');
-  const { smaller, heapAt } = shrinkStack(bytes);
+  const stackBytes = readsRows ? transactionStackBytes : usualStackBytes;
+  const { smaller, heapAt } = shrinkStack(bytes, stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
-  return { linkable: prepareEngine(smaller, code), functions, heapAt };
+  const plain = prepareEngine(smaller, code);
+  const linkable = readsRows ? withReadImport(plain, functions) : plain;
+  return { linkable, functions, heapAt, stackBytes };
 }
 
 /** Returns a function that evaluates a script in the engine, as started by its own loader. */
@@ -124,7 +135,10 @@ function evaluator(loaded: Loaded, context: number) {
 /**
  * Shrinks the engine's stack. The address where the stack ends and the heap begins occurs three times.
  */
-function shrinkStack(bytes: Uint8Array): { smaller: Uint8Array; heapAt: number } {
+function shrinkStack(
+  bytes: Uint8Array,
+  stackBytes: number,
+): { smaller: Uint8Array; heapAt: number } {
   const changed = Buffer.from(bytes);
   const { sections } = parseModule(changed, generous, 'any');
   // The first global is the stack pointer: a count, its type, mutable, i32.const, the address.

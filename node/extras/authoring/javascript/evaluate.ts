@@ -6,9 +6,10 @@ import { instrument } from '../../../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../../../protocol/wasm/outcome.ts';
 import { link, pageBytes } from '../../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../../sandbox/executor/engine.ts';
+import { programImports } from '../../../sandbox/executor/read-import.ts';
 import { buildFailed } from '../languages/compiler.ts';
 import type { Bundle } from './bundle.ts';
-import { type OpenedEngine, stackBytes } from './engine.ts';
+import type { OpenedEngine } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
 
 /**
@@ -23,8 +24,9 @@ export type ScriptSetting = {
   readonly takesRows: boolean;
   /** Whether an item is a file with its path. */
   readonly takesFiles: boolean;
-  /** Whether it is the program of a table. */
-  readonly isTable: boolean;
+  /** Whether it is the program of a table that has a `step`, and one that has `transact`. */
+  readonly steps: boolean;
+  readonly transacts: boolean;
   /** Whether the author encodes items and decodes values. */
   readonly encodes: boolean;
   readonly polyfills: string;
@@ -49,6 +51,8 @@ const evaluationFuel = 2n ** 34n;
  * adding any number of pages during a call costs a million.
  */
 const sparePages = 16;
+/** A transaction needs less, and its host clears them for each message. */
+const transactionSparePages = 7;
 
 /** The enabled language features, as the bit flags of `QTS_NewContext`. */
 const intrinsics = [
@@ -76,10 +80,11 @@ type EngineFunction = (...values: number[]) => number;
 
 /** Starts the engine with a fuel limit, and gives access to the strings in its memory. */
 function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
-  const pages = Math.ceil(heapAt / pageBytes) + sparePages;
-  const linked = instrument(link(linkable, { pages, exported: functions }));
+  const spare = linkable.imported === undefined ? sparePages : transactionSparePages;
+  const pages = Math.ceil(heapAt / pageBytes) + spare;
+  const linked = instrument(link(linkable, { pages, exported: functions }), { imports: 'read' });
   assert(linked.kind === 'ok', 'the engine is within the limits of programs');
-  const { exports } = new host.Instance(new host.Module(linked.bytes), {});
+  const { exports } = new host.Instance(new host.Module(linked.bytes), programImports);
   const c = exports as Readonly<Record<string, EngineFunction>>;
   const memory = exports.memory as Memory;
   const fuel = exports[fuelExport] as Global;
@@ -116,10 +121,20 @@ function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
 export async function evaluate(
   engine: OpenedEngine,
   { now, later }: Scripts,
-  { entry, takesRows, takesFiles, isTable, encodes, polyfills, used, needed }: ScriptSetting,
+  {
+    entry,
+    takesRows,
+    takesFiles,
+    steps,
+    transacts,
+    encodes,
+    polyfills,
+    used,
+    needed,
+  }: ScriptSetting,
 ): Promise<Evaluated> {
   const { c, memory, refuel, isOutOfFuel, keepText, withText, readText } = instantiate(engine);
-  const { heapAt } = engine;
+  const { heapAt, stackBytes } = engine;
   const runtime = c.QTS_NewRuntime!();
   c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
   const context = c.QTS_NewContext!(runtime, intrinsics);
@@ -150,10 +165,14 @@ export async function evaluate(
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
-  const extended = async (name: string) =>
-    call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], plainKit)[0];
-  const extension = isTable ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
-  const kit = extension === null ? plainKit : await extended(extension);
+  const extended = async (name: string, ...given: readonly number[]) =>
+    call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], ...given)[0];
+  const extension = steps ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
+  const inner = extension === null ? plainKit : await extended(extension, plainKit);
+  const hostFunction = () => withText('read', (at) => c.QTS_NewFunction!(context, at, 1, 0, 1));
+  const kit = transacts
+    ? await extended('../transactions/transact.js', inner, hostFunction())
+    : inner;
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
@@ -187,7 +206,10 @@ export async function evaluate(
   }
   const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
   const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
-  const names = ['map', 'combine', 'render', 'connect', 'explain', 'where'];
+  const calls = transacts
+    ? ['transact', 'log', ...(steps ? ['render'] : [])]
+    : ['map', 'combine', 'render'];
+  const names = [...calls, 'connect', 'explain', 'where'];
   if (encodes) names.push('seed', 'encode', 'decode');
   const entries = [...names, ...(generates ? ['count'] : [])].map(
     (name) => [name, property(kit, name)] as const,
@@ -203,7 +225,7 @@ export async function evaluate(
             'count',
             'encode',
             'decode',
-            ...(now === null ? ['combine', 'render'] : []),
+            ...(now === null ? ['combine', 'render', 'transact'] : []),
           ],
         };
   const image = new Uint8Array(memory.buffer);

@@ -7,7 +7,20 @@ import {
   unsigned,
 } from '../../../program/linker/instructions.ts';
 import type { OwnFunction } from '../../../program/linker/link.ts';
-import { stackBytes } from './engine.ts';
+import type { OpenedEngine } from './engine.ts';
+import {
+  add,
+  findEnd,
+  get,
+  load,
+  set,
+  store,
+  subtract,
+  tee,
+  unless,
+  unreachable,
+  when,
+} from './instructions.ts';
 
 const { i32, i64 } = typeCodes;
 
@@ -40,25 +53,8 @@ const thrownAt = 16;
  * The engine throws when only this much stack is left. The reserve is for building the error message.
  */
 export const stackReserveBytes = 2 ** 16;
-const explainStackBytes = stackBytes - 2 ** 12;
-
-const get = (local: number): Instructions => [0x20, local];
-const set = (local: number): Instructions => [0x21, local];
-const tee = (local: number): Instructions => [0x22, local];
-const load = (address: number): Instructions => [...constant(address), 0x28, 2, 0];
-const store = (address: number, value: Instructions): Instructions => [
-  ...constant(address),
-  ...value,
-  0x36,
-  2,
-  0,
-];
-const add: Instructions = [0x6a];
-const subtract: Instructions = [0x6b];
-const unreachable: Instructions = [0x00];
-/** Runs `then` if the value on the stack is not 0, or `otherwise` if it is 0. */
-const when = (then: Instructions): Instructions => [0x04, 0x40, ...then, 0x0b];
-const unless = (otherwise: Instructions): Instructions => [0x45, ...when(otherwise)];
+/** While it explains a failure, it keeps only this much. */
+const lastReserveBytes = 2 ** 12;
 
 /** Generators of the code that calls the engine and the prelude. */
 function engineCalls(
@@ -102,13 +98,7 @@ function engineCalls(
     ...tee(value),
     // The engine had no memory for it.
     ...unless(unreachable),
-    ...get(value),
-    ...set(end),
-    // block loop: exit at a zero byte, otherwise advance to the next byte
-    ...[0x02, 0x40, 0x03, 0x40],
-    ...[...get(end), 0x2d, 0, 0, 0x45, 0x0d, 1],
-    ...[...get(end), ...constant(1), ...add, ...set(end), 0x0c, 0],
-    ...[0x0b, 0x0b],
+    ...findEnd(value, end),
     ...[...get(value), 0xad, 0x42, 32, 0x86],
     ...[...get(end), ...get(value), ...subtract, 0xad, 0x84],
   ];
@@ -116,11 +106,10 @@ function engineCalls(
 }
 
 /**
- * Generates the functions of the ABI, and `explain_trap`.
- * @param indexes - The indexes of the engine's functions, by name.
+ * Generates the functions of the ABI for which the addresses have a function of the prelude, and `explain_trap`.
  */
 export function glue(
-  indexes: ReadonlyMap<string, number>,
+  { functions: indexes, stackBytes }: OpenedEngine,
   addresses: GlueAddresses,
 ): OwnFunction[] {
   const { runtime, context, functions } = addresses;
@@ -159,6 +148,29 @@ export function glue(
   const encoding = (): OwnFunction[] => [
     withSeed('encode', [textAt(second), textAt(parameters), buffer]),
     withSeed('decode', [textAt(second), textAt(parameters)]),
+  ];
+  const mapping = (): OwnFunction[] => [
+    ofTwoTexts('map', [textAt(second), textAt(parameters), buffer]),
+    ofTwoTexts('combine', [textAt(0), textAt(second)]),
+  ];
+  const transacting = (): OwnFunction[] => [
+    {
+      name: 'anw_transact',
+      parameters: [i32, i32],
+      results: [i64],
+      locals: 2,
+      code: [
+        ...loadScript('transact', 2, 3),
+        ...[...callPrelude('transact', [textAt(0)], 2), ...orTrap(2, 3), ...returnText(2, 3)],
+      ],
+    },
+    {
+      name: 'explain_log',
+      parameters: [],
+      results: [i64],
+      locals: 2,
+      code: [...callPrelude('log', [], 0), ...returnText(0, 1)],
+    },
   ];
   const generating: OwnFunction[] = [
     {
@@ -200,9 +212,11 @@ export function glue(
         ...[...get(1), ...get(0), ...add, ...constant(0), 0x3a, 0, 0, ...get(1)],
       ],
     },
-    ofTwoTexts('map', [textAt(second), textAt(parameters), buffer]),
-    ofTwoTexts('combine', [textAt(0), textAt(second)]),
-    ofTwoTexts('render', [textAt(second), textAt(parameters)]),
+    ...(functions.has('map') ? mapping() : []),
+    ...(functions.has('render')
+      ? [ofTwoTexts('render', [textAt(second), textAt(parameters)])]
+      : []),
+    ...(functions.has('transact') ? transacting() : []),
     ...(functions.has('count') ? generating : []),
     ...(functions.has('encode') ? encoding() : []),
     {
@@ -212,7 +226,11 @@ export function glue(
       locals: 2,
       code: [
         // After a stack overflow little stack is left, so use the reserve.
-        ...call('QTS_RuntimeSetMaxStackSize', constant(runtime), constant(explainStackBytes)),
+        ...call(
+          'QTS_RuntimeSetMaxStackSize',
+          constant(runtime),
+          constant(stackBytes - lastReserveBytes),
+        ),
         ...load(thrownAt),
         ...[0x04, 0x40, ...callPrelude('explain', [load(thrownAt)], 0)],
         ...[0x05, ...callPrelude('where', [], 0), 0x0b],

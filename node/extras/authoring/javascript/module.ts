@@ -23,13 +23,15 @@ export async function scriptModule(
   { entry, input, isTable = false }: Pick<ProgramSources, 'entry' | 'input' | 'isTable'>,
   { signal, warn = () => {} }: BuildOptions,
 ): Promise<Uint8Array> {
-  const engine = await openEngine();
+  const transacts = isTable && bundled.exports.includes('transact');
+  const engine = await openEngine(transacts);
   const used = await usedNames(bundled);
   const setting = {
     entry,
     takesRows: isRowsForm(input),
     takesFiles: input?.kind === 'files',
-    isTable,
+    steps: isTable && bundled.exports.includes('step'),
+    transacts,
     encodes: !isTable && encodes(bundled, entry, input?.kind === 'files'),
     polyfills: await polyfillScript(used.mentioned),
     used: used.unguarded.map(({ name }) => name),
@@ -40,7 +42,7 @@ export async function scriptModule(
   const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
     link(engine.linkable, {
       pages: memory.length / pageBytes,
-      own: glue(engine.functions, addresses),
+      own: glue(engine, addresses),
       data: dataPieces(memory),
     });
   const evaluated = (scripts: Scripts): Promise<Evaluated> => {

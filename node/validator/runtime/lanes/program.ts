@@ -8,7 +8,7 @@ import { largeProgramBytesMax, programBytesMax } from '../../../../protocol/para
 import type { Executor } from '../../../base/interfaces.ts';
 import { Abstention } from './supply.ts';
 
-/** Content ids of programs admitted by rewriter 1, cached so that later lanes can skip that task. */
+/** Rewriters with the content ids of programs that they admit, cached so that later lanes can skip that task. */
 const admitted = recent<true>(1_024);
 
 type ProgramParts = {
@@ -39,12 +39,13 @@ export async function bringProgram(
     return path;
   }
   const path = await bring(program, programBytesMax);
-  if (admitted.get(hex(program)) === true) return path;
+  const name = `${rewriter} ${hex(program)}`;
+  if (admitted.get(name) === true) return path;
   // A large program may be here for another job. Do not open it for a job that has not paid for it.
   if (((await stat(path).catch(() => null))?.size ?? 0) > programBytesMax)
     throw new Abstention('inadmissible');
   const outcome = await executor.admit?.(path, rewriter, signal, turn);
   if (outcome?.kind === 'local') throw new Abstention(outcome.class);
-  if (outcome?.kind === 'ok') admitted.set(hex(program), true);
+  if (outcome?.kind === 'ok') admitted.set(name, true);
   return path;
 }

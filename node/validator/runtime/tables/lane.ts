@@ -18,16 +18,16 @@ import { mapGet } from '../../../../protocol/merkle/map.ts';
 import { inlineValueBytesMax } from '../../../../protocol/params.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
-import type { TableReply, TableRequest } from '../../../../protocol/table/host.ts';
+import type { TableReply, TableRequest, TrieRequest } from '../../../../protocol/table/host.ts';
 import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
-import type { TrieView } from '../../../../protocol/table/trie/view.ts';
 import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';
 import type { Executor } from '../../../base/interfaces.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
+import { transactInSandbox } from '../../../program/transact-host.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 import { type NamedPage, retiredMs, type TableShelf } from '../../storage/page-store.ts';
 import { bringProgram } from '../lanes/program.ts';
@@ -274,12 +274,12 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     }
     return named.map(({ cid }) => cid);
   };
-  /** A group keeps what it has opened. A step reads each row once, and may read more than fits in memory. */
-  let groupView: TrieView | undefined;
-  const openTrie = async ({ root, queries }: Extract<TableRequest, { kind: 'trie' }>) => {
-    const view = await parts.tries.open({ ...limits, table, root, state }, queries, groupView);
+  const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
+    const open = (asked: typeof queries) =>
+      parts.tries.open({ ...limits, table, root, state }, asked, known);
+    const hinted = hints.length === 0 ? null : await open([...queries, ...hints]);
+    const view = hinted ?? (await open(queries));
     if (view === null) throw new Abstention('unavailable');
-    if (task.kind === 'group') groupView = view;
     return view;
   };
   const answer = async (request: TableRequest): Promise<TableReply> => {
@@ -309,6 +309,12 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         );
         if (outcome.kind === 'local') throw new Abstention(outcome.class);
         return outcome;
+      }
+      case 'transact': {
+        const sandbox = { executor, programPath: parts.programPath!, signal };
+        const outcome = await transactInSandbox(request, sandbox, answer);
+        if (outcome.kind === 'local') throw new Abstention(outcome.class);
+        return outcome.result;
       }
       case 'trie':
         return openTrie(request);

@@ -9,7 +9,8 @@ import { beforeAll, expect, test, vi } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
 import type { Executor } from '../../../../node/base/interfaces.ts';
 import { replyTo } from '../../../../node/program/machine.ts';
-import { serveEntries } from '../../../../node/sandbox/executor/entry-channel.ts';
+import { serveQuestions } from '../../../../node/sandbox/executor/channel.ts';
+import { entryAnswerer } from '../../../../node/sandbox/executor/entry-channel.ts';
 import { answers } from '../../../../node/sandbox/executor/outcome.ts';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
 import type { Task } from '../../../../node/sandbox/executor/task.ts';
@@ -199,7 +200,7 @@ test.each([
   'sandbox request %# is answered only if it names a limited number of valid keys',
   async (text, isRefused) => {
     const [questions, replies, refused] = [new PassThrough(), new PassThrough(), vi.fn()];
-    serveEntries(questions, replies, (_, key) => stored(key), refused);
+    serveQuestions(questions, replies, () => entryAnswerer((_, key) => stored(key)), refused);
     questions.write(text);
     await immediate();
     expect([refused.mock.calls.length > 0, replies.read() === null]).toEqual([

@@ -4,7 +4,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
-import { utf8 } from '../../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
@@ -26,12 +26,15 @@ import {
   rerunRecord,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';
-import { groupResultCodec, largeOrderLimits } from '../../../../protocol/table/order-formats.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { groupLogCodec, groupResultCodec } from '../../../../protocol/table/order-formats.ts';
 import {
   type Gathered,
   gatheredCodec,
   pageCountMax,
 } from '../../../../protocol/table/round-formats.ts';
+import { linesOfBytes } from '../../../../protocol/table/row.ts';
+import { outcomesRoot } from '../../../../protocol/table/transact/outcomes.ts';
 import { patchCodec } from '../../../../protocol/table/trie/patch.ts';
 import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -48,6 +51,7 @@ reachEveryLine(
     [112, 113],
     [120, 120],
     [122, 123],
+    [130, 130],
   ]),
 );
 
@@ -209,6 +213,7 @@ describe('a conversion', () => {
     const weight = before.bytes + 32 * before.rows;
     expect(world.head(table)).toEqual({
       ...before,
+      createdMs: expect.toSatisfy((ms) => ms > world.records(table).at(-1)!.timeMs),
       root: definedTrie(kept, null).root,
       pages: 0,
       version: 3,
@@ -519,3 +524,90 @@ test.each(formats)(
     ).toBe(false);
   },
 );
+
+describe('an order of transactions', () => {
+  const transacting = { ...large, entry: 'transact' } as const;
+  const repliesOf = (sent: Sent) => {
+    const { log, place } = world.outcome(...sent)!;
+    const { outcomes } = groupLogCodec.decode(world.host.get(log!.cid));
+    return linesOfBytes(outcomes![place]!).map((line) => JSON.parse(line)[1]);
+  };
+
+  test('needs rules 6 and format 2, and has no outcomes unless it has run', () => {
+    expect(send(...order(1, [['a', 1]], transacting))).toBe('TABLE_NEEDS_FORMAT_2');
+    begin({}, { version: 5 });
+    expect(send(...order(1, [['a', 1]], transacting))).toBe('TRANSACTION_UNSUPPORTED');
+    begin({ separator: '/' });
+    const waiting = order(1, [['a', 1]], transacting);
+    const queued = world.order(table, [['a', 1]]);
+    world.step([1, queued]);
+    world.step(waiting, [0, { kind: 'delete', table }]);
+    world.settle(table);
+    expect(endOf(world.outcome(...waiting)!.record)).toBe('TABLE_DELETED');
+    expect(world.outcome(...waiting)!.outcomes).toBeNull();
+  });
+
+  test('ends with the root of its outcomes, which its group logs, and other orders have none', () => {
+    begin({ separator: '/' });
+    const lines = [
+      ['a', 1],
+      ['a', 'refuse'],
+      ['a', 2],
+    ];
+    const sent = [
+      order(1, lines, transacting),
+      order(2),
+      order(2, lines, { ...transacting, fuelMax: 1n }),
+    ];
+    expect(apply(...sent)).toEqual(['done', 'done', 'TABLE_NOT_SMALL']);
+    const [done, stepped, failed] = sent.map((one) => world.outcome(...one)!);
+    const log = groupLogCodec.decode(world.host.get(done!.log!.cid));
+    expect(done!.outcomes).toEqual(outcomesRoot(linesOf(lines), log.outcomes![done!.place]!));
+    expect(done!.record).toMatchObject({ round: 1, messages: 3, refused: 1, refusals: null });
+    expect(['outcomes' in stepped!, failed!.outcomes]).toEqual([false, null]);
+    expect(repliesOf(sent[0]!).map((reply) => reply.before)).toEqual([null, undefined, 1]);
+  });
+
+  test('tells its messages the present owners, and the time of the latest creation', () => {
+    const contextNow = () => {
+      const sent = order(1, [['a', 1]], transacting);
+      apply(sent);
+      return repliesOf(sent)[0];
+    };
+    begin({ separator: '/' });
+    const createdMs = world.tip.header.timeMs;
+    expect(contextNow()).toMatchObject({ createdMs, owners: [hex(world.address(0))] });
+    send(0, { kind: 'delete', table });
+    world.create({ separator: '/' });
+    const againMs = world.tip.header.timeMs;
+    expect(againMs).toBeGreaterThan(createdMs);
+    setOwners(1);
+    const owners = world.head(table).control!.owners.map(hex);
+    expect(contextNow()).toMatchObject({
+      createdMs: againMs,
+      owners,
+      writer: hex(world.address(1)),
+    });
+  });
+
+  test('is rerun from its log, and a receipt or a log with other outcomes is refuted', () => {
+    begin({ separator: '/' });
+    const sent = order(1, [['a', 1]], transacting);
+    apply(sent);
+    const { record, kind: _, ...proved } = world.outcome(...sent)!;
+    const bytes = world.host.get(proved.log!.cid);
+    const rerun = (changes = {}, input = bytes) =>
+      world.host.run(rerunRecord({ table, record, order: { ...proved, ...changes } }, input)).code;
+    const other = groupLogCodec.encode({
+      ...groupLogCodec.decode(bytes),
+      outcomes: [utf8('["done",1]\n')],
+    });
+    expect(rerun()).toBeNull();
+    for (const code of [
+      rerun({ outcomes: new Uint8Array(32) }),
+      rerun({ outcomes: undefined }),
+      rerun({}, other),
+    ])
+      expect(code).toBe('AUDIT_REEXECUTION');
+  });
+});

@@ -1,0 +1,187 @@
+// Runs behind the prelude in a table's program that exports `transact`: between the ABI of
+// spec/protocol/transactions.md and the author's function. Each call has a fresh copy of this state.
+(kit, read) => {
+  const { parse, stringify } = JSON;
+  const { assign, getPrototypeOf, prototype: plain, values } = Object;
+  const { isArray } = Array;
+  // As in protocol/table/row.ts and protocol/table/transact/message.ts.
+  const keyBytesMax = 200;
+  const valueBytesMax = 16384;
+  const numberMax = 2 ** 53 - 1;
+  /** The host's limit is higher, because the message's own deletions can hide rows. */
+  const rangeRowsMax = 1000;
+  const logLengthMax = 4096;
+
+  let transact;
+  let separator;
+  /** The message's writes, as JSON by key. */
+  const writes = new Map();
+  /** An Error that was created where the message was refused or has failed. */
+  let ending = null;
+  let refusal = null;
+  let log = '';
+
+  const isLonger = (text, bytes) =>
+    3 * text.length > bytes &&
+    (text.length > bytes || encodeURI(text).replace(/%../g, '.').length > bytes);
+
+  const shown = (value) => {
+    try {
+      return (value instanceof Error ? undefined : stringify(value)) ?? String(value);
+    } catch {
+      return String(value);
+    }
+  };
+
+  const checkedKey = (key, what = 'a key') => {
+    if (typeof key === 'string' && key !== '' && key.isWellFormed() && !isLonger(key, keyBytesMax))
+      return key;
+    throw new TypeError(`${what} must be a string of 1 to ${keyBytesMax} bytes, not ${shown(key)}`);
+  };
+
+  /** What JSON would silently change, or null. */
+  const flawOf = (value, isOptional) => {
+    if (typeof value === 'number')
+      return value <= numberMax && value >= -numberMax ? null : `the number ${value}`;
+    if (typeof value === 'string') return value.isWellFormed() ? null : 'half a character';
+    if (typeof value === 'boolean' || value === null) return null;
+    if (value === undefined) return isOptional ? null : 'undefined';
+    if (typeof value !== 'object') return `a ${typeof value}`;
+    if (getPrototypeOf(value) === plain || isArray(value)) return null;
+    const kind = plain.toString.call(value).slice(8, -1);
+    return kind === 'Object' ? null : `a ${kind}`;
+  };
+
+  /** Whether JSON is certain to keep a value, without the cost of a function call for each field. */
+  const isSimple = (value, depth) => {
+    const isList = isArray(value);
+    if (depth === 0 || (isList ? value.includes(undefined) : getPrototypeOf(value) !== plain))
+      return false;
+    for (const part of isList ? value : values(value)) {
+      if (typeof part === 'number') {
+        if (!(part <= numberMax && part >= -numberMax)) return false;
+      } else if (typeof part === 'object') {
+        if (part !== null && !isSimple(part, depth - 1)) return false;
+      } else if (typeof part !== 'string' && typeof part !== 'boolean' && part !== undefined)
+        return false;
+    }
+    return true;
+  };
+
+  const textOf = (value, what) => {
+    function check(name, part) {
+      const flaw = flawOf(part, name !== '' && !isArray(this));
+      if (flaw === null) return part;
+      const advice = flaw === 'a Promise' ? ': a transaction cannot wait, so remove async' : '';
+      throw new TypeError(`${what} cannot have ${flaw}${name && ` in "${name}"`}${advice}`);
+    }
+    const needsCheck = typeof value !== 'object' || (value !== null && !isSimple(value, 8));
+    const text = needsCheck ? stringify(value, check) : stringify(value);
+    if (isLonger(text, valueBytesMax))
+      throw new RangeError(`${what} can have at most ${valueBytesMax} bytes`);
+    return text;
+  };
+
+  /** The order of UTF-8, in which `<` would put U+1F600 before U+FF5E. */
+  const compareKeys = (a, b) => {
+    for (let at = 0; at < a.length && at < b.length; at++)
+      if (a[at] !== b[at]) return a.codePointAt(at) - b.codePointAt(at);
+    return a.length - b.length;
+  };
+
+  const range = (prefix, { from = prefix, limit, ...unknown } = {}) => {
+    checkedKey(prefix, 'a prefix');
+    checkedKey(from, '"from"');
+    for (const name in unknown) throw new TypeError(`db.range has no option "${name}"`);
+    if (separator === null)
+      throw new TypeError('db.range needs a table that was created with a separator');
+    if (!prefix.includes(separator))
+      throw new TypeError(`the prefix must contain the table's separator, ${stringify(separator)}`);
+    if (!from.startsWith(prefix)) throw new TypeError('"from" must begin with the prefix');
+    if (!Number.isInteger(limit) || limit < 1 || limit > rangeRowsMax)
+      throw new RangeError(`db.range needs { limit } from 1 to ${rangeRowsMax}`);
+    const own = [...writes].filter(
+      ([key]) => key.startsWith(prefix) && compareKeys(key, from) >= 0,
+    );
+    const hidden = own.filter(([, text]) => text === 'null').length;
+    let rows = parse(read(stringify([prefix, from, limit + hidden])));
+    if (own.length > 0)
+      rows = rows
+        .filter(([key]) => !writes.has(key))
+        .concat(own.filter(([, text]) => text !== 'null').map(([key, text]) => [key, parse(text)]))
+        .sort((a, b) => compareKeys(a[0], b[0]))
+        .slice(0, limit);
+    return rows.map((row) => ({ key: row[0], value: row[1] }));
+  };
+
+  const db = {
+    get: (key) => parse(writes.get(key) ?? read(stringify(checkedKey(key)))),
+    set: (key, value) => void writes.set(checkedKey(key), textOf(value, 'a row')),
+    delete: (key) => void writes.set(checkedKey(key), 'null'),
+    range,
+  };
+
+  /** A refusal counts even if the program catches it. */
+  const refuse = (reason = 'refused') => {
+    refusal ??= `${reason}`;
+    ending ??= new Error('the message is refused');
+    throw ending;
+  };
+
+  const write = (...parts) => {
+    if (log.length < logLengthMax)
+      log += `${parts.map((one) => (typeof one === 'string' ? one : shown(one))).join(' ')}\n`;
+  };
+  for (const name of ['log', 'info', 'warn', 'error', 'debug']) console[name] = write;
+
+  /** The prelude describes an error as its name, its message and its place. */
+  const describe = (fields) => kit.explain(assign(new Error(), fields));
+
+  /** The reason is part of the outcome, so it leaves out the source line. */
+  const reasonOf = (thrown) =>
+    thrown instanceof Error
+      ? describe({ name: thrown.name, message: thrown.message, stack: '' })
+      : `the program threw ${shown(thrown)}`;
+
+  const run = (input) => {
+    const { table, key, writer, owners, timeMs, createdMs, message, ...more } = parse(input);
+    separator = more.separator;
+    const context = { table, key, from: { writer }, owners, timeMs, createdMs, refuse };
+    try {
+      const reply = transact(message, db, context);
+      if (refusal === null) {
+        if (kit.hidden() !== '') return '?"a catch hid the use of something that programs lack"\n';
+        let output = '';
+        writes.forEach((text, name) => {
+          output += '=[' + stringify(name) + ',' + text + ']\n';
+        });
+        return output + '<' + textOf(reply ?? null, 'a reply') + '\n';
+      }
+    } catch (thrown) {
+      ending ??= thrown;
+      if (refusal === null) return `?${stringify(reasonOf(thrown))}\n`;
+    }
+    return `!${stringify(refusal)}\n`;
+  };
+
+  const notAJob = () => {
+    throw new Error('this is the program of a table: use anwansi table create');
+  };
+
+  return {
+    ...kit,
+    transact: run,
+    log: () => log.slice(0, logLengthMax).replaceAll('\0', ' ').toWellFormed(),
+    where: () =>
+      ending instanceof Error
+        ? describe({ name: '', message: '', stack: ending.stack }).slice(': , '.length)
+        : kit.hidden() || kit.where(),
+    connect: (module) => {
+      if (typeof module.transact !== 'function')
+        throw new TypeError(`the export transact is not a function, but ${shown(module.transact)}`);
+      transact = module.transact;
+      log = '';
+      kit.connect({ map: notAJob, combine: notAJob, step: module.step });
+    },
+  };
+};

@@ -1,0 +1,254 @@
+/** Runs one transaction: answers its reads, checks its output, and prices both. */
+import { mark } from '../../assert.ts';
+import { utf8 } from '../../bytes.ts';
+import type { StepReply } from '../../machine/turn.ts';
+import { tableReasonLengthMax } from '../failure.ts';
+import { byteFuel, levelFuel } from '../limits.ts';
+import {
+  InvalidRow,
+  keyText,
+  parseJsonText,
+  parseTuple,
+  quoted,
+  textOfBytes,
+  utf8Length,
+  valueText,
+} from '../row.ts';
+
+export const transactLimits = {
+  /** The keys that one message reads by name or writes. */
+  keys: 1_024,
+  /** The limit of a range, and the size of its rows as lines. */
+  rangeRows: 2_048,
+  rangeBytes: 1024 * 1024,
+  /** Two keys that consist entirely of escapes fit into a request. */
+  requestBytes: 4_096,
+} as const;
+/** What a key counts beyond its row, which bounds the memory for keys without rows. */
+const keyBytes = 64;
+/** Every node keeps an outcome in its journal, so its bytes cost about as much as those of an order. */
+const outcomeByteFuel = 512n;
+
+export const failureCauses = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid'] as const;
+export type FailureCause = (typeof failureCauses)[number];
+
+/** Fuel, and the bytes of rows that were handled. */
+export type TransactCost = { readonly fuel: bigint; readonly bytes: number };
+
+/** The value is JSON, and `null` without a row. The depth is that at the start of the group. */
+export type StoredRow = readonly [value: string, depth: number];
+export type RangeQuery = { readonly prefix: string; readonly from: string; readonly limit: number };
+/** `lines` is null if they would be too long. `depth` adds those of `from` and of the last row. */
+export type StoredRange = { readonly lines: readonly string[] | null; readonly depth: number };
+
+/** The rows as earlier messages have left them. */
+export type MessageRows = {
+  readonly row: (key: string) => StoredRow;
+  readonly range: (query: RangeQuery) => StoredRange;
+};
+
+/** Answers a request of the program's import. Null makes the call trap. */
+export type ImportReader = (request: Uint8Array) => Uint8Array | null;
+/** Calls `anw_transact` in a fresh instance. */
+export type TransactCall = (input: Uint8Array, fuel: bigint, read: ImportReader) => StepReply;
+
+export type MessageTerms = {
+  readonly input: string;
+  readonly separator: string | null;
+  /** The message's own limit, and what remains of the order's limits. */
+  readonly fuel: bigint;
+  readonly allowance: TransactCost;
+};
+
+export type MessageRun = {
+  /** A line of the order's outcomes. Null if the message has exceeded the allowance. */
+  readonly outcome: string | null;
+  readonly writes: ReadonlyMap<string, string>;
+  readonly cost: TransactCost;
+};
+
+const noWrites: MessageRun['writes'] = new Map();
+
+export function rowCost(key: string, [value, depth]: StoredRow): TransactCost {
+  const bytes = keyBytes + utf8Length(quoted(key)) + utf8Length(value);
+  return { fuel: BigInt(levelFuel * (depth + 1)) + byteFuel * BigInt(bytes), bytes };
+}
+
+function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange): TransactCost {
+  const bytes =
+    lines?.reduce((sum, line) => sum + utf8Length(line) + 1, 0) ?? transactLimits.rangeBytes;
+  const levels = depth + 1 + (lines?.length ?? limit);
+  return {
+    fuel: BigInt(levelFuel * levels) + byteFuel * BigInt(bytes),
+    bytes: keyBytes + bytes,
+  };
+}
+
+/** What one message has read and used. It pays for each key and each range once. */
+class MessageMeter {
+  fuel = 0n;
+  bytes = 0;
+  readonly #terms: MessageTerms;
+  readonly #rows: MessageRows;
+  readonly #values = new Map<string, string>();
+  readonly #ranges = new Map<string, Uint8Array>();
+
+  constructor(terms: MessageTerms, rows: MessageRows) {
+    this.#terms = terms;
+    this.#rows = rows;
+  }
+
+  get isExceeded(): boolean {
+    const { fuel, bytes } = this.#terms.allowance;
+    return this.fuel > fuel || this.bytes > bytes;
+  }
+
+  add({ fuel, bytes }: TransactCost): void {
+    this.fuel += fuel;
+    this.bytes += bytes;
+  }
+
+  /** @throws InvalidRow */
+  checkKeyCount(keys: readonly string[]): void {
+    const added = keys.filter((key) => !this.#values.has(key)).length;
+    if (this.#values.size + added > transactLimits.keys)
+      throw new InvalidRow(`a message reads and writes at most ${transactLimits.keys} keys`);
+  }
+
+  value(key: string): string {
+    const known = this.#values.get(key);
+    if (known !== undefined) return known;
+    const row = this.#rows.row(key);
+    this.add(rowCost(key, row));
+    this.#values.set(key, row[0]);
+    return row[0];
+  }
+
+  /** @throws InvalidRow @see spec/protocol/transactions.md Z133 */
+  answer(request: Uint8Array): Uint8Array {
+    mark('Z133');
+    if (request.length > transactLimits.requestBytes)
+      throw new InvalidRow(`a read has at most ${transactLimits.requestBytes} bytes`);
+    const asked = parseJsonText(textOfBytes(request));
+    if (typeof asked !== 'string') return this.#range(rangeQueryOf(asked, this.#terms.separator));
+    keyText(asked);
+    this.checkKeyCount([asked]);
+    return utf8(this.value(asked));
+  }
+
+  #range(query: RangeQuery): Uint8Array {
+    const name = JSON.stringify(query);
+    const known = this.#ranges.get(name);
+    if (known !== undefined) return known;
+    const range = this.#rows.range(query);
+    this.add(rangeCost(query, range));
+    if (range.lines === null)
+      throw new InvalidRow(`the rows of a range have at most ${transactLimits.rangeBytes} bytes`);
+    const answer = utf8(`[${range.lines.join()}]`);
+    this.#ranges.set(name, answer);
+    return answer;
+  }
+}
+
+/** @throws InvalidRow @see spec/protocol/transactions.md Z134 */
+export function rangeQueryOf(asked: unknown, separator: string | null): RangeQuery {
+  mark('Z134');
+  if (!Array.isArray(asked) || asked.length !== 3)
+    throw new InvalidRow('a read is a key, or a list of a prefix, a first key and a limit');
+  const [prefix, from, limit] = asked as [string, string, number];
+  keyText(prefix);
+  keyText(from);
+  if (separator === null) throw new InvalidRow('a range needs a table with a separator');
+  if (!prefix.includes(separator))
+    throw new InvalidRow("the prefix of a range must contain the table's separator");
+  if (!from.startsWith(prefix))
+    throw new InvalidRow('the first key of a range must begin with its prefix');
+  if (!Number.isInteger(limit) || limit < 1 || limit > transactLimits.rangeRows)
+    throw new InvalidRow(`the limit of a range is from 1 to ${transactLimits.rangeRows}`);
+  return { prefix, from, limit };
+}
+
+type MessageEnd = { readonly outcome: string; readonly writes: MessageRun['writes'] };
+
+function failed(cause: FailureCause, reason: string): MessageEnd {
+  const text = JSON.stringify(reason.slice(0, tableReasonLengthMax).toWellFormed());
+  return { outcome: `["${cause}",${text}]`, writes: noWrites };
+}
+
+/** The host trusts nothing in a program's output. @throws InvalidRow @see spec/protocol/transactions.md Z135 */
+function readOutput(output: Uint8Array): MessageEnd {
+  mark('Z135');
+  const lines = textOfBytes(output).split('\n', transactLimits.keys + 3);
+  if (lines.length > transactLimits.keys + 2)
+    throw new InvalidRow(`a message reads and writes at most ${transactLimits.keys} keys`);
+  if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
+  const last = lines.pop() ?? '';
+  if (lines.length === 0 && (last[0] === '!' || last[0] === '?')) {
+    const reason = parseJsonText(last.slice(1));
+    if (typeof reason !== 'string') throw new InvalidRow('a reason is a string');
+    return failed(last[0] === '!' ? 'refused' : 'threw', reason);
+  }
+  if (last[0] !== '<' || lines.some((line) => line[0] !== '='))
+    throw new InvalidRow('an output is writes and a reply, or only a reason');
+  const writes = new Map<string, string>();
+  for (const line of lines) {
+    const [key, value] = parseTuple(line.slice(1), 2);
+    keyText(key);
+    writes.set(key as string, valueText(value));
+  }
+  return { outcome: `["done",${valueText(parseJsonText(last.slice(1)))}]`, writes };
+}
+
+/** Returns what `work` returns, or the reason why it has found something invalid. */
+function unlessInvalid<T>(work: () => T): T | InvalidRow {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof InvalidRow) return error;
+    throw error;
+  }
+}
+
+function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCall): MessageEnd {
+  let flaw: InvalidRow | undefined;
+  const read: ImportReader = (request) => {
+    const answer = unlessInvalid(() => meter.answer(request));
+    if (answer instanceof InvalidRow) flaw = answer;
+    return answer instanceof InvalidRow || meter.isExceeded ? null : answer;
+  };
+  // A call that needs more than the allowance exceeds it, however it would have ended.
+  const fuel = terms.fuel < terms.allowance.fuel ? terms.fuel : terms.allowance.fuel;
+  const reply = call(utf8(terms.input), fuel, read);
+  if (reply.kind === 'failed') {
+    // Engines disagree on how much fuel a failed call used.
+    meter.fuel += terms.fuel;
+    if (flaw !== undefined) return failed('invalid', flaw.detail);
+    return failed(reply.class === 'out-of-fuel' ? 'out-of-fuel' : 'trapped', reply.class);
+  }
+  meter.fuel += reply.fuel + byteFuel * BigInt(reply.value.length);
+  if (meter.isExceeded) return failed('out-of-fuel', '');
+  const end = unlessInvalid(() => {
+    const output = readOutput(reply.value);
+    meter.checkKeyCount([...output.writes.keys()]);
+    return output;
+  });
+  return end instanceof InvalidRow ? failed('invalid', end.detail) : end;
+}
+
+/** @see spec/protocol/transactions.md Z132, Z136 */
+export function runMessage(terms: MessageTerms, rows: MessageRows, call: TransactCall): MessageRun {
+  mark('Z132');
+  const meter = new MessageMeter(terms, rows);
+  const { outcome, writes } = callMessage(terms, meter, call);
+  mark('Z136');
+  for (const [key, value] of writes) {
+    if (meter.isExceeded) break;
+    meter.value(key);
+    // A number such as 1e15 grows when it is written out, so the output's length does not cover this.
+    const bytes = utf8Length(value);
+    meter.add({ fuel: byteFuel * BigInt(bytes), bytes });
+  }
+  meter.fuel += outcomeByteFuel * BigInt(utf8Length(outcome) + 1);
+  const cost = { fuel: meter.fuel, bytes: meter.bytes };
+  return meter.isExceeded ? { outcome: null, writes: noWrites, cost } : { outcome, writes, cost };
+}

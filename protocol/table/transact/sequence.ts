@@ -1,0 +1,205 @@
+/** Runs the transactions of one order in turn, next to their program, and asks the host for rows. */
+import { textEnd } from '../../json.ts';
+import { largeOrderLimits } from '../limits.ts';
+import { utf8Length } from '../row.ts';
+import { KeyGuesser, Scout, type ScoutingRun } from './look-ahead.ts';
+import {
+  type MessageRows,
+  type MessageRun,
+  type RangeQuery,
+  rowCost,
+  runMessage,
+  type StoredRange,
+  type StoredRow,
+  type TransactCall,
+  type TransactCost,
+} from './message.ts';
+
+export type SequenceTask = {
+  /** The fields that the inputs of all messages share, as JSON without braces. */
+  readonly context: string;
+  readonly separator: string | null;
+  /** Each is `[key,line,message]`. */
+  readonly lines: readonly string[];
+  /** The fuel limits of each message, and of the order. */
+  readonly fuel: bigint;
+  readonly limit: bigint;
+  /** What may still be spent on finding rows early. */
+  readonly spare: TransactCost;
+};
+
+/** A key, and its new value as JSON. */
+export type RowWrite = readonly [key: string, value: string];
+
+export type SequenceResult =
+  | { readonly end: 'no-entry' }
+  | { readonly end: 'exceeded'; readonly spare: TransactCost }
+  | {
+      readonly end: 'done';
+      readonly outcomes: readonly string[];
+      /** The writes that no question has carried to the host. */
+      readonly changes: readonly RowWrite[];
+      readonly used: TransactCost;
+      readonly spare: TransactCost;
+    };
+
+/** How the sandbox reaches the host's rows. An answer is null if the host must first fetch something. */
+export type RowChannel = {
+  /** The keys after the first are guesses. */
+  readonly rows: (keys: readonly string[]) => readonly (StoredRow | null)[];
+  /** @param changes - The order's writes since the last such question. */
+  readonly range: (query: RangeQuery, changes: readonly RowWrite[]) => StoredRange | null;
+  /** Blocks until the host has fetched what the last question needs. Without it, the message runs again. */
+  readonly wait?: () => void;
+};
+
+/** Asks the host to fetch what it could not answer. That may fail, unless the last question `isNeeded`. */
+export type RowFetch = { readonly isNeeded: boolean };
+
+/** Calls the program for the message with an index. A scouting call does not count. */
+export type SequenceCall = (at: number, isScouting: boolean) => TransactCall;
+
+/** Ends a call whose rows are missing, on a host that cannot wait. */
+class RowsMissing extends Error {}
+
+/** What a scouting run sees in place of missing rows. It is charged for a path of this depth. */
+const missingRow: StoredRow = ['null', 64];
+const missingRange: StoredRange = { lines: [], depth: 128 };
+
+class Sequence {
+  /** The number of times that a message has had to wait for rows. */
+  waitCount = 0;
+  spare: TransactCost;
+  readonly #task: SequenceTask;
+  readonly #channel: RowChannel;
+  readonly #call: SequenceCall;
+  readonly #guesser: KeyGuesser;
+  readonly #known = new Map<string, StoredRow>();
+  readonly #unsent = new Map<string, string>();
+
+  constructor(task: SequenceTask, channel: RowChannel, call: SequenceCall) {
+    this.#task = task;
+    this.#channel = channel;
+    this.#call = call;
+    this.#guesser = new KeyGuesser(task.lines);
+    this.spare = task.spare;
+  }
+
+  get hasSpare(): boolean {
+    return this.spare.fuel > 0n && this.spare.bytes > 0;
+  }
+
+  /** @throws RowsMissing */
+  run(at: number, allowance: TransactCost): MessageRun {
+    const rows: MessageRows = {
+      row: (key) => this.#waitFor(() => this.#row(key, at)),
+      range: (query) => this.#waitFor(() => this.#range(query)),
+    };
+    const { separator, fuel } = this.#task;
+    const terms = { input: this.#inputAt(at), separator, fuel, allowance };
+    const run = runMessage(terms, rows, this.#call(at, false));
+    for (const [key, value] of run.writes) {
+      this.#known.set(key, [value, this.#known.get(key)![1]]);
+      this.#unsent.set(key, value);
+    }
+    return run;
+  }
+
+  readonly scout: ScoutingRun = (at) => {
+    if (!this.hasSpare) return true;
+    let isComplete = true;
+    const orElse = <T>(found: T | null, missing: T): T => {
+      isComplete &&= found !== null;
+      return found ?? missing;
+    };
+    const rows: MessageRows = {
+      row: (key) => orElse(this.#row(key, at), missingRow),
+      range: (query) => orElse(this.#range(query), missingRange),
+    };
+    const { separator, fuel } = this.#task;
+    const terms = { input: this.#inputAt(at), separator, fuel, allowance: this.spare };
+    this.#spend(runMessage(terms, rows, this.#call(at, true)).cost);
+    return isComplete;
+  };
+
+  takeChanges(): readonly RowWrite[] {
+    const changes = [...this.#unsent];
+    this.#unsent.clear();
+    return changes;
+  }
+
+  #inputAt(at: number): string {
+    const line = this.#task.lines[at]!;
+    const keyEnd = textEnd(line, 1);
+    const message = line.slice(line.indexOf(',', keyEnd + 1) + 1, -1);
+    return `{${this.#task.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
+  }
+
+  #spend({ fuel, bytes }: TransactCost): void {
+    this.spare = { fuel: this.spare.fuel - fuel, bytes: this.spare.bytes - bytes };
+  }
+
+  #waitFor<T>(ask: () => T | null): T {
+    for (let found = ask(); ; found = ask()) {
+      if (found !== null) return found;
+      this.waitCount++;
+      if (this.#channel.wait === undefined) throw new RowsMissing();
+      this.#channel.wait();
+    }
+  }
+
+  #row(key: string, at: number): StoredRow | null {
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    const guesses = this.hasSpare ? this.#guesser.after(key, at) : [];
+    const keys = [...new Set([key, ...guesses])].filter((one) => !this.#known.has(one));
+    const found = this.#channel.rows(keys);
+    for (const [place, row] of found.entries()) {
+      if (row !== null) this.#known.set(keys[place]!, row);
+      if (place > 0) this.#spend(rowCost(keys[place]!, row ?? missingRow));
+    }
+    return found[0]!;
+  }
+
+  #range(query: RangeQuery): StoredRange | null {
+    return this.#channel.range(query, this.takeChanges());
+  }
+}
+
+function unlessMissing(run: () => MessageRun): MessageRun | null {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof RowsMissing) return null;
+    throw error;
+  }
+}
+
+/** Apart from `spare`, the result is the same whichever rows the host had at hand. */
+export function* runSequence(
+  task: SequenceTask,
+  channel: RowChannel,
+  call: SequenceCall,
+): Generator<RowFetch, SequenceResult, void> {
+  const sequence = new Sequence(task, channel, call);
+  const scout = new Scout(task.lines.length, sequence.scout);
+  const outcomes: string[] = [];
+  let outcomeBytes = 0;
+  let used: TransactCost = { fuel: 0n, bytes: 0 };
+  for (let at = 0; at < task.lines.length; at++) {
+    yield* scout.before(at, sequence.waitCount);
+    const allowance = {
+      fuel: task.limit - used.fuel,
+      bytes: largeOrderLimits.rowBytes - used.bytes,
+    };
+    let run: MessageRun | null;
+    while ((run = unlessMissing(() => sequence.run(at, allowance))) === null)
+      yield { isNeeded: true };
+    outcomeBytes += utf8Length(run.outcome ?? '') + 1;
+    if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)
+      return { end: 'exceeded', spare: sequence.spare };
+    outcomes.push(run.outcome);
+    used = { fuel: used.fuel + run.cost.fuel, bytes: used.bytes + run.cost.bytes };
+  }
+  return { end: 'done', outcomes, changes: sequence.takeChanges(), used, spare: sequence.spare };
+}
