@@ -25,6 +25,9 @@ export const defaultPriceLimitFactor = 1_024n;
 /** The budget of a message, and the tokens of a new machine, as a multiple of the minimum fee. */
 export const defaultBudgetFactor = 10_000n;
 
+/** The fuel limit of one transaction on a table. It never depends on how messages are packed. */
+export const transactionFuel = 2n ** 26n;
+
 export const defaultHost = '127.0.0.1';
 export const defaultPorts = {
   peers: 26_920,

@@ -27,7 +27,15 @@ const ticketSchema = z.object({
   batch: z.string().optional(),
   firstSentMs: z.number().int().optional(),
   terms: z
-    .object({ id: term, expected: term, program: term, fuel: term, rounds: term, budget: term })
+    .object({
+      id: term,
+      expected: term,
+      program: term,
+      entry: term,
+      fuel: term,
+      rounds: term,
+      budget: term,
+    })
     .optional(),
   /** The only term that release 0.5 recorded. */
   expected: z.number().nullable().optional(),

@@ -12,12 +12,13 @@ import { conversionRequest, isConversion } from '../../../protocol/table/change.
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { freshNonce } from '../../api-schema/nonce.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { type AppliedBatch, costOf, resultOf, type TransitionOptions } from './apply.ts';
 import { affordableBudget, conversionBudget } from './budget.ts';
 import { followBatch } from './follow.ts';
 import { checkHasFormat2 } from './formats.ts';
 import { checkApproved } from './owners.ts';
 import { latestHead, wrongAnswer } from './read.ts';
+import type { TransitionOptions } from './request.ts';
+import { type AppliedBatch, costOf, resultOf } from './result.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from './session.ts';
 import { asWriteError } from './write-error.ts';
 

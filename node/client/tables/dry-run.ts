@@ -6,16 +6,12 @@ import { sizeView } from '../../api-schema/table-views.ts';
 import { type TableBlobs, TableHostError } from '../../program/local-table.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import {
-  type AppliedBatch,
-  checkedRequest,
-  failureError,
-  limitsOf,
-  type TransitionOptions,
-} from './apply.ts';
+import { limitsOf } from './bulk.ts';
 import { type ChangedRows, changedRows, firstChanges } from './changed-rows.ts';
 import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
+import { checkAccepted, checkedRequest, type TransitionOptions } from './request.ts';
+import { type AppliedBatch, failureError } from './result.ts';
 import type { TableSession } from './session.ts';
 import { patchedRows } from './trie-changes.ts';
 import type { TableVersion } from './version.ts';
@@ -43,6 +39,7 @@ export async function dryRunBatch(
   const { version, root } = head;
   if (version !== (options.expected ?? version))
     throw new TableError('TABLE_VERSION', `the table is at version ${version}`);
+  checkAccepted(session, head, options);
   const { fuel, rounds } = await limitsOf(session, { table, head, batch, each }, options);
   const executor = await session.executor();
   const { end, blobs, before } = await runLocally(

@@ -51,7 +51,7 @@ export type BatchTicket = {
 
 /** The options that make a request differ from another with an equal batch. Null means not given. */
 export type TicketTerms = Readonly<
-  Record<'id' | 'expected' | 'program' | 'fuel' | 'rounds' | 'budget', string | null>
+  Record<'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget', string | null>
 >;
 
 export type TransitionProgress =

@@ -10,7 +10,7 @@ import type { OrderBasis, TableSession } from './session.ts';
 
 /** How a new table stores its rows. Format 2 needs protocol version 6. */
 export type TableFormatOptions = {
-  /** Format 2 suits small writes to a large table. Default: 1, or 2 with a separator. */
+  /** Format 2 suits small writes to a large table. Default: 1, or 2 with a separator or `transact`. */
   readonly tableFormat?: 1 | 2 | undefined;
   /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
   readonly separator?: string | null | undefined;
@@ -29,11 +29,12 @@ export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 
     );
 }
 
-/** @throws TableError TABLE_MALFORMED */
-export function chosenFormat({
-  separator = null,
-  tableFormat = separator === null ? 1 : 2,
-}: TableFormatOptions): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
+/** @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2 */
+export function chosenFormat(
+  options: TableFormatOptions,
+  hasTransact = false,
+): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
+  const { separator = null, tableFormat = separator !== null || hasTransact ? 2 : 1 } = options;
   const isText = typeof separator === 'string' && separator.isWellFormed();
   const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
   const flaw = [
@@ -42,6 +43,11 @@ export function chosenFormat({
     separator !== null && tableFormat === 1 && 'a separator needs table format 2',
   ].find(Boolean);
   if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+  if (hasTransact && tableFormat === 1)
+    throw new TableError(
+      'TABLE_NEEDS_FORMAT_2',
+      'the program exports transact, which needs table format 2; leave out the format',
+    );
   return { tableFormat, separator };
 }
 

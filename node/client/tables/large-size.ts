@@ -31,6 +31,11 @@ const rememberedCount = 32;
 /** A group may read 2,048 pages before an order begins, and the order fails above 4,096 (Z121). */
 const pagedMessageCountMax = 2_048;
 
+/** What an order allows for the rows and outcomes of transactions: for each message, and once. */
+const rowFuel = { message: 2n ** 26n, order: 2n ** 28n };
+/** Beyond its estimate, a writer allows for this many transactions that use up all their fuel. */
+const greedyCount = 8;
+
 type BatchSize = Pick<TableBatch, 'bytes' | 'count'>;
 
 /** The `fuelMax` for messages that use `fuel` each. It always covers what a small order may use. */
@@ -42,6 +47,18 @@ export function declaredFuel(count: number, fuel: number): bigint {
 /** The `fuelMax` of a batch whose messages nobody has measured. @param fuel - The caller's limit for each. */
 export function guessedFuel({ count }: BatchSize, fuel = 0n): bigint {
   return declaredFuel(count, Math.max(assumedMessage.fuel, guessedFuelMin / count, Number(fuel)));
+}
+
+/**
+ * The `fuelMax` of an order of transactions. It pays only for what they use, unless it exceeds this limit.
+ * @param fuel - The limit of each message.
+ * @param learned - What a writer expects of the whole order, with its headroom.
+ */
+export function fuelForTransactions(count: number, fuel: bigint, learned?: bigint): bigint {
+  const forMessages = (some: number): bigint =>
+    minBigInt(rowFuel.order + BigInt(some) * (fuel + rowFuel.message), largeOrderLimits.fuel);
+  const ample = forMessages(count);
+  return learned === undefined ? ample : minBigInt(ample, learned + forMessages(greedyCount));
 }
 
 /** Whether a batch is likely to succeed as a small order. */

@@ -35,7 +35,7 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
 
 /** The settings of a table, such as its program and its writers. */
 export type TableSettings = OwnerSettings & {
-  /** An admitted program of rewriter 1; null for none. */
+  /** A built program; null for none. One that exports `transact` needs format 2. */
   readonly program?: Uint8Array | null | undefined;
   /** The accounts that may write in addition to the owner. Default: none. */
   readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
@@ -68,6 +68,7 @@ const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
   ...deadline,
   messages: true,
   each: true,
+  entry: true,
   isEdit: true,
   expected: true,
   fuel: true,
@@ -126,7 +127,7 @@ const calls = {
   openTables: [opening, [...accountSafeguards, 'budget']],
   'tables.apply': [applying, allSafeguards],
   'tables.dryRun': [applying, allSafeguards.filter((safeguard) => safeguard !== 'dryRun')],
-  'tables.writer': [{ ...deadline, program: true }, allSafeguards],
+  'tables.writer': [{ ...deadline, program: true, entry: true, fuel: true }, allSafeguards],
   'writer.send': [deadline, allSafeguards],
   'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent']],
   'tables.configure': [settings, [...adminSafeguards, 'lossExponent']],

@@ -18,6 +18,7 @@ import {
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
+import type { FailureCause } from '../../../protocol/table/transact/message.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
@@ -120,6 +121,10 @@ export type TableRefusal = {
   readonly key: string;
   readonly line: number | null;
   readonly reason: string;
+  /** Only for a transaction: whether the program refused it, or how the program failed. */
+  readonly cause?: FailureCause;
+  /** Only for a transaction: where that happened, if a run on this computer has shown it. */
+  readonly source?: string | null;
 };
 
 export async function provedRefusals(

@@ -20,6 +20,7 @@ import {
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
+import type { KnownProgram } from './entry.ts';
 import { asWriteError } from './write-error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -45,6 +46,8 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
+  /** By content id. Null after a failed download. */
+  readonly programs: Recent<Promise<KnownProgram> | null>;
   readonly executor: () => Promise<FiledExecutor>;
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /** Passes on each text only once. */

@@ -67,7 +67,7 @@ function modelTable(bytesPerMs = Infinity) {
     isLarge: () => network.isLarge,
     pages: () => 0,
     apply,
-    refusalsOf: async () => null,
+    outcomesOf: async () => ({ refusals: null }),
     explain: async (reason) => reason,
     signal: new AbortController().signal,
     now: Date.now,

@@ -3,7 +3,8 @@
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/apply.ts';
-import { openWriter, writerOrderCountMax } from '../../../../node/client/tables/writer.ts';
+import { writerOrderCountMax } from '../../../../node/client/tables/packs.ts';
+import { openWriter } from '../../../../node/client/tables/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
@@ -43,7 +44,7 @@ function modelTable(answer = immediate) {
     isLarge: () => false,
     pages: () => 1,
     apply,
-    refusalsOf: async () => null,
+    outcomesOf: async () => ({ refusals: null }),
     explain: async (reason) => reason,
     signal,
   });
