@@ -200,7 +200,7 @@ function escrowsAndDeposit(
 ): bigint {
   const price = machinePrice({ genesis });
   // These are stubs: the escrow depends only on the fields that are set here.
-  const ledger = { price, count: () => 0, rules: {} } as unknown as MachineLedger;
+  const ledger = { price, count: () => 0, rules: { features: {} } } as unknown as MachineLedger;
   const any = head.root;
   const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
     contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
