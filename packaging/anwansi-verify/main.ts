@@ -186,7 +186,7 @@ globalThis.postMessage = (answer) => parentPort.postMessage(answer);
 parentPort.on('message', (data) => globalThis.onmessage({ data }));
 `;
 
-/** A thread that acts as a web worker. Programs have no imports, so they cannot access the host. */
+/** A thread that acts as a web worker. Programs of jobs have no imports, so they cannot access the host. */
 function startThread(source: string): PageWorker {
   const thread = new Thread(scope + source, { eval: true, env: {} });
   const worker: PageWorker = {

@@ -47,7 +47,8 @@ export const programNew = defineCommand({
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
     ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
-    ['anwansi program new shop --for-table', 'A step function for `anwansi table`.'],
+    ['anwansi program new shop --for-table', 'Transactions on the rows of a table.'],
+    ['anwansi program new shop --for-table-step', 'A step function, which sees one row at a time.'],
     ['anwansi program new payments --ledger', 'A step function for accounts and transfers.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
@@ -63,19 +64,26 @@ export const programNew = defineCommand({
     },
     table: { kind: 'flag', describe: 'A program over the rows of a table, in ts, js or python.' },
     machine: { kind: 'flag', describe: 'Create a program for a machine (ts only).' },
-    forTable: { kind: 'flag', describe: 'Create a step function for `anwansi table` (ts only).' },
+    forTable: {
+      kind: 'flag',
+      describe: 'Create a transact function for `anwansi table` (ts only). It needs rules 6.',
+    },
+    forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
     ledger: { kind: 'flag', describe: 'Like --for-table, but copy the ledger example.' },
   },
   run: async (
     { output, resolvePath },
-    { name: folder, machine, table, ledger, lang: given, ...values },
+    { name: folder, machine, table, ledger, forTableStep, lang: given, ...values },
   ) => {
-    const forTable = values.forTable || ledger;
+    const forTable = values.forTable || forTableStep || ledger;
+    const flag = forTableStep ? '--for-table-step' : '--for-table';
     if (forTable && (machine || table))
-      throw usageError('--for-table excludes --machine and --table', 'Use one.');
+      throw usageError(`${flag} excludes --machine and --table`, 'Use one.');
+    if (forTableStep && values.forTable)
+      throw usageError('--for-table and --for-table-step exclude each other', 'Use one.');
     if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
     if (forTable && (given ?? 'ts') !== 'ts')
-      throw usageError(`there is no --for-table template for --lang ${given}`, 'Use --lang ts.');
+      throw usageError(`there is no ${flag} template for --lang ${given}`, 'Use --lang ts.');
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
     const lang =
       given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
@@ -86,8 +94,8 @@ export const programNew = defineCommand({
         `there is no --table template for --lang ${lang}`,
         'Use --lang ts, js or python.',
       );
-    const step = ledger ? 'ledger' : 'step';
-    const kind = forTable ? step : machine ? 'machine' : table ? 'table' : 'lines';
+    const tableKind = ledger ? 'ledger' : forTableStep ? 'step' : 'transact';
+    const kind = forTable ? tableKind : machine ? 'machine' : table ? 'table' : 'lines';
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
@@ -106,13 +114,17 @@ export const programNew = defineCommand({
     if (machine) output.note(`  anwansi machine create ${shown}`);
     else if (forTable) {
       output.note(`  anwansi program check ${shown}`);
-      output.note(`  anwansi table create ${shown}`);
+      output.note(`  anwansi table create ${shown}${kind === 'transact' ? ' --separator /' : ''}`);
     } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
+    if (kind === 'transact') {
+      output.note('transactions need a network with rules 6: anwansi dev --nodes 4 --rules 6');
+      output.note('for a network with older rules, use --for-table-step instead');
+    }
     if (table)
-      output.note('this is a job over CSV files; --for-table makes the step for anwansi table');
+      output.note('this is a job over CSV files; --for-table makes the program for anwansi table');
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },
 });
@@ -142,7 +154,7 @@ export const programBuild = defineCommand({
       throw error;
     });
     await writeTarget(target, bytes);
-    await writeTarget(stampPath(project), Buffer.from(stampText(bytes, sources)));
+    await writeTarget(stampPath(project), Buffer.from(stampText(project, bytes, sources)));
     await rm(asidePath(project), { force: true });
     const cid = formatCid(blobCid(bytes));
     output.note(`${bytes.length} bytes, ${cid}`);

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { plainText } from '../../base/text.ts';
 import { openProject, readCases } from '../../extras/authoring/project.ts';
 import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
-import { checkTable } from '../../extras/authoring/table-check.ts';
+import { checkTable, type TableCheck } from '../../extras/authoring/table-check.ts';
 import { readBatches } from '../../extras/authoring/table-test.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { SandboxedProgram } from '../../program/program.ts';
@@ -34,26 +34,44 @@ async function batchFiles({ program, input }: TableCheckValues, { resolvePath }:
   return cases.flatMap(({ inputPath }) => inputPath ?? []);
 }
 
+/** The number of messages that each entry point has received, and their fuel. */
+function fuelLines(file: string, { messages, fuel, transactions }: TableCheck): readonly string[] {
+  const steps = `${file}: ${messages} messages${fuel === null ? '' : `; a call with one of them takes up to ${fuel} units of fuel`}`;
+  if (transactions === undefined) return [steps];
+  return [
+    `${file}: ${transactions.messages} transactions; a call takes up to ${transactions.fuel} units of fuel, and ${transactions.orderFuel} with its rows and outcome`,
+    ...(messages > 0 ? [steps] : []),
+  ];
+}
+
 export async function checkTableProgram(
   context: Context,
   sandboxed: SandboxedProgram,
   values: TableCheckValues,
 ): Promise<number> {
+  const { exports } = sandboxed.program;
   const checks = [];
   for (const path of await batchFiles(values, context)) {
     const file = relative(context.resolvePath('.'), path);
-    const batches = readBatches(file, await readFile(path));
+    const batches = readBatches(file, await readFile(path), exports);
     checks.push({ file, ...(await checkTable(sandboxed, batches, values)) });
   }
-  const lines = checks.flatMap(({ file, messages, fuel, failures, ways }) => [
-    `${file}: ${messages} messages${fuel === null ? '' : `; a call with one of them takes up to ${fuel} units of fuel`}`,
-    ...failures.map((failure) => `none  ${failure}`),
-    ...ways.map(({ way, difference }) =>
+  const lines = checks.flatMap(({ file, ...check }) => [
+    ...fuelLines(file, check),
+    ...check.failures.map((failure) => `none  ${failure}`),
+    ...check.ways.map(({ way, difference }) =>
       difference === null ? `ok    the same ${way}` : `FAIL  ${way}, ${difference}`,
     ),
   ]);
   const isRefuted = checks.some(({ ways }) => ways.some(({ difference }) => difference !== null));
-  const isTested = checks.some(({ messages }) => messages > 0);
+  const hasStep = exports.render || !exports.transact;
+  const isTested = checks.some((one) => (hasStep ? one.messages > 0 : 'transactions' in one));
+  const finding = hasStep
+    ? 'no result depends on how keys are grouped'
+    : 'transactions cannot share variables, so only their fuel was measured';
+  const lack = hasStep
+    ? 'no batch with a message to step was applied'
+    : 'no transaction has run to its end';
   const [verdict, last, exitCode] = isRefuted
     ? [
         'refuted',
@@ -61,9 +79,19 @@ export async function checkTableProgram(
         exitCodes.refuted,
       ]
     : isTested
-      ? ['passed', 'passed: no result depends on how keys are grouped', exitCodes.done]
-      : ['untested', 'UNTESTED: no batch with a message was applied', exitCodes.inconclusive];
-  const files = checks.map((one) => ({ ...one, fuel: one.fuel?.toString() ?? null }));
+      ? ['passed', `passed: ${finding}`, exitCodes.done]
+      : ['untested', `UNTESTED: ${lack}`, exitCodes.inconclusive];
+  const files = checks.map(({ transactions, ...one }) => ({
+    ...one,
+    fuel: one.fuel?.toString() ?? null,
+    ...(transactions && {
+      transactions: {
+        ...transactions,
+        fuel: `${transactions.fuel}`,
+        orderFuel: `${transactions.orderFuel}`,
+      },
+    }),
+  }));
   const text = [...lines, `${last} (seed ${values.seed})`].map((line) =>
     plainText(line, lengthMax),
   );

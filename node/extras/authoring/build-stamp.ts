@@ -1,16 +1,27 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { createReadStream, readFileSync } from 'node:fs';
 import { readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { z } from 'zod';
 import { AuthoringError } from '../../program/error.ts';
+import { exportsTransact } from '../../sandbox/executor/program.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
 import { sourceFiles } from './source-files.ts';
 
-/** Hashes of a module and its sources, in hexadecimal. */
-const stampSchema = z.strictObject({ module: z.string(), sources: z.string() });
+/** Hashes of a module, its sources and the runtime of its transactions, in hexadecimal. */
+const stampSchema = z.strictObject({
+  module: z.string(),
+  sources: z.string(),
+  runtime: z.string().optional(),
+});
+
+/** The other runtimes of JavaScript programs are released, and never change. */
+function runtimeHash(): string {
+  const path = new URL('../../../programs/runtime/transactions/transact.js', import.meta.url);
+  return sha256(readFileSync(path));
+}
 
 /** The stamp file of a project, next to its module. */
 export function stampPath({ target }: Project): string {
@@ -23,8 +34,10 @@ export function asidePath({ target }: Project): string {
 }
 
 /** The content of a stamp file. */
-export function stampText(module: Uint8Array, sources: string): string {
-  return `${JSON.stringify({ module: sha256(module), sources }, null, 2)}\n`;
+export function stampText({ recipe }: Project, module: Uint8Array, sources: string): string {
+  const hasRuntime = ['ts', 'js'].includes(recipe.language) && exportsTransact(module);
+  const stamp = { module: sha256(module), sources, ...(hasRuntime && { runtime: runtimeHash() }) };
+  return `${JSON.stringify(stamp, null, 2)}\n`;
 }
 
 function sha256(bytes: Uint8Array): string {
@@ -58,10 +71,13 @@ function parsed(text: string): unknown {
 async function staleness(project: Project): Promise<string | null> {
   const text = await readFile(stampPath(project), 'utf8').catch(() => '');
   const stamp = stampSchema.safeParse(parsed(text)).data;
-  if (stamp !== undefined && stamp.module === sha256(await readFile(project.target)))
+  if (stamp !== undefined && stamp.module === sha256(await readFile(project.target))) {
+    if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash())
+      return 'it was built by a release with another runtime for transactions';
     return stamp.sources === (await sourcesHash(project))
       ? null
       : `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
+  }
   // Without a valid stamp, compare modification times, as `make` does.
   const { mtimeMs: builtAt } = await stat(project.target);
   for (const { name, mtimeMs } of await sourceFiles(project.folder, project.recipe.sources[0]))

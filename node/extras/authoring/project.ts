@@ -163,6 +163,7 @@ const reads = {
   lines: { input: { kind: 'lines' } },
   table: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
+  transact: { table: true },
   step: { table: true },
   ledger: { table: true },
 } as const;
@@ -187,16 +188,16 @@ export async function beginProject(
   try {
     // Otherwise `cp` would create it with a recursive mkdir.
     await makeFolder(draft);
-    const template = {
-      lines: language,
-      table: `table-${language}`,
-      machine: 'machine',
-      step: 'step',
-      ledger: 'step',
+    // A later folder replaces the program and the test of an earlier one, and keeps its types.
+    const layers = {
+      lines: [`template-${language}`],
+      table: [`template-table-${language}`],
+      machine: ['template-machine'],
+      transact: ['template-step', 'template-transact'],
+      step: ['template-step'],
+      ledger: ['template-step', 'ledger'],
     }[kind];
-    await cp(join(programsFolder, `template-${template}`), draft, { recursive: true });
-    // The example replaces the template's program and test, and keeps its types and README.
-    if (kind === 'ledger') await cp(join(programsFolder, kind), draft, { recursive: true });
+    for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
     // The template's files take precedence. Some languages have no shared files.
     for (const file of await readdir(shared).catch(() => []))

@@ -2,7 +2,7 @@
  * Checks that a table's step function keeps no state in variables between messages.
  *
  * Which keys share a call depends on the other rows and messages, so a step that keeps state has
- * results that its author cannot predict.
+ * results that its author cannot predict. A transaction cannot keep any, so only its fuel is measured.
  */
 
 import { hash } from '../../../protocol/crypto/hash.ts';
@@ -22,10 +22,14 @@ import type { TableSandbox } from '../../program/local-table.ts';
 import {
   failureText,
   firstOtherLine,
+  isTransaction,
+  outcomeLines,
   runBatches,
   type TestBatch,
   type TestedBatch,
+  type TestedTransaction,
   type TestVariation,
+  transactionText,
 } from './table-test.ts';
 
 export type TableCheck = {
@@ -33,6 +37,12 @@ export type TableCheck = {
   readonly messages: number;
   /** The highest fuel of a call with one message; null if there was no such call. */
   readonly fuel: bigint | null;
+  /** The messages that `transact` has applied or refused, and the highest fuel of a call and of an order. */
+  readonly transactions?: {
+    readonly messages: number;
+    readonly fuel: bigint;
+    readonly orderFuel: bigint;
+  };
   readonly failures: readonly string[];
   /** Each way of running the batches, with the first result that differs from the normal run. */
   readonly ways: readonly { readonly way: string; readonly difference: string | null }[];
@@ -145,8 +155,24 @@ function shuffledTwice(seed: string) {
 }
 
 /** If several steps fail, the page layout decides which is reported, so only note that one failed. */
-async function resultLines({ failure, refusals, rows }: TestedBatch): Promise<readonly string[]> {
-  return failure === null ? [...refusals, ...(await rows())] : ['a failure'];
+async function resultLines(tested: TestedBatch): Promise<readonly string[]> {
+  if (tested.failure !== null) return ['a failure'];
+  return [...outcomeLines(tested), ...(await tested.rows())];
+}
+
+const hasFailed = ({ outcome }: TestedTransaction): boolean =>
+  outcome.cause !== null && outcome.cause !== 'refused';
+
+function transactionTotals(tested: readonly TestedBatch[]): Pick<TableCheck, 'transactions'> {
+  const ran = tested
+    .flatMap(({ transaction }) => transaction ?? [])
+    .filter((one) => !hasFailed(one));
+  const most = (field: 'fuel' | 'orderFuel'): bigint =>
+    ran.reduce((highest, one) => (one[field] > highest ? one[field] : highest), 0n);
+  if (ran.length === 0) return {};
+  return {
+    transactions: { messages: ran.length, fuel: most('fuel'), orderFuel: most('orderFuel') },
+  };
 }
 
 /**
@@ -164,12 +190,18 @@ export async function checkTable(
   };
   const alone = apart(runs);
   const mixed = shuffledTwice(seed);
-  const variations: Readonly<Record<string, TestVariation>> = {
+  const groupings: Readonly<Record<string, TestVariation>> = {
     'with a call for each message': { wrap: (work) => regrouped(work, alone, onFuel) },
     'with shuffled keys, after other messages': { wrap: (work) => regrouped(work, mixed, onFuel) },
+  };
+  const pageSizes: typeof groupings = {
     'in pages of 2 rows': { limits: { rows: 2, bytes: 65_536 } },
     'in pages of 64 rows': { limits: { rows: 64, bytes: 32_768 } },
   };
+  const hasTransactions = batches.some(isTransaction);
+  const hasSteps = batches.some((batch) => !batch.isEdit && !isTransaction(batch));
+  // Transactions run on a table of format 2, which has no pages.
+  const variations = hasTransactions ? (hasSteps ? groupings : {}) : { ...groupings, ...pageSizes };
   const baseline = await runBatches(sandbox, batches);
   const ways: TableCheck['ways'][number][] = [];
   for (const [way, variation] of Object.entries(variations)) {
@@ -185,9 +217,13 @@ export async function checkTable(
   return {
     messages: baseline.reduce((sum, { messages }) => sum + messages, 0),
     fuel,
-    failures: baseline.flatMap(({ failure }, at) =>
-      failure ? failureText(batches[at]!, failure) : [],
-    ),
+    ...transactionTotals(baseline),
+    failures: baseline.flatMap(({ failure, transaction }, at) => {
+      if (failure !== null) return failureText(batches[at]!, failure);
+      return transaction && hasFailed(transaction)
+        ? transactionText(batches[at]!, transaction)
+        : [];
+    }),
     ways,
   };
 }

@@ -26,7 +26,7 @@ export type TestedCase = {
   readonly state: 'passed' | 'failed' | 'unrun';
   /** Why it failed, in one line; null if it passed. */
   readonly fault: string | null;
-  /** Further lines about the fault: a traceback or a counterexample. */
+  /** Further lines: a traceback, a counterexample, or the outcomes and logs of transactions. */
   readonly details?: readonly string[];
   readonly tried: readonly TestRun[];
   /** For the test of the laws: the number of statements that were evaluated. */

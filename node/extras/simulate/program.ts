@@ -37,7 +37,12 @@ export async function loadMachine(place: string | URL): Promise<SimulatedProgram
 
 /** Like {@link loadMachine}, for the program of a table. */
 export async function loadTable(place: string | URL): Promise<SimulatedProgram> {
-  return stepProgram(tableProgram(await programAt(place, 'table')));
+  const program = await programAt(place, 'table');
+  demand(
+    !program.exports.transact,
+    `${program.name} exports transact, which the simulator cannot run: use anwansi program test`,
+  );
+  return stepProgram(tableProgram(program));
 }
 
 /** Like {@link loadMachine}, for a program that `compute` runs. It has the same limits. */

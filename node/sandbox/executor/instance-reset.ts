@@ -6,7 +6,7 @@ import { Writer } from '../../../protocol/wasm/writer.ts';
 import type { Exports, Global, Memory, Module } from './engine.ts';
 
 /** Above this many memory pages, creating a new instance is cheaper than overwriting an old one. */
-const pageCountMax = 64;
+export const reusedPageCountMax = 64;
 const globalCountMax = 256;
 /** Prefix of the exports that expose a program's mutable globals to the host. */
 const globalPrefix = `${reservedPrefix}global_`;
@@ -33,7 +33,7 @@ export function renewable(bytes: Uint8Array): ResettableModule | null {
     const id = reader.byte();
     const section = reader.part(reader.u32());
     if (id === 11 && section.list(readData).includes(passive)) return null;
-    if (id === 5 && initialPages(section) > pageCountMax) return null;
+    if (id === 5 && initialPages(section) > reusedPageCountMax) return null;
     if (id === 6) {
       const types = section.list(readGlobal).slice(0, -2);
       if (types.some((type) => type !== null && type !== 0x7f && type !== 0x7e)) return null;

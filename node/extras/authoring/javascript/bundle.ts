@@ -35,6 +35,12 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
       `the build of ${entry}`,
       'the program of a table must export a transact or step function: write "export function transact(message, db, context) {…"',
     );
+  const isJobOrMachine = plain.exports.includes('map') || plain.exports.includes('step');
+  if (!isTable && !isJobOrMachine && plain.exports.includes('transact'))
+    throw buildFailed(
+      `the build of ${entry}`,
+      'only the program of a table can export transact: put "table": true into program.json',
+    );
   if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
   // Include the kind checks only if they are used, so that changing them does not alter other
   // programs.

@@ -2,6 +2,7 @@
 import { isRowsForm } from '../../../../protocol/input/form.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
 import { dataPieces, link, pageBytes } from '../../../program/linker/link.ts';
+import { reusedPageCountMax } from '../../../sandbox/executor/instance-reset.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
@@ -52,7 +53,14 @@ export async function scriptModule(
   const whole = await evaluated({ now: bundled, later: null });
   for (const line of [...nameWarnings(used, whole.missing), ...whole.warnings]) warn(line);
   const module = linked(whole);
-  if (module.length <= moduleBytesMax) return module;
+  if (module.length <= moduleBytesMax) {
+    if (transacts && whole.memory.length > reusedPageCountMax * pageBytes)
+      warn(
+        `the top-level statements leave more than ${(reusedPageCountMax * pageBytes) / 2 ** 20} MiB of ` +
+          'memory, so each message needs a new instance, which is slower; keep large data in rows',
+      );
+    return module;
+  }
 
   // Columns are counted differently outside ASCII, so short lines keep error locations accurate.
   const later = await rebundle(bundled, { charset: 'utf8', lineLimit: 500 });
@@ -60,10 +68,11 @@ export async function scriptModule(
   const mixed = values === null ? null : linked(await evaluated({ now: values, later }));
   const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
   const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
+  const repeated = transacts ? 'each message' : isMixed ? 'each item' : 'every call';
   if (deferred.length <= moduleBytesMax)
     warn(
       'the program is too large to be stored ready to run, so its top-level statements run ' +
-        `again for ${isMixed ? 'each item' : 'every call'}; \`program bench\` shows the fuel`,
+        `again for ${repeated}; \`program ${isTable ? 'check' : 'bench'}\` shows the fuel`,
     );
   return deferred;
 }

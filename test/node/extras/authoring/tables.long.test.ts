@@ -39,13 +39,13 @@ const jsonLines = (lines: readonly unknown[]): string =>
   lines.map((line) => (line === '' ? '' : JSON.stringify(line))).join('\n');
 
 async function project(name: string, source: string): Promise<void> {
-  await anwansi(`program new ${name} --for-table`);
+  await anwansi(`program new ${name} --for-table-step`);
   writeFileSync(resolvePath(`${name}/source/program.ts`), source);
   expect(await anwansi(`program build ${name}`)).toMatchObject({ exitCode: 0 });
 }
 
 test('the template and the example pass their tests and the check', async () => {
-  expect((await anwansi('program new mine --for-table')).err).toContain('table create mine');
+  expect((await anwansi('program new mine --for-table-step')).err).toContain('table create mine');
   await anwansi('program build mine');
   expect((await anwansi('program test mine')).out).toContain('1 passed, 0 failed');
   expect((await anwansi('program check mine --json')).document.data).toMatchObject({
@@ -267,7 +267,9 @@ test('job, machine and table programs cannot be used in place of one another', a
   expect(() => tableProgram(counter!)).toThrow('put "table": true into its program.json');
   expect(() => tableProgram(job!)).toThrow('of a job, not of a table');
   writeFileSync(resolvePath('mine/source/program.ts'), 'export function map() {}');
-  expect((await anwansi('program build mine')).err).toContain('a table must export a step');
+  expect((await anwansi('program build mine')).err).toContain(
+    'a table must export a transact or step',
+  );
 });
 
 test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
