@@ -151,6 +151,29 @@ export const writersLedger: Benchmark = {
   stopShared: own.stop,
 };
 
+export const writersTransact: Benchmark = {
+  name: 'writersTransact',
+  question: 'How do transactions compare with steps, and what does one hot account cost?',
+  run: async (effort) => {
+    try {
+      const transactions = (await own.open(['format 2'], { ...ledger, name: 'ledger2' }))[0]!;
+      const steps = (await own.open(['format 2'], ledger))[0]!;
+      const hot = { ...transactions, send: transactions.sendHot };
+      for (const site of [transactions, steps]) await warmUp(site);
+      const rows = await alternate(`\`ledger2\`, ${rowsText}: transfers`, '/s', effort.runs(5), [
+        { name: '`ledger2`', measure: () => transferRate(transactions) },
+        { name: '`ledger`', measure: () => transferRate(steps) },
+        { name: 'one hot account', measure: () => transferRate(hot) },
+      ]);
+      await checkAll([transactions, steps]);
+      return rows;
+    } finally {
+      await own.stop();
+    }
+  },
+  stopShared: own.stop,
+};
+
 export const writersBank: Benchmark = {
   name: 'writersBank',
   question: 'How many transfers does a small table complete?',

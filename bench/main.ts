@@ -39,6 +39,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tableReads: async () => (await import('./table-reads.ts')).tableReads,
   writers: async () => (await import('./writers.ts')).writers,
   writersLedger: async () => (await import('./large-tables.ts')).writersLedger,
+  writersTransact: async () => (await import('./large-tables.ts')).writersTransact,
   writersBank: async () => (await import('./large-tables.ts')).writersBank,
   writersSeats: async () => (await import('./large-tables.ts')).writersSeats,
   writersIdle: async () => (await import('./large-tables.ts')).writersIdle,

@@ -18,6 +18,8 @@ const historyStartMs = Date.UTC(2026, 0, 1);
 /** Of a table with more accounts, only the parties of some transfers are checked. */
 const checkedRowCountMax = 1_000_000;
 const sampledTransferCount = 250;
+/** An odd row, which never pays. */
+const hotRow = 1;
 
 /** A network, and the checkout whose client uses it. */
 export type WriterSite = {
@@ -68,6 +70,8 @@ export type BenchTable = {
   readonly address: string;
   /** Each makes one transfer, and waits for its outcome. `send` needs release 0.5. */
   readonly send: () => Promise<unknown>;
+  /** Like `send`, but the payee is always the same account. */
+  readonly sendHot: () => Promise<unknown>;
   readonly apply: () => Promise<unknown>;
   readonly bulk: (count: number) => Promise<unknown>;
   readonly read: (turn: number) => Promise<{ readonly proof: Uint8Array }>;
@@ -85,7 +89,22 @@ type TableKind = {
 
 const isOverdraft = (serial: number): boolean => serial % 20 === 7;
 
-const kinds: Readonly<Record<'bank' | 'ledger', TableKind>> = {
+const ledger: TableKind = {
+  program: () => buildExample('ledger'),
+  row: (at, writer) => ({
+    key: `account/a${at}`,
+    value: { currency: 'EUR', balance: openingCents, writer },
+  }),
+  transfer: (serial, from, to) => {
+    const amount = isOverdraft(serial) ? 2 * openingCents : 1;
+    const legs = [{ from: `a${from}`, to: `a${to}`, amount, currency: 'EUR' }];
+    return { key: `transfer/t${serial}`, message: { createdMs: Date.now(), legs } };
+  },
+  isOverdraft,
+  balanceOf: ({ value }) => Object(value).balance,
+};
+
+const kinds: Readonly<Record<'bank' | 'ledger' | 'ledger2', TableKind>> = {
   bank: {
     program: bankProgram,
     row: (at) => ({ key: `a${at}`, value: { cents: openingCents } }),
@@ -93,20 +112,8 @@ const kinds: Readonly<Record<'bank' | 'ledger', TableKind>> = {
     isOverdraft: () => false,
     balanceOf: ({ value }) => Object(value).cents,
   },
-  ledger: {
-    program: () => buildExample('ledger'),
-    row: (at, writer) => ({
-      key: `account/a${at}`,
-      value: { currency: 'EUR', balance: openingCents, writer },
-    }),
-    transfer: (serial, from, to) => {
-      const amount = isOverdraft(serial) ? 2 * openingCents : 1;
-      const legs = [{ from: `a${from}`, to: `a${to}`, amount, currency: 'EUR' }];
-      return { key: `transfer/t${serial}`, message: { createdMs: Date.now(), legs } };
-    },
-    isOverdraft,
-    balanceOf: ({ value }) => Object(value).balance,
-  },
+  ledger,
+  ledger2: { ...ledger, program: () => buildExample('ledger2') },
 };
 
 /** `rowCount` accounts, and for a ledger also a number of earlier transfers. */
@@ -141,8 +148,9 @@ function workloadOf(
         yield { key: `transfer/old${at}`, value };
       }
     },
-    next: (): { readonly key: number; readonly message: TableMessage } => {
-      const [from, to] = partiesOf(++serial, rowCount);
+    next: (payee?: number): { readonly key: number; readonly message: TableMessage } => {
+      const [from, usualPayee] = partiesOf(++serial, rowCount);
+      const to = payee ?? usualPayee;
       const cents = Number(!kind.isOverdraft(serial));
       balances[from]! -= cents;
       balances[to]! += cents;
@@ -155,7 +163,7 @@ function workloadOf(
         checkRow(row);
         count++;
       }
-      const expected = rowCount + historyCount + (name === 'ledger' ? serial : 0);
+      const expected = rowCount + historyCount + (name === 'bank' ? 0 : serial);
       if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
     },
   };
@@ -179,12 +187,14 @@ export async function openBenchTable(
   await synchronized();
   const writers = accounts.map((account) => account.writer?.(address));
   const keyAt = (turn: number): string => kind.row((turn * 7_919) % rowCount, '').key;
+  const sendTo = (payee?: number): Promise<unknown> => {
+    const { key, message } = next(payee);
+    return writers[key]!.send(message);
+  };
   return {
     address,
-    send: () => {
-      const { key, message } = next();
-      return writers[key]!.send(message);
-    },
+    send: () => sendTo(),
+    sendHot: () => sendTo(hotRow),
     apply: () => {
       const { key, message } = next();
       return accounts[key]!.apply(address, { messages: [message] });
