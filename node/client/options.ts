@@ -21,7 +21,7 @@ const safeguards = {
   },
   tickets: { guesses: 'ticket', home: 'pass `tickets` to `tables.apply`' },
   dryRun: {
-    guesses: 'dry isDryRun preview simulate validateOnly',
+    guesses: 'dry isDryRun preview simulate validateOnly tryProgram',
     home: 'only tables have a preview: call `tables.dryRun` instead',
   },
   expected: {
@@ -35,7 +35,9 @@ const safeguards = {
   messages: { guesses: 'message rows file', home: 'pass `messages` to `tables.apply`' },
   rows: { guesses: 'from', home: 'pass `rows` to `tables.create`' },
   program: { guesses: '', home: 'pass `program` to `tables.apply` or `tables.writer`' },
-  fuel: { guesses: 'fuelLimit', home: 'pass `fuel` to `tables.apply`' },
+  entry: { guesses: 'entryPoint', home: 'pass `entry` to `tables.apply` or `tables.writer`' },
+  inPieces: { guesses: 'pieces', home: 'pass `inPieces` to `tables.apply`' },
+  fuel: { guesses: 'fuelLimit', home: 'pass `fuel` to `tables.apply` or `tables.writer`' },
   rounds: { guesses: 'maxRounds', home: 'pass `rounds` to `tables.apply`' },
   budget: { guesses: 'maxCost maxTokens', home: 'pass `budget` to each `tables.apply`' },
   tokens: { guesses: 'amount', home: 'only a message to a machine carries `tokens`' },

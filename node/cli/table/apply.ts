@@ -2,16 +2,13 @@
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { plainText, shellWord, withoutControls } from '../../base/text.ts';
-import type { AppliedBatch } from '../../client/tables/apply.ts';
-import type { BatchCost } from '../../client/tables/batch-cost.ts';
-import type { DryRunResult } from '../../client/tables/dry-run.ts';
+import type { PiecesDone } from '../../client/tables/follow.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
-import { tallyText, versionText } from '../../client/tables/text.ts';
+import { piecesText } from '../../client/tables/text.ts';
 import { timeoutMsMax } from '../../client/tables/write-deadline.ts';
 import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -24,6 +21,7 @@ import type { Context } from '../frame/command.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { appliedLines, costLine } from './applied-lines.ts';
 import { inputFileOptions, openInputFile, reportingRepeats } from './input-file.ts';
 import {
   changedRowLines,
@@ -40,9 +38,6 @@ import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import type { TicketFolder } from './tickets.ts';
 
-/** Limits how many refusals are printed. */
-const shownCountMax = 5;
-
 function parseEach(text: string | undefined): unknown {
   try {
     return text === undefined ? undefined : parseJson(text);
@@ -52,37 +47,6 @@ function parseEach(text: string | undefined): unknown {
       `Put it in single quotes: '{"kind":"interest"}'.`,
     );
   }
-}
-
-function appliedLines(
-  applied: AppliedBatch | DryRunResult,
-  file: string | undefined,
-): readonly string[] {
-  const { refusals, rounds: round, order } = applied;
-  const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
-  return [
-    `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
-    `root ${applied.root}`,
-    ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
-    ...(refusals ?? [])
-      .slice(0, shownCountMax)
-      .map(
-        ({ key, line, reason }) =>
-          `refused ${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}: ${reason}`,
-      ),
-    ...(more > 0 && refusals !== null
-      ? [
-          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `all are in ${file}`}`,
-        ]
-      : []),
-  ];
-}
-
-export function costLine(cost: BatchCost | null): string {
-  if (cost === null) return 'cost unknown';
-  const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
-  const deposit = tokens(cost.deposit);
-  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${deposit.startsWith('-') ? `${deposit.slice(1)} of the deposit refunded` : `${deposit} as deposit`}`;
 }
 
 async function writeRefusals(
@@ -158,6 +122,16 @@ export const tableApply = defineCommand({
       'JSON',
       'Send this message to every existing row, before the messages in the file.',
     ),
+    entry: {
+      kind: 'text',
+      placeholder: 'EXPORT',
+      choices: ['transact', 'step'],
+      describe: 'The export that gets the lines. Default: transact, if the program has it.',
+    },
+    inPieces: {
+      kind: 'flag',
+      describe: 'Apply a long file of transactions in several orders. This is not atomic.',
+    },
     edit: {
       kind: 'flag',
       describe:
@@ -173,6 +147,10 @@ export const tableApply = defineCommand({
       kind: 'flag',
       describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
     },
+    tryProgram: textOption(
+      'PROGRAM',
+      'With --dry-run, run this program instead of the table’s own.',
+    ),
     id: textOption(
       'ID',
       'Idempotency key: repeats within five minutes apply the batch once, and so does any retry of an interrupted command on this computer.',
@@ -219,6 +197,16 @@ export const tableApply = defineCommand({
       throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
     if (values.dryRun && receiptFile !== undefined)
       throw usageError('a dry run has no receipt', 'Leave out --receipt or --dry-run.');
+    if (values.tryProgram !== undefined && (!values.dryRun || values.tryProgram === 'none'))
+      throw usageError(
+        '--try-program needs --dry-run and a program',
+        'To install a program, use: anwansi table configure TABLE --program PROGRAM',
+      );
+    if (values.inPieces && receiptFile !== undefined)
+      throw usageError(
+        'a batch in pieces has no single receipt',
+        'Leave out --receipt or --in-pieces.',
+      );
     if (values.replace && (!values.edit || values.each !== undefined))
       throw usageError(
         '--replace needs --edit and a file, without --each',
@@ -228,6 +216,8 @@ export const tableApply = defineCommand({
       // The transition itself deletes the rows, so the request does not depend on what they are now.
       each: values.replace ? null : parseEach(values.each),
       isEdit: values.edit,
+      entry: values.entry,
+      inPieces: values.inPieces,
       id: values.id,
       firstSentMs:
         values.firstSent === undefined ? undefined : parseTime('--first-sent', values.firstSent),
@@ -264,8 +254,9 @@ export const tableApply = defineCommand({
       const pinned = values.program === undefined ? null : await programOf(values.program, context);
       const program = pinned === null ? undefined : cidView(blobCid(pinned));
       if (values.dryRun) {
+        const tryProgram = (await programOf(values.tryProgram ?? 'none', context)) ?? undefined;
         const tried = await tables
-          .dryRun(table, { ...requested, program, messages: messages ?? undefined })
+          .dryRun(table, { ...requested, program, tryProgram, messages: messages ?? undefined })
           .catch((error: unknown) => {
             if (output.json && error instanceof TableError)
               output.result({ dryRun: true, key: error.detail.key, line: error.detail.line }, '');
@@ -299,17 +290,35 @@ export const tableApply = defineCommand({
           if (output.json) output.result({ key, line, transition, cost }, '');
           else output.note(costLine(cost));
         }
+        if (detail?.pieces !== undefined) {
+          const { applied, ...done } = detail.pieces;
+          const { receipt: _, ...outcome } = applied ?? {};
+          if (applied?.refusals) await writeRefusals(refusalsFile, applied.refusals);
+          if (output.json || applied)
+            printResult(
+              context,
+              { ...outcome, ...done },
+              applied ? appliedLines(applied, refusalsFile) : [],
+            );
+        }
         if (hadNoEffect || approvalCodes.includes(detail?.code)) ticket.state = 'decided';
         throw error;
       };
       const display = batchProgress(context, 'applying the batch');
+      let pieces: PiecesDone | null = null;
+      context.onExit(() => {
+        if (pieces !== null && context.signal.aborted) output.warn(piecesText(pieces));
+      });
       const applied = await tables
         .apply(table, {
           ...requested,
           program,
           tickets,
           messages: messages ?? undefined,
-          onProgress: display.report,
+          onProgress: (progress) => {
+            if (progress.stage === 'piece') pieces = progress;
+            display.report(progress);
+          },
         })
         .finally(display.end)
         .catch(fail);
@@ -322,7 +331,9 @@ export const tableApply = defineCommand({
       if (outcome.repeated)
         output.note('this id was already applied, so this is its earlier outcome');
       if (outcome.refusals === null)
-        output.warn('the batch was applied, but its refused messages could not be fetched');
+        output.warn(
+          `the batch was applied, but its ${outcome.replies === null ? 'replies and ' : ''}refused messages could not be fetched`,
+        );
       else await writeRefusals(refusalsFile, outcome.refusals);
       await saveReceipt(receipt);
       printResult(context, outcome, [

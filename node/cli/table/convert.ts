@@ -3,7 +3,7 @@ import { versionText } from '../../client/tables/text.ts';
 import { priceLimit } from '../account/keys.ts';
 import { defineCommand } from '../frame/command.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
-import { costLine } from './apply.ts';
+import { costLine } from './applied-lines.ts';
 import { fileOption, printResult, tableArgument, tableOptions, withTables } from './open.ts';
 import { batchProgress } from './progress.ts';
 

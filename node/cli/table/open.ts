@@ -75,7 +75,7 @@ export function withTables(
     const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context);
     // Some changes are sent before any proof is read.
     if (use === 'write') checkNetwork(trust!, genesis);
-    const session = await openSession({
+    const opened = await openSession({
       node,
       signal,
       priceLimit: priceLimitOf(values),
@@ -86,6 +86,7 @@ export function withTables(
       trust: values.trust === undefined ? undefined : trust,
       executor: () => sandboxFor(context),
     });
+    const session = { ...opened, explainsRefusals: true };
     const tables = tableAccountOf(session);
     await work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';

@@ -67,6 +67,8 @@ function progressText(progress: ApplyProgress): string {
       return `this batch was sent before (tag ${progress.tag}); checking whether it was applied`;
     case 'sending':
       return `tag ${progress.tag}, fuel ${progress.fuel} per message, budget ${progress.budget}`;
+    case 'piece':
+      return `the piece up to line ${progress.openThrough}`;
     case 'sent':
       return 'sent';
     case 'queued':

@@ -105,7 +105,7 @@ const create = defineCommand({
     ...ownerOptions,
     tableFormat: countOption(
       'N',
-      'Storage format, 1 or 2. Format 2 suits small writes to a large table, and needs rules 6.',
+      'Storage format, 1 or 2. Format 2 suits small writes to a large table, and needs rules 6. A program with transact implies it.',
       1,
       2,
     ),

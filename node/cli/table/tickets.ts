@@ -26,6 +26,7 @@ const ticketSchema = z.object({
   earliestMs: z.number().int().optional(),
   batch: z.string().optional(),
   firstSentMs: z.number().int().optional(),
+  piece: z.object({ from: z.number().int().min(0), count: z.number().int().min(1) }).optional(),
   terms: z
     .object({
       id: term,
@@ -35,6 +36,7 @@ const ticketSchema = z.object({
       fuel: term,
       rounds: term,
       budget: term,
+      inPieces: term,
     })
     .optional(),
   /** The only term that release 0.5 recorded. */

@@ -6,6 +6,7 @@ import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
 import { abortable } from '../../base/async.ts';
+import { remembered } from '../../base/cache/memo.ts';
 import { exportsTransact } from '../../sandbox/executor/program.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -27,15 +28,14 @@ export function knownProgram(bytes: Uint8Array): KnownProgram {
   return { bytes, entries: hasStep ? tableEntries : ['transact'] };
 }
 
-/** Downloads a program once for all calls of a session. */
+/** Downloads a program once for all calls of a session. Commands also keep it in the user's cache. */
 export function programOf(session: TableSession, cid: Uint8Array): Promise<KnownProgram> {
   const { programs, signal } = session;
   const name = hex(cid);
   let program = programs.get(name);
   if (!program) {
-    program = fetchBlob(session.parent ?? session, 'program', cid, programBytesMax).then(
-      knownProgram,
-    );
+    const download = () => fetchBlob(session.parent ?? session, 'program', cid, programBytesMax);
+    program = remembered('table-program', [cid], download).then(knownProgram);
     programs.set(name, program);
     program.catch(() => programs.set(name, null));
   }

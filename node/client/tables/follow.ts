@@ -47,11 +47,16 @@ export type BatchTicket = {
   readonly terms?: Partial<TicketTerms> | undefined;
   /** Set with an id: when its first call began, by that computer's clock. */
   readonly firstSentMs?: number | undefined;
+  /** Set if the order is a piece: the number of messages before it, which were applied, and in it. */
+  readonly piece?: { readonly from: number; readonly count: number } | undefined;
 };
 
 /** The options that make a request differ from another with an equal batch. Null means not given. */
 export type TicketTerms = Readonly<
-  Record<'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget', string | null>
+  Record<
+    'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget' | 'inPieces',
+    string | null
+  >
 >;
 
 export type TransitionProgress =
@@ -59,9 +64,18 @@ export type TransitionProgress =
   | { readonly stage: 'queued'; readonly ahead: number }
   | NonNullable<TableView['run']>;
 
+/** How far a batch in pieces has come. Both fields are line numbers. */
+export type PiecesDone = {
+  /** The last line that is proved to be applied, or null if there is none. */
+  readonly appliedThrough: number | null;
+  /** The last line of the piece whose outcome is open, or null if there is none. */
+  readonly openThrough: number | null;
+};
+
 /** A progress update while a batch is applied to a table. */
 export type ApplyProgress =
   | TransitionProgress
+  | ({ readonly stage: 'piece' } & PiecesDone)
   | { readonly stage: 'resuming'; readonly tag: string }
   | {
       readonly stage: 'sending';

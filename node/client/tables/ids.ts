@@ -16,12 +16,14 @@ import { keptOutcomes } from '../../../protocol/ledger/tables/order-outcomes.ts'
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
 } from '../../../protocol/table/order-formats.ts';
+import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
@@ -36,6 +38,7 @@ import {
   type SentOrder,
   sendOrder,
 } from './order.ts';
+import { provedRow } from './read.ts';
 import type { TableSession } from './session.ts';
 
 const idBytesMax = 200;
@@ -81,17 +84,17 @@ export async function sendWithId(
   const { id, batch, firstSentMs = 0 } = request;
   if (!Number.isSafeInteger(firstSentMs) || firstSentMs > Date.now() + startMarginMs)
     throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
+  await checkFitsFormat(session, request);
   // Another call with this id may still succeed, so the expiry of our transactions settles nothing.
   const order = { ...request, fuelMax: fuelMaxFor(request), settled: () => undefined };
   const own: SentOrder[] = [];
   let sent = await sendFirst(session, order);
   for (let next = 1; ; next++) {
     const { record } = sent.proved;
-    assert(record.batch !== null, 'the record of an order names its lines');
     const code = failureCodeOf(sent.proved);
     // Otherwise the ledger may forget the tag in time to accept a transaction that this call has signed.
     const blocksOwnTransactions = sent.latestMs < record.timeMs + keptOutcomes.ms;
-    if (!sameBytes(record.batch.cid, blobCid(batch.bytes))) {
+    if (!namesBatch(sent.proved, batch)) {
       if (blocksOwnTransactions) request.settled();
       throw new TableError('TABLE_ID_REUSED', `the id ${quoted(id)} was used for other messages`);
     }
@@ -123,21 +126,53 @@ export function checkIdFits(id: unknown, batch: TableBatch | null): void {
       'TABLE_MALFORMED',
       'an edit, or a message for each row, cannot have an id',
     );
-  // A longer batch could be a large order, but a retry from release 0.5 would report that it had no effect.
-  if (!fitsOrder(batch, false))
-    throw new TableError(
-      notSmallCode,
-      `a batch with an id can have at most ${orderMessageCountMax} messages and ${orderBytesMax} bytes`,
-    );
+  if (!fitsOrder(batch, true)) throw tooLongForId(largeOrderLimits);
+}
+
+function tooLongForId({
+  messages,
+  bytes,
+}: Readonly<Record<'messages' | 'bytes', number>>): TableError {
+  return new TableError(
+    notSmallCode,
+    `a batch with an id can have at most ${messages} messages and ${bytes} bytes`,
+  );
+}
+
+/**
+ * In format 1, a retry can come from release 0.5, which would report that a longer batch had no effect.
+ * @see spec/protocol/orders.md Z74
+ */
+async function checkFitsFormat(session: TableSession, request: IdRequest): Promise<void> {
+  const { table, id, batch, firstSentMs = Infinity, ticketMs = Infinity } = request;
+  if (fitsOrder(batch, false)) return;
+  const { head, blockTimeMs, staleWarning } = await provedRow(session, table, '-');
+  if (formatOf(head) === 2) return;
+  // The table may have had format 2 before it was deleted and created again, or may have it by now.
+  const earlier = await followOrder(session, {
+    table: hex(table),
+    tag: `${attemptTag(id, 0)}`,
+    since: 0,
+    earliestMs: Math.min(firstSentMs, ticketMs, Date.now() - idWindowMs) - startMarginMs,
+    latestMs: blockTimeMs - 1,
+  });
+  const isUnsent = earlier ? !namesBatch(earlier, batch) : staleWarning === null;
+  if (isUnsent) request.settled();
+  throw tooLongForId({ messages: orderMessageCountMax, bytes: orderBytesMax });
+}
+
+function namesBatch({ record }: SentOrder['proved'], { bytes }: TableBatch): boolean {
+  assert(record.batch !== null, 'the record of an order names its lines');
+  return sameBytes(record.batch.cid, blobCid(bytes));
 }
 
 /**
  * TABLE_NOT_SMALL is the outcome of an id (Z75), so there is no second try with more fuel. Each message
- * therefore gets what a small order would give it alone, or else the caller's `fuel`.
+ * of a step therefore gets what a small order would give it alone, or else the caller's `fuel`.
  */
-function fuelMaxFor({ batch: { count }, fuel }: IdRequest): bigint | undefined {
-  if (count === 1 && fuel === undefined) return undefined;
-  return declaredFuel(count, Math.max(Number(orderFuelMax) / 2, Number(fuel ?? 0)));
+function fuelMaxFor({ batch, fuel }: IdRequest): bigint | undefined {
+  if (batch.count === 1 && fuel === undefined && fitsOrder(batch, false)) return undefined;
+  return declaredFuel(batch.count, Math.max(Number(orderFuelMax) / 2, Number(fuel ?? 0)));
 }
 
 async function sendFirst(session: TableSession, request: IdRequest): Promise<SentOrder> {

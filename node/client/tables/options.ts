@@ -69,6 +69,7 @@ const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
   messages: true,
   each: true,
   entry: true,
+  inPieces: true,
   isEdit: true,
   expected: true,
   fuel: true,
@@ -126,7 +127,10 @@ const lineSafeguards: readonly Safeguard[] = ['id', 'firstSentMs', 'dryRun', 'ex
 const calls = {
   openTables: [opening, [...accountSafeguards, 'budget']],
   'tables.apply': [applying, allSafeguards],
-  'tables.dryRun': [applying, allSafeguards.filter((safeguard) => safeguard !== 'dryRun')],
+  'tables.dryRun': [
+    { ...applying, tryProgram: true },
+    allSafeguards.filter((safeguard) => safeguard !== 'dryRun'),
+  ],
   'tables.writer': [{ ...deadline, program: true, entry: true, fuel: true }, allSafeguards],
   'writer.send': [deadline, allSafeguards],
   'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent']],

@@ -31,7 +31,7 @@ import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
 import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
 import type { OrderRequest } from './order.ts';
 import type { OrderSize } from './order-size.ts';
-import type { AppliedBatch, MessageOutcomes } from './result.ts';
+import { type AppliedBatch, isFailure, type MessageOutcomes } from './result.ts';
 import type { SendWindow } from './send-window.ts';
 import type { WriteDeadline } from './write-deadline.ts';
 import { asWriteError } from './write-error.ts';
@@ -80,6 +80,8 @@ export type WriterParts = {
   readonly apply: (bytes: Uint8Array, count: number, options: PackOptions) => Promise<AppliedBatch>;
   /** Fetches the refusals and replies of a batch again. */
   readonly outcomesOf: (applied: AppliedBatch) => Promise<MessageOutcomes>;
+  /** Adds source lines to the refusals of transactions that have failed. It never rejects. */
+  readonly withSources: (applied: AppliedBatch) => Promise<AppliedBatch>;
   /** Makes the error for a message whose deadline has passed. */
   readonly explain: (reason: unknown) => Promise<unknown>;
   readonly signal: AbortSignal;
@@ -94,6 +96,8 @@ export type QueuedMessage = {
   readonly hasDeadline: boolean;
   readonly resolve: (outcome: WriteOutcome) => void;
   readonly reject: (error: unknown) => void;
+  /** Set as soon as it is known. The message may then still wait for its source line. */
+  outcome: WriteOutcome | null;
   /** Set once its caller has stopped waiting. The message is then never sent again. */
   isAbandoned: boolean;
   /** Set while the message is in an order. Call it after abandoning the message. */
@@ -272,7 +276,7 @@ function isWorthSplitting(error: unknown): error is TableError {
 }
 
 async function report(
-  { outcomesOf, signal }: WriterParts,
+  { outcomesOf, withSources, signal }: WriterParts,
   pack: WriterPack,
   applied: AppliedBatch,
 ): Promise<void> {
@@ -296,10 +300,10 @@ async function report(
     throw asWriteError(new TableError('TABLE_FATE_UNKNOWN', message), true);
   }
   const replies = new Map(outcomes.replies?.map(({ line, reply }) => [line, reply]));
-  for (const [at, { resolve }] of pack.entries()) {
+  for (const [at, message] of pack.entries()) {
     const line = at + 1;
     const refusal = refusals.get(line);
-    resolve({
+    message.outcome = {
       version,
       line,
       reply: replies.get(line) ?? null,
@@ -307,6 +311,13 @@ async function report(
       cause: refusal ? (refusal.cause ?? 'refused') : null,
       source: null,
       receipt,
-    });
+    };
+    if (!refusal || !isFailure(refusal)) message.resolve(message.outcome);
+  }
+  if (!outcomes.refusals.some(isFailure)) return;
+  const explained = await withSources({ ...applied, ...outcomes });
+  for (const { line, source = null } of explained.refusals!.filter(isFailure)) {
+    const { resolve, outcome } = pack[line! - 1]!;
+    resolve({ ...outcome!, source });
   }
 }

@@ -40,6 +40,7 @@ export type TransitionRerun = LocalSandbox & {
   readonly node: Client;
   /** The reader's own copies of blobs. Missing blobs are fetched from the node. */
   readonly copies?: readonly Uint8Array[];
+  readonly onTransactions?: MemoryTableHost['onTransactions'];
 };
 
 /** The failures that follow from the rows, the batch and the program alone. */
@@ -78,7 +79,7 @@ export async function reexecuteTransition(
 }
 
 /** A log and the lines of an order were never uploaded, so they are requested by the record's number. */
-async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Promise<Uint8Array> {
+export async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Promise<Uint8Array> {
   const { node, signal, copies = [] } = rerun;
   const named = rerunInput(run);
   if (named === null) return new Uint8Array();
@@ -115,7 +116,11 @@ export async function fetchBlob(
 }
 
 type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
-type LocalTableRun<End> = { end: End; blobs: TableBlobs; before: TableVersion | VersionRows };
+export type LocalTableRun<End> = {
+  end: End;
+  blobs: TableBlobs;
+  before: TableVersion | VersionRows;
+};
 
 /** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
 export function runLocally(
@@ -125,12 +130,12 @@ export function runLocally(
   return runOnVersion(runTransition(input), input, rerun);
 }
 
-async function runOnVersion<End>(
+export async function runOnVersion<End>(
   work: TableWork<End>,
-  input: LocalInput,
+  input: Pick<LocalInput, 'table' | 'version' | 'root' | 'batch' | 'program'>,
   rerun: TransitionRerun,
 ): Promise<LocalTableRun<End>> {
-  const { node, executor, files, signal, copies = [] } = rerun;
+  const { node, executor, files, signal, copies = [], onTransactions } = rerun;
   const { table, batch, program } = input;
   const blobs = new TableBlobs();
   for (const copy of copies) blobs.put(copy);
@@ -143,7 +148,12 @@ async function runOnVersion<End>(
   const programPath = module && (await files.write(module));
   const sandbox = programPath === null ? null : { executor, programPath, signal };
   try {
-    const end = await driveTable(work, { blobs, sandbox, ...rows });
+    const end = await driveTable(work, {
+      blobs,
+      sandbox,
+      ...rows,
+      ...(onTransactions && { onTransactions }),
+    });
     return { end, blobs, before };
   } finally {
     if (programPath !== null) await files.remove(programPath);

@@ -26,6 +26,11 @@ export type TransitionOptions = WriteDeadline & {
    * `step`. `each` always goes to `step`.
    */
   readonly entry?: TableEntry | undefined;
+  /**
+   * Allows transactions to be applied in several orders, one after another. **That is not atomic.** It needs
+   * `tickets`, from which a rerun continues after TABLE_PARTLY_APPLIED.
+   */
+  readonly inPieces?: boolean | undefined;
   /** The messages are the new row values, and null deletes a row. Only the owner may edit. */
   readonly isEdit?: boolean | undefined;
   /** Fails unless the table has this version when the transition begins. */
@@ -91,6 +96,12 @@ export function checkTerms(options: TransitionOptions): void {
     options.firstSentMs !== undefined &&
       options.id === undefined &&
       'the time of the first attempt needs an id',
+    options.inPieces &&
+      options.id !== undefined &&
+      'an id covers only one order, so a batch in pieces cannot have one',
+    options.inPieces &&
+      options.budget !== undefined &&
+      'a budget covers only one order, so a batch in pieces cannot have one',
     budget < 0n && 'the budget must not be negative',
     !(Number.isSafeInteger(expected) && expected >= 0) && 'the version must be a whole number',
   ]);

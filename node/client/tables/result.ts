@@ -52,12 +52,22 @@ export type AppliedBatch = NonNullable<TransitionView['after']> &
     readonly cost: BatchCost | null;
     /** Set if the batch shares its version and number with other orders. `place` counts from 0. */
     readonly order?: { readonly place: number; readonly count: number };
+    /**
+     * Set if transactions were applied with `inPieces`. The version and the receipt are those of the last
+     * piece. Counts, outcomes and cost cover the lines from `firstLine`; an earlier call has applied the others.
+     */
+    readonly pieces?: { readonly count: number; readonly firstLine: number };
   };
 
 /** An order or a bulk batch that has ended, and the price of its transaction if that is known. */
 export type BatchAttempt = { readonly proved: ProvedRecord; readonly price: bigint | null };
 
 export type MessageOutcomes = Pick<AppliedBatch, 'refusals' | 'replies'>;
+
+/** Whether a transaction has failed in the program, instead of being refused by it. */
+export function isFailure({ cause = 'refused' }: TableRefusal): boolean {
+  return cause !== 'refused';
+}
 
 export function isOfTransactions({ order }: ProvedRecord): boolean {
   return order?.outcomes !== undefined;

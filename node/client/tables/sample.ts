@@ -1,9 +1,7 @@
 /** Runs a few messages of a batch on their rows, to estimate the fuel and rounds of the transition. */
 
-import { joinBytes } from '../../../protocol/bytes.ts';
 import { textEnd } from '../../../protocol/json.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
-import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
 import { byteFuel } from '../../../protocol/table/limits.ts';
@@ -15,6 +13,7 @@ import {
 import { linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { programOf } from './entry.ts';
 import type { TableSession } from './session.ts';
 import { openRows } from './version.ts';
 
@@ -102,11 +101,11 @@ export async function forecastOf(
   return { fuel, rounds, growth: Math.ceil(growth) };
 }
 
-async function openProgram({ node, signal, executor: open }: TableSession, cid: Uint8Array) {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of node.getBlob(cid as Cid, { signal })) chunks.push(chunk);
-  const executor = await open();
-  const path = await executor.files.write(joinBytes(chunks));
+async function openProgram(session: TableSession, cid: Uint8Array) {
+  const { signal } = session;
+  const { bytes } = await programOf(session, cid);
+  const executor = await session.executor();
+  const path = await executor.files.write(bytes);
   const call = async (input: Uint8Array, fuel: bigint) => {
     const outcome = await executor.render(path, new Uint8Array(0), input, fuel, signal);
     signal.throwIfAborted();

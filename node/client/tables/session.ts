@@ -21,6 +21,7 @@ import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import type { KnownProgram } from './entry.ts';
+import type { SearchPacer } from './sources.ts';
 import { asWriteError } from './write-error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -48,6 +49,9 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
   /** By content id. Null after a failed download. */
   readonly programs: Recent<Promise<KnownProgram> | null>;
+  readonly paceSearch: SearchPacer;
+  /** Whether a write also looks for the source lines of its first refusals. */
+  readonly explainsRefusals?: boolean;
   readonly executor: () => Promise<FiledExecutor>;
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /** Passes on each text only once. */

@@ -3,6 +3,7 @@ import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
+import type { PiecesDone } from './follow.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
@@ -73,6 +74,13 @@ export function tallyText({
   refused,
 }: Pick<TransitionView, 'messages' | 'round' | 'refused'>): string {
   return `${howMany(messages, 'message')} in ${howMany(round, 'round')}, ${refused.toLocaleString('en')} refused`;
+}
+
+export function piecesText({ appliedThrough, openThrough }: PiecesDone): string {
+  const applied = appliedThrough === null ? [] : [`the lines up to ${appliedThrough} were applied`];
+  const those = appliedThrough === null ? 'the lines' : 'the following lines';
+  const open = openThrough === null ? [] : [`${those} up to ${openThrough} may have been applied`];
+  return `${[...applied, ...open].join(', ')}, and no later line was applied`;
 }
 
 export function endText(transition: TransitionView): string {

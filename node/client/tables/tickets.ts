@@ -54,7 +54,9 @@ export function idName(account: Uint8Array, table: Uint8Array, id: string): stri
   return `id-${nameOf([hex(table), hex(account), id])}`;
 }
 
-type TermOptions = { readonly [Name in keyof TicketTerms]?: string | number | bigint | undefined };
+type TermOptions = {
+  readonly [Name in keyof TicketTerms]?: string | number | bigint | boolean | undefined;
+};
 
 export function ticketTerms({
   id,
@@ -64,6 +66,7 @@ export function ticketTerms({
   fuel,
   rounds,
   budget,
+  inPieces,
 }: TermOptions): TicketTerms {
   const text = (value: TermOptions['id']): string | null => value?.toString() ?? null;
   return {
@@ -74,6 +77,7 @@ export function ticketTerms({
     fuel: text(fuel),
     rounds: text(rounds),
     budget: text(budget),
+    inPieces: text(inPieces || undefined),
   };
 }
 
@@ -145,6 +149,11 @@ function provedFate(proved: ProvedRecord | null): EarlierFate {
 }
 
 async function fateOf(session: TableSession, ticket: BatchTicket): Promise<EarlierFate> {
+  if (ticket.piece !== undefined)
+    return {
+      text: `was sent in pieces, and has applied at least its first ${ticket.piece.from} messages`,
+      isApplied: null,
+    };
   try {
     return provedFate(await followBatch(session, ticket));
   } catch (error) {

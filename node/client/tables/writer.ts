@@ -122,12 +122,14 @@ function queueMessage(
       reject: (error) => {
         if (!queued.isAbandoned) reject(error);
       },
+      outcome: null,
       isAbandoned: false,
       leaveOrder: null,
     };
     queue.push(queued);
     if (!hasDeadline) return;
     unwatch = watchDeadline(deadline, (reason) => {
+      if (queued.outcome !== null) return resolve(queued.outcome);
       const isInOrder = queued.leaveOrder !== null;
       queued.isAbandoned = true;
       queued.leaveOrder?.();

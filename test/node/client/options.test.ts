@@ -62,6 +62,8 @@ test.each([
   ['apply', { version: 3 }, '`expected`'],
   ['apply', { idempotencyKey: 'a' }, 'write `id`'],
   ['apply', { keys: {} }, 'open the account'],
+  ['apply', { tryProgram: new Uint8Array() }, 'tables.dryRun'],
+  ['send', { entry: 'step' }, 'tables.writer'],
   ['dryRun', { edit: true }, 'write `isEdit`'],
   ['line', { id: 'a' }, 'beside `messages`'],
   ['sentLine', { id: 'a' }, 'beside `messages`'],

@@ -68,6 +68,7 @@ function modelTable(bytesPerMs = Infinity) {
     pages: () => 0,
     apply,
     outcomesOf: async () => ({ refusals: null }),
+    withSources: async (applied) => applied,
     explain: async (reason) => reason,
     signal: new AbortController().signal,
     now: Date.now,

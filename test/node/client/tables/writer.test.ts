@@ -45,6 +45,7 @@ function modelTable(answer = immediate) {
     pages: () => 1,
     apply,
     outcomesOf: async () => ({ refusals: null }),
+    withSources: async (applied) => applied,
     explain: async (reason) => reason,
     signal,
   });

@@ -1,0 +1,78 @@
+/** The text that reports a batch. It has the program's words, so print it with `printResult`. */
+import { total } from '../../../protocol/machine/value.ts';
+import { cutText } from '../../base/text.ts';
+import type { BatchCost } from '../../client/tables/batch-cost.ts';
+import type { DryRunResult } from '../../client/tables/dry-run.ts';
+import type { TableRefusal } from '../../client/tables/read.ts';
+import type { AppliedBatch } from '../../client/tables/result.ts';
+import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
+
+/** Limits how many refusals and replies are printed, how many logged lines, and the length of each reply but a single one. */
+const shownCountMax = 5;
+const shownLogCountMax = 40;
+const shownReplyLengthMax = 200;
+
+function placeText({ key, line }: Pick<TableRefusal, 'key' | 'line'>): string {
+  return `${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}`;
+}
+
+function refusalLine(refusal: TableRefusal): string {
+  const { cause = 'refused', reason, source } = refusal;
+  const why = {
+    refused: reason,
+    threw: reason,
+    'out-of-fuel': 'the program ran out of fuel (see --fuel)',
+    trapped: `the program trapped (${reason})`,
+    invalid: `the program broke a rule (${reason})`,
+  }[cause];
+  return `${cause === 'refused' ? 'refused' : 'failed'} ${placeText(refusal)}: ${why}${source ? `, ${source}` : ''}`;
+}
+
+function firstLines<T>(all: readonly T[], countMax: number, lineOf: (one: T) => string): string[] {
+  const more = all.length - countMax;
+  return [
+    ...all.slice(0, countMax).map(lineOf),
+    ...(more > 0 ? [`and ${more} more, which --json lists`] : []),
+  ];
+}
+
+/** @param file - The file with all refusals. */
+export function appliedLines(
+  applied: AppliedBatch | DryRunResult,
+  file: string | undefined,
+): readonly string[] {
+  const { refusals, rounds: round, order, pieces } = applied;
+  const logs = ('logs' in applied && applied.logs) || [];
+  const replies = (applied.replies ?? []).filter(({ reply }) => reply !== null);
+  const replyLengthMax = replies.length === 1 ? Infinity : shownReplyLengthMax;
+  const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
+  return [
+    `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
+    `root ${applied.root}`,
+    ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
+    ...(pieces
+      ? [
+          `${howMany(pieces.count, 'piece')} from line ${pieces.firstLine}; only each piece is atomic`,
+        ]
+      : []),
+    ...firstLines(logs, shownLogCountMax, (one) => `log ${placeText(one)}: ${one.text}`),
+    ...firstLines(
+      replies,
+      shownCountMax,
+      (one) => `reply ${placeText(one)}: ${cutText(JSON.stringify(one.reply), replyLengthMax)}`,
+    ),
+    ...(refusals ?? []).slice(0, shownCountMax).map(refusalLine),
+    ...(more > 0 && refusals !== null
+      ? [
+          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `all are in ${file}`}`,
+        ]
+      : []),
+  ];
+}
+
+export function costLine(cost: BatchCost | null): string {
+  if (cost === null) return 'cost unknown';
+  const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
+  const deposit = tokens(cost.deposit);
+  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${deposit.startsWith('-') ? `${deposit.slice(1)} of the deposit refunded` : `${deposit} as deposit`}`;
+}

@@ -1,0 +1,104 @@
+// Goal: a writer gives each transaction its own outcome, and the search for source lines delays and costs little.
+// Method: a model of a table behind the writer, and a clock that the test moves.
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { transactionFuel } from '../../../../node/base/defaults.ts';
+import { declaredFuel, fuelForTransactions } from '../../../../node/client/tables/large-size.ts';
+import { type AppliedBatch, transactionOutcomes } from '../../../../node/client/tables/result.ts';
+import { searchPacer } from '../../../../node/client/tables/sources.ts';
+import { openWriter, type WriterParts } from '../../../../node/client/tables/writer.ts';
+import { TableError } from '../../../../node/verifier/tables/error.ts';
+import { linesOfBytes } from '../../../../protocol/table/row.ts';
+
+const receipt = new Uint8Array(1);
+const done = (key: string) => ({ key, message: ['done', key] });
+
+/** Each message is its own outcome. An order of more than `countMax` exceeds the limit on rows. */
+function modelTable(parts: Partial<WriterParts> = {}, countMax = Infinity) {
+  const seen = { failures: 0 };
+  const writer = openWriter({
+    isLarge: () => true,
+    pages: () => 0,
+    apply: async (bytes, count, { fuelMax, onFuel }) => {
+      if (count > countMax) {
+        seen.failures++;
+        onFuel?.(Number(fuelForTransactions(count, transactionFuel, fuelMax)));
+        throw new TableError('TABLE_NOT_SMALL', 'too many', { receipt, entry: 'transact' });
+      }
+      const lines = linesOfBytes(bytes);
+      const outcomes = lines.map((line) => JSON.stringify(JSON.parse(line)[1]));
+      return {
+        receipt,
+        messages: count,
+        ...transactionOutcomes(lines, outcomes),
+      } as unknown as AppliedBatch;
+    },
+    outcomesOf: async () => ({ refusals: null, replies: null }),
+    withSources: async (applied) => applied,
+    explain: async (reason) => reason,
+    signal: new AbortController().signal,
+    now: () => 0,
+    ...parts,
+  });
+  return { writer, seen };
+}
+
+test('learns how many transactions fit, and gives each caller its own reply', async () => {
+  const { writer, seen } = modelTable({}, 50);
+  const keys = Array.from({ length: 2_000 }, (_, at) => `k${at}`);
+  const failures: number[] = [];
+  for (let turn = 0; turn < 6; turn++) {
+    const outcomes = await Promise.all(keys.map((key) => writer.send(done(key))));
+    expect(outcomes.map(({ reply }) => reply)).toEqual(keys);
+    failures.push(seen.failures);
+  }
+  expect(failures[0]).toBeGreaterThan(0);
+  expect(failures[5]! - failures[4]!).toBeLessThanOrEqual(1);
+});
+
+test('only a failed message waits for its source line, and its deadline then ends only that wait', async () => {
+  const { writer } = modelTable({ withSources: () => new Promise(() => {}) });
+  const stop = new AbortController();
+  const failed = writer.send({ key: 'a', message: ['threw', 'oops'] }, { signal: stop.signal });
+  const others = [writer.send(done('b')), writer.send({ key: 'c', message: ['refused', ''] })];
+  expect(await Promise.all(others)).toMatchObject([
+    { line: 2, reply: 'b', refusal: null },
+    { line: 3, cause: 'refused', refusal: '' },
+  ]);
+  stop.abort();
+  expect(await failed).toMatchObject({ cause: 'threw', refusal: 'oops', source: null });
+});
+
+test('outcomes that stay unavailable are an error, even if no message was refused', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const applied = { receipt, version: 1, messages: 1, refused: 0, refusals: null, replies: null };
+  const { writer } = modelTable({ apply: async () => applied as unknown as AppliedBatch });
+  const error = writer.send(done('a')).catch((thrown: unknown) => thrown);
+  await vi.runAllTimersAsync();
+  expect(await error).toMatchObject({ code: 'TABLE_FATE_UNKNOWN', mayBeApplied: true });
+});
+
+test('an order of a writer has room for several loops, however cheap its messages were', () => {
+  for (const count of [1, 8, 400]) {
+    const fuelMax = fuelForTransactions(count, transactionFuel, declaredFuel(count, 1_000));
+    expect(fuelMax).toBeGreaterThan(BigInt(Math.min(count, 16)) * transactionFuel);
+    expect(fuelMax).toBeLessThan(2n ** 31n);
+  }
+});
+
+test('endless failures get a tenth of the time for their source lines, and a pause restores them', async () => {
+  let nowMs = 0;
+  let searchedMs = 0;
+  const pace = searchPacer(() => nowMs);
+  const search = async (): Promise<void> => {
+    nowMs += 500;
+    searchedMs += 500;
+  };
+  for (; nowMs < 3_600_000; nowMs += 100) await pace(search);
+  expect(searchedMs / nowMs).toBeGreaterThan(0.01);
+  expect(searchedMs / nowMs).toBeLessThan(0.1);
+  nowMs += 200_000;
+  searchedMs = 0;
+  for (let count = 0; count < 10; count++) await pace(search);
+  expect(searchedMs).toBe(5_000);
+});
