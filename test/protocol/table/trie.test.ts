@@ -8,10 +8,10 @@ import { byteText, hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { atOnce } from '../../../protocol/steps.ts';
-import { compareKeys, textAt } from '../../../protocol/table/row.ts';
+import { compareKeys, pathOf, textAt } from '../../../protocol/table/row.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
 import { summariesOf, TrieNode } from '../../../protocol/table/trie/node.ts';
-import { inPathOrder, spanOf } from '../../../protocol/table/trie/path.ts';
+import { inPathOrder, spanOf, triePathOf } from '../../../protocol/table/trie/path.ts';
 import {
   grains,
   pathQuery,
@@ -63,6 +63,19 @@ function oddTable(seed: number) {
   const rows = new Map(Array.from({ length: 1 + chance.below(60) }, (_, at) => [key(), at]));
   return { chance, separator, key, rows, view: viewOf(rows, separator) };
 }
+
+test('a path begins with the hash of format 1, whatever the length and letters of its key', () => {
+  const ascii = (length: number) => 'abcdefg'.repeat(40).slice(0, length);
+  // The hashed keys share one buffer, so each length follows both a longer and a shorter one.
+  const lengths = Array.from({ length: 202 }, (_, length) => [length, 201 - length]).flat();
+  const ends = ['\0', '\x7f', '\x80', 'ÿ', '\u0100', '\u0161', '\uff5e', '\u{1f600}'];
+  const odd = ends.flatMap((end) => [end, `${end}a`, ascii(196) + end, ascii(199) + end]);
+  for (const key of [...lengths.map(ascii), ...odd, 'é'.repeat(100), ascii(256), 'a']) {
+    const hashed = byteText(pathOf(key));
+    expect(triePathOf(key, null), key).toBe(`${hashed}\0`);
+    expect(triePathOf(`${key}/x`, '/'), key).toBe(`${hashed}0y\0`);
+  }
+});
 
 describe('the root', () => {
   test('equals its definition after any sequence of inserts and deletions', () => {
