@@ -20,6 +20,7 @@ import {
 import { emptyTableList } from '../protocol/table/paged/page.ts';
 import { pageCountMax, roundBytesMax, tableBytesMax } from '../protocol/table/round-formats.ts';
 import { runTransition } from '../protocol/table/table.ts';
+import { type MessageRows, runMessage } from '../protocol/table/transact/message.ts';
 import { builtIn, idle, logging, MachineWorld } from './support/machines/world.ts';
 import { projectFiles } from './support/project-files.ts';
 import { TableHost } from './support/tables/model.ts';
@@ -116,6 +117,30 @@ describe('tables', () => {
       ['a round makes too many pages'],
     ]);
     expect([tableBytesMax, pageCountMax, roundBytesMax]).toEqual([2 ** 32, 2 ** 18, 2 ** 26]);
+  });
+});
+
+describe('transactions', () => {
+  const rows: MessageRows = { row: () => ['null', 0], range: () => ({ lines: null, depth: 0 }) };
+  const allowance = { fuel: 2n ** 33n, bytes: 2 ** 24 };
+  const malformed = 'the output is malformed, or has a key or value that a table cannot store';
+
+  test.each<[string, StepReply, string?]>([
+    ['["done",1]', answering('<1\n')],
+    ['["refused","no"]', answering('!"no"\n')],
+    ['["threw","no"]', answering('?"no"\n')],
+    ['["out-of-fuel","out-of-fuel"]', { kind: 'failed', class: 'out-of-fuel' }],
+    ['["trapped","too-deep"]', { kind: 'failed', class: 'too-deep' }],
+    [`["invalid","${malformed}"]`, answering('<1e20\n')],
+    ['["invalid","a message reads and writes at most 1024 keys"]', answering('\n'.repeat(1_026))],
+    ['["invalid","a read asks for neither a key nor an allowed range"]', answering(''), '""'],
+    ['["invalid","the rows of a range have at most 1048576 bytes"]', answering(''), '["/","/",1]'],
+  ])('a message ends with %s', (outcome, reply, request = '"a"') => {
+    const terms = { input: '{}', separator: '/', fuel: 1n, allowance };
+    const run = runMessage(terms, rows, (_input, _fuel, read) =>
+      read(utf8(request)) === null ? { kind: 'failed', class: 'trap' } : reply,
+    );
+    expect(run.outcome).toBe(outcome);
   });
 });
 

@@ -340,7 +340,7 @@ export type TransactRun = {
 
 /** What this computer saw of one transaction. It is not part of any result. */
 export type MessageNote = {
-  /** Where the program refused the message or failed, if it says so. */
+  /** Where the program refused the message or failed, if it says so, and what exactly was invalid. */
   readonly source: string;
   readonly log: readonly string[];
   /** The fuel of the call, without what its order pays for rows. */

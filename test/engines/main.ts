@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { transactionVectors } from '../support/spec/transaction-vectors.ts';
 import { differences, runCount } from './differences.ts';
 import { type Observed, observeAll } from './observe.ts';
 import { runSuite } from './spec-run.ts';
 import { askWabt, installWabt } from './wabt.ts';
+import { wabtDifference } from './wabt-transactions.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -70,6 +72,14 @@ function onEngine(name: string, node: string, flags: readonly string[], base: Ob
   row(name, runCount(found) - faults.length, faults, start);
 }
 
+/** The published vectors include calls with an import, which the cases cannot have. */
+function vectorsOn(name: string, node: string, flags: readonly string[]): void {
+  const start = performance.now();
+  const { out, fault } = run(node, [...flags, here('./vectors.ts')]);
+  const passed = /^(\d+) null\n$/.exec(out);
+  row(`${name}: vectors`, Number(passed?.[1] ?? 0), passed ? [] : [fault ?? out], start);
+}
+
 function onEngines(base: Observed[]): void {
   const tiers = [[], ['--liftoff-only'], ['--no-liftoff']];
   const node22 = bringNode22();
@@ -77,8 +87,11 @@ function onEngines(base: Observed[]): void {
   const nodes = [process.execPath, ...(node22 === null ? [] : [node22])];
   for (const node of nodes) {
     const version = spawnSync(node, ['--version'], { encoding: 'utf8' }).stdout.trim();
-    for (const flags of tiers)
-      onEngine(`Node ${version} ${flags[0] ?? 'as it is'}`, node, flags, base);
+    for (const flags of tiers) {
+      const name = `Node ${version} ${flags[0] ?? 'as it is'}`;
+      onEngine(name, node, flags, base);
+      vectorsOn(name, node, flags);
+    }
   }
 }
 
@@ -103,12 +116,26 @@ function onWabt(cases: ReturnType<typeof observeAll>['cases'], base: readonly Ob
   });
   row('wabt, an interpreter', agreed, faults, start);
   console.log(`    left out: ${tooDeep} runs that are deeper than its own stack`);
+  transactionsOnWabt();
   // An altered result must not pass.
   const [first, observed] = [cases[0]!, base[0]!];
   const fuel = `${BigInt(observed.runs[0]!.fuel) + 1n}`;
   const bent = { ...observed, runs: [{ ...observed.runs[0]!, fuel }] };
   const noticed = askWabt(join(scratch, 'wabt'), first, bent).differences.length > 0;
   row('wabt notices a unit of fuel', noticed ? 1 : 0, noticed ? [] : ['it does not'], start);
+}
+
+function transactionsOnWabt(): void {
+  const start = performance.now();
+  const folder = join(scratch, 'wabt');
+  // The interpreter's own stack overflows before the depth is exhausted.
+  const vectors = transactionVectors().filter(({ outcome }) => outcome !== 'too-deep');
+  const faults = vectors.flatMap((vector) => wabtDifference(folder, vector) ?? []);
+  const first = vectors[0]!;
+  for (const change of [{ used: '1' }, { value: '' }, { requests: [] }, { outcome: 'trap' }])
+    if (wabtDifference(folder, { ...first, ...change }) === null)
+      faults.push(`it does not notice ${JSON.stringify(change)}`);
+  row('wabt, with its own import', vectors.length - faults.length, faults, start);
 }
 
 function twin(base: readonly Observed[]): void {

@@ -11,13 +11,21 @@ import { deserialize, serialize } from 'node:v8';
 /** Maximum response bytes that a child may leave unread. This exceeds the largest response. */
 const unreadBytesMax = 32 * 1024 * 1024;
 
-/** Stays set if a stack overflow has interrupted a question. */
+/** As arguments, these take more stack than a question does, even if its code is not compiled yet. */
+const stackPadding: readonly number[] = new Array<number>(12_288).fill(0);
+const doNothing = (): void => undefined;
+
+/** Stays set if an error has interrupted a question. */
 let isAsking = false;
 
-/** Runs in the child, and blocks until the answer arrives. */
+/**
+ * Runs in the child, and blocks until the answer arrives.
+ * @throws RangeError before anything is sent, if a program has left too little stack (X93)
+ */
 export function askParent<Answer>(question: unknown): Answer {
   // The next answer would be that of the interrupted question.
   if (isAsking) process.exit(1);
+  Reflect.apply(doNothing, undefined, stackPadding);
   const line = Buffer.from(`${JSON.stringify(question)}\n`);
   isAsking = true;
   for (let at = 0; at < line.length; ) at += writeSync(1, line, at);

@@ -4,7 +4,17 @@ import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { depthLimit, type RunOutcome, runOutcome } from '../../../protocol/wasm/outcome.ts';
 import { type Exports, engine, type Global, type Module } from './engine.ts';
 import type { CallResult } from './instance.ts';
-import { check, combine, count, fold, mapItem, openProgram, render, sample } from './program.ts';
+import {
+  check,
+  combine,
+  count,
+  fold,
+  mapItem,
+  openProgram,
+  render,
+  sample,
+  transact,
+} from './program.ts';
 
 /** A run of one export of a module. Integers are strings: `i32:1`, `i64:-1`, fuel `1000`. */
 export type RunVector = {
@@ -43,13 +53,28 @@ export type CallVector = {
   readonly value: string | null;
 };
 
+/** A call of a program that can read rows (Z141). Bytes are hexadecimal. */
+export type TransactionVector = Pick<
+  CallVector,
+  'name' | 'program' | 'fuel' | 'outcome' | 'used' | 'value'
+> & {
+  readonly call: 'transact' | 'render';
+  readonly input: string;
+  /** The answers to the requests, in turn. A request beyond them is invalid. */
+  readonly answers: readonly string[];
+  /** The requests for which the import has looked for an answer, even if the call then fails. */
+  readonly requests: readonly string[];
+};
+
 /** A test vector without its expected result. */
 export type RunQuestion = Pick<RunVector, 'module' | 'export' | 'arguments' | 'fuel'>;
 export type CallQuestion = Omit<CallVector, 'name' | 'outcome' | 'used' | 'value'>;
+export type TransactionQuestion = Omit<TransactionVector, 'name' | keyof VectorAnswer>;
 
 export type EngineVectors = {
   readonly runs: readonly RunVector[];
   readonly calls: readonly CallVector[];
+  readonly transactions?: readonly TransactionVector[];
 };
 
 /** The outcome of the test. */
@@ -68,13 +93,14 @@ export type EngineReport = {
 /** The expected or actual result of a vector. */
 export type VectorAnswer = Pick<RunVector, 'outcome' | 'used' | 'value'> & {
   readonly left?: string | null;
+  readonly requests?: readonly string[];
 };
 
 /** Number of repetitions of a timed run; the fastest counts. */
 const timedRunCount = 3;
 
 /** Runs all vectors, the timed ones repeatedly. Never throws. */
-export function examineEngine({ runs, calls }: EngineVectors): EngineReport {
+export function examineEngine({ runs, calls, transactions = [] }: EngineVectors): EngineReport {
   let fault: EngineReport['fault'] = null;
   let slowest = { picosecondsPerFuel: 0, dearest: '' };
   const compare = (name: string, expected: VectorAnswer, find: () => VectorAnswer): void => {
@@ -105,15 +131,17 @@ export function examineEngine({ runs, calls }: EngineVectors): EngineReport {
     const { name, outcome, used, value } = vector;
     compare(name, { outcome, used, value }, () => foundByCall(vector));
   }
+  for (const vector of transactions) compare(vector.name, vector, () => foundByTransaction(vector));
   return { fault, ...slowest };
 }
 
-function shown({ outcome, used, left = null, value }: VectorAnswer): string {
+function shown({ outcome, used, left = null, value, requests }: VectorAnswer): string {
   const parts = [
     outcome,
     used && `${used} used`,
     left && `${left} left`,
     value && `value ${value}`,
+    requests ? `requests ${JSON.stringify(requests)}` : null,
   ];
   return parts.filter((part) => part !== null).join(', ');
 }
@@ -178,7 +206,28 @@ export function runOnce(
 
 /** The result of a call. */
 export function foundByCall(vector: CallQuestion): VectorAnswer {
-  const result = callOnce(vector);
+  return answerOf(callOnce(vector));
+}
+
+/** The result of a call, and its requests. */
+export function foundByTransaction(vector: TransactionQuestion): VectorAnswer {
+  const program = openProgram(fromBase64(vector.program));
+  const input = fromHex(vector.input);
+  const fuel = BigInt(vector.fuel);
+  const requests: string[] = [];
+  const read = (request: Uint8Array): Uint8Array | null => {
+    const answer = vector.answers[requests.length];
+    requests.push(Buffer.from(request).toString('hex'));
+    return answer === undefined ? null : fromHex(answer);
+  };
+  const result =
+    vector.call === 'render'
+      ? render(program, new Uint8Array(0), input, fuel)
+      : transact(program, { input, fuel }, read);
+  return { ...answerOf(result), requests };
+}
+
+function answerOf(result: CallResult): VectorAnswer {
   return result.ok
     ? { outcome: 'ok', used: `${result.fuel}`, value: Buffer.from(result.value).toString('hex') }
     : { outcome: result.class, used: null, value: null };

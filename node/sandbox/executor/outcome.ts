@@ -111,7 +111,7 @@ function isAnswer(task: Task, result: TaskResult): boolean {
     case 'transact':
       if (result.kind !== 'transacted') return false;
       checkSequenceResult(task.task, result.result);
-      return result.notes.length <= task.task.lines.length && result.notes.every(isNote);
+      return isListOf(result.notes, task.explains ? task.task.lines.length : 0, isNote);
     case 'subtasks':
       break;
     default: {
@@ -138,8 +138,12 @@ function isAnswer(task: Task, result: TaskResult): boolean {
   );
 }
 
+/** A few bytes can describe a list with billions of holes, which `every` would skip. */
+const isListOf = <T>(list: readonly T[], countMax: number, isOne: (one: T) => boolean): boolean =>
+  Array.isArray(list) && list.length <= countMax && [...list].every(isOne);
+const isText = (value: unknown): boolean => typeof value === 'string';
 const isNote = ({ source, log, fuel }: MessageNote): boolean =>
-  typeof fuel === 'bigint' && [source, ...log].every((text) => typeof text === 'string');
+  typeof fuel === 'bigint' && isText(source) && isListOf(log, logBytesMax, isText);
 const isBytes = (value: unknown, length: number): boolean =>
   value instanceof Uint8Array && value.length === length;
 const isUsed = (fuel: unknown, limit: bigint): boolean =>
@@ -248,7 +252,7 @@ export function transactOutcome(result: TaskResult): TransactOutcome {
   if (result.kind !== 'transacted') return wrongReply;
   const notes = result.notes.map(({ source, log, fuel }) => ({
     source: sanitizedLine(source),
-    log: log.slice(0, logBytesMax).map((line) => sanitizedLine(line, logBytesMax)),
+    log: log.map((line) => sanitizedLine(line, logBytesMax)),
     fuel,
   }));
   return { ...result, notes };

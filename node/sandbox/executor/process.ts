@@ -91,7 +91,7 @@ process.on('exit', () => {
 });
 
 type Pending = {
-  readonly task: Task;
+  readonly answerer: Answerer | null;
   readonly settle: (result: TaskResult) => void;
   readonly watch: WallWatch;
 };
@@ -163,7 +163,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   serveQuestions(
     child.stdout!,
     child.stdin!,
-    () => pending && answererOf(pending.task),
+    () => pending?.answerer ?? null,
     () => {
       child.kill('SIGKILL');
       pending?.settle(local('killed', 'invalid request from the sandbox process'));
@@ -178,7 +178,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
       });
       keepAlive(child, true);
       pending = {
-        task,
+        answerer: answererOf(task),
         watch,
         settle: (result) => {
           const ranMs = watch.stop();

@@ -1,4 +1,4 @@
-/** A program as a child process runs it: map, combine, fold, render, count, check. */
+/** A program as a child process runs it: map, combine, fold, render, transact, count, check. */
 import { assert, mark } from '../../../protocol/assert.ts';
 import { type Folded, type FoldFuel, foldValues } from '../../../protocol/execution/evaluate.ts';
 import {
@@ -8,11 +8,12 @@ import {
   tableRewriterVersion,
   valueBytesMax,
 } from '../../../protocol/params.ts';
+import type { ImportReader } from '../../../protocol/table/transact/message.ts';
 import { type ProgramExports, transactExport } from '../../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../../protocol/wasm/admit.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import type { CheckQuestion } from '../../base/interfaces.ts';
+import type { CheckQuestion, MessageNote } from '../../base/interfaces.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -22,9 +23,12 @@ import {
   callProgram,
   Failure,
   HostFailure,
+  type ProgramCall,
 } from './instance.ts';
 import { renewable, renewInstances } from './instance-reset.ts';
+import { whileReading } from './read-import.ts';
 import { rewriteProgram } from './rewrite.ts';
+import { failureMessage, loggedLines } from './trap-message.ts';
 import { functionNames } from './trap-place.ts';
 
 /** An admitted, rewritten and compiled program. */
@@ -211,6 +215,31 @@ export function render(
   if (!program.exports.render) return { ok: true, value, fuel: 0n };
   const given = [parameters, value];
   return callProgram(program, { name: 'anw_render', arguments: given, valueBytesMax, fuel });
+}
+
+/** What a program says about a call of `anw_transact`. */
+export type ProgramNote = Omit<MessageNote, 'fuel'>;
+
+/**
+ * One call of `anw_transact`.
+ * @param explain - Gets what the program says about the call. That costs fuel that nobody pays for.
+ */
+export function transact(
+  program: OpenedProgram,
+  { input, fuel }: { readonly input: Uint8Array; readonly fuel: bigint },
+  read: ImportReader,
+  explain?: (explanation: ProgramNote) => void,
+): CallResult {
+  const around: ProgramCall['around'] = (instance, call) => {
+    try {
+      return whileReading({ memory: instance.memory, fuel: instance.fuel, read }, call);
+    } finally {
+      const { exports } = instance;
+      explain?.({ source: failureMessage(exports, instance), log: loggedLines(exports, instance) });
+    }
+  };
+  const { name } = transactExport;
+  return callProgram(program, { name, arguments: [input], valueBytesMax, fuel, around });
 }
 
 /** The result of `anw_count` for invalid parameters. */

@@ -2,7 +2,12 @@
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
 import { lookAheadCount } from '../../../protocol/table/transact/look-ahead.ts';
-import { rangeQueryOf } from '../../../protocol/table/transact/message.ts';
+import {
+  keyBytes,
+  rangeCost,
+  rangeQueryOf,
+  rowCost,
+} from '../../../protocol/table/transact/message.ts';
 import type {
   RowChannel,
   RowFetch,
@@ -14,8 +19,10 @@ import type { HostRows } from '../../base/interfaces.ts';
 import { type Answerer, askParent } from './channel.ts';
 import { HostFailure } from './instance.ts';
 
-/** An order's writes are JSON inside JSON, which doubles their length, and a key has at most six times its bytes. */
-const questionLengthMax = 6 * largeOrderLimits.rowBytes;
+/** Parsed JSON can take 60 times its length in memory, so a question carries only this many writes. */
+const sentWriteCountMax = 16;
+/** Enough for those writes, and for the keys of one guess, even if they consist of escapes. */
+const questionLengthMax = 1024 * 1024;
 
 /** Runs in the child, and blocks until the parent has fetched what it lacked. */
 export function awaitRows({ isNeeded }: RowFetch): void {
@@ -26,40 +33,66 @@ export function awaitRows({ isNeeded }: RowFetch): void {
 /** The child's side. */
 export const parentRows: RowChannel = {
   rows: (keys) => askParent(['rows', keys]),
-  range: ({ prefix, from, limit }, changes) => askParent(['range', [prefix, from, limit], changes]),
+  range: ({ prefix, from, limit }, changes) => {
+    let at = 0;
+    for (; changes.length - at > sentWriteCountMax; at += sentWriteCountMax)
+      askParent(['writes', null, changes.slice(at, at + sentWriteCountMax)]);
+    return askParent(['range', [prefix, from, limit], changes.slice(at)]);
+  },
   wait: () => awaitRows({ isNeeded: true }),
 };
 
-function check(isSound: boolean): void {
+function check(isSound: boolean): asserts isSound {
   if (!isSound) throw new Error('the sandbox process has sent something invalid');
 }
 
-function checkLine(text: string, bytesMax: number): void {
-  check(text.isWellFormed() && !text.includes('\n') && utf8Length(text) <= bytesMax);
+/** Returns the bytes of the line. */
+function checkLine(text: unknown, bytesMax: number): number {
+  check(typeof text === 'string' && text.isWellFormed() && !text.includes('\n'));
+  const bytes = utf8Length(text);
+  check(bytes <= bytesMax);
+  return bytes;
 }
 
-function checkWrites(changes: readonly RowWrite[]): void {
+/** Returns the bytes that an honest child has counted for these writes, at least. */
+function checkWrites(changes: readonly RowWrite[], bytesMax: number): number {
   check(Array.isArray(changes));
+  let bytes = 0;
   for (const [key, value] of changes) {
-    keyText(key);
-    checkLine(value, rowValueBytesMax);
+    bytes += keyBytes + keyText(key).length + checkLine(value, rowValueBytesMax);
+    check(bytes <= bytesMax);
   }
+  return bytes;
 }
 
-/** The parent's side. */
-export function rowAnswerer({ separator }: SequenceTask, rows: HostRows): Answerer {
+/** The parent's side. It keeps all rows that the child reads and writes, so it counts their bytes too. */
+export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows): Answerer {
+  // A written key counts twice here, and so does a spare byte that a guess and a scout both use. The rest
+  // covers the answers with which an honest child exceeds its allowances.
+  let bytesLeft = 3 * largeOrderLimits.rowBytes + 2 * Math.max(spare.bytes, 0);
+  const writes: RowWrite[] = [];
   return {
     lengthMax: questionLengthMax,
     answer: (question) => {
       const [kind, asked, changes] = question as [string, string[], RowWrite[]];
+      check(bytesLeft >= 0);
       if (kind === 'load') return rows.load({ isNeeded: Boolean(asked) });
-      if (kind === 'range') {
-        checkWrites(changes);
-        return rows.range(rangeQueryOf(asked, separator), changes);
+      if (kind === 'rows') {
+        check(asked.length <= 1 + lookAheadCount);
+        asked.forEach(keyText);
+        const found = rows.rows(asked);
+        for (const [at, row] of found.entries())
+          if (row) bytesLeft -= rowCost(asked[at]!, row).bytes;
+        return found;
       }
-      check(kind === 'rows' && asked.length <= 1 + lookAheadCount);
-      asked.forEach(keyText);
-      return rows.rows(asked);
+      check((kind === 'writes' || kind === 'range') && changes.length <= sentWriteCountMax);
+      bytesLeft -= checkWrites(changes, bytesLeft);
+      writes.push(...changes);
+      if (kind === 'writes') return null;
+      const query = rangeQueryOf(asked, separator);
+      const range = rows.range(query, writes.splice(0));
+      if (range !== null) bytesLeft -= rangeCost(query, range).bytes;
+      return range;
     },
   };
 }
@@ -67,13 +100,16 @@ export function rowAnswerer({ separator }: SequenceTask, rows: HostRows): Answer
 /** A compromised child can lie about a result, but must not make the host store or encode something invalid. @throws */
 export function checkSequenceResult(task: SequenceTask, result: SequenceResult): void {
   if (result.end === 'no-entry') return;
-  check(result.spare.fuel <= task.spare.fuel && result.spare.bytes <= task.spare.bytes);
+  const { spare } = result;
+  check(typeof spare.fuel === 'bigint' && spare.fuel <= task.spare.fuel);
+  check(Number.isInteger(spare.bytes) && spare.bytes <= task.spare.bytes);
   if (result.end === 'exceeded') return;
   const { outcomes, changes, used } = result;
   const { outcomeBytes, rowBytes } = largeOrderLimits;
-  check(result.end === 'done' && outcomes.length === task.lines.length);
+  check(result.end === 'done' && Array.isArray(outcomes) && outcomes.length === task.lines.length);
   check(typeof used.fuel === 'bigint' && used.fuel >= 0n && used.fuel <= task.limit);
   check(Number.isInteger(used.bytes) && used.bytes >= 0 && used.bytes <= rowBytes);
-  checkLine(outcomes.join(''), outcomeBytes - outcomes.length);
-  checkWrites(changes);
+  let bytesLeft: number = outcomeBytes;
+  for (const outcome of outcomes) bytesLeft -= checkLine(outcome, bytesLeft - 1) + 1;
+  checkWrites(changes, used.bytes);
 }

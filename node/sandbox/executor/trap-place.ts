@@ -31,6 +31,11 @@ export function functionNames(bytes: Uint8Array): FunctionNames {
   return (index) => (known ??= readNames(bytes))(index);
 }
 
+/** An admitted program has at most one import, which is function 0. */
+function functionCount({ functions, imports }: ModuleOutline): number {
+  return functions.length + Number(imports !== null);
+}
+
 function readNames(bytes: Uint8Array): FunctionNames {
   try {
     const outline = readModule(bytes);
@@ -40,7 +45,7 @@ function readNames(bytes: Uint8Array): FunctionNames {
     readSection(bytes, outline, names);
     for (const [index, name] of names) if (name === compiledStart) names.set(index, startName);
     // Functions that the rewriter adds come after them and have no name.
-    const count = outline.functions.length;
+    const count = functionCount(outline);
     return (index) => (index < count ? (names.get(index) ?? numbered(index)) : null);
   } catch {
     return numbered;
@@ -60,7 +65,7 @@ function readSection(bytes: Uint8Array, outline: ModuleOutline, names: Map<numbe
       for (let left = part.u32(); left > 0 && !part.done; left--) {
         const index = part.u32();
         const name = part.name().replace(rustHash, '');
-        if (index < outline.functions.length && name !== '')
+        if (index < functionCount(outline) && name !== '')
           names.set(index, name.slice(0, nameLengthMax));
       }
       return;

@@ -10,10 +10,12 @@ export const lookAheadCount = 512;
 const waitCountMin = 8;
 /** Each pass finds one more level of reads that depend on other rows. */
 const passCountMax = 4;
+/** Every new key is compared with the strings of its message, and nobody pays for that. */
+const quoteCountMax = 256;
 
 /** The strings of a line that are not field names. An escaped quote only spoils a guess. */
 function stringsOf(line: string): readonly string[] {
-  const pieces = line.split('"');
+  const pieces = line.split('"', quoteCountMax);
   return pieces.filter((_, at) => at % 2 === 1 && !pieces[at + 1]?.startsWith(':'));
 }
 

@@ -25,9 +25,20 @@ export const transactLimits = {
   requestBytes: 4_096,
 } as const;
 /** What a key counts beyond its row, which bounds the memory for keys without rows. */
-const keyBytes = 64;
+export const keyBytes = 64;
 /** Every node keeps an outcome in its journal, so its bytes cost about as much as those of an order. */
 const outcomeByteFuel = 512n;
+
+/** The reasons of an invalid outcome. They are part of consensus (test/sealed-strings.test.ts). */
+const invalidReasons = {
+  request: 'a read asks for neither a key nor an allowed range',
+  keys: `a message reads and writes at most ${transactLimits.keys} keys`,
+  range: `the rows of a range have at most ${transactLimits.rangeBytes} bytes`,
+  output: 'the output is malformed, or has a key or value that a table cannot store',
+} as const;
+
+/** Unlike the detail of any other `InvalidRow`, this one is the reason in the outcome. */
+class LimitExceeded extends InvalidRow {}
 
 export const failureCauses = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid'] as const;
 export type FailureCause = (typeof failureCauses)[number];
@@ -65,6 +76,8 @@ export type MessageRun = {
   readonly outcome: string | null;
   readonly writes: ReadonlyMap<string, string>;
   readonly cost: TransactCost;
+  /** What exactly was invalid, if anything. It is not part of any result. */
+  readonly detail?: string;
 };
 
 const noWrites: MessageRun['writes'] = new Map();
@@ -74,7 +87,7 @@ export function rowCost(key: string, [value, depth]: StoredRow): TransactCost {
   return { fuel: BigInt(levelFuel * (depth + 1)) + byteFuel * BigInt(bytes), bytes };
 }
 
-function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange): TransactCost {
+export function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange): TransactCost {
   const bytes =
     lines?.reduce((sum, line) => sum + utf8Length(line) + 1, 0) ?? transactLimits.rangeBytes;
   const levels = depth + 1 + (lines?.length ?? limit);
@@ -84,14 +97,17 @@ function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange): Transa
   };
 }
 
-/** What one message has read and used. It pays for each key and each range once. */
+/**
+ * What one message has read and used. It pays for each key and each range once, even if a stack overflow
+ * interrupts a read and the call is repeated (X93). No function may run between a charge and its record.
+ */
 class MessageMeter {
   fuel = 0n;
   bytes = 0;
   readonly #terms: MessageTerms;
   readonly #rows: MessageRows;
   readonly #values = new Map<string, string>();
-  readonly #ranges = new Map<string, Uint8Array>();
+  readonly #ranges = new Map<string, Uint8Array | null>();
 
   constructor(terms: MessageTerms, rows: MessageRows) {
     this.#terms = terms;
@@ -112,7 +128,7 @@ class MessageMeter {
   checkKeyCount(keys: readonly string[]): void {
     const added = keys.filter((key) => !this.#values.has(key)).length;
     if (this.#values.size + added > transactLimits.keys)
-      throw new InvalidRow(`a message reads and writes at most ${transactLimits.keys} keys`);
+      throw new LimitExceeded(invalidReasons.keys);
   }
 
   value(key: string): string {
@@ -138,14 +154,14 @@ class MessageMeter {
 
   #range(query: RangeQuery): Uint8Array {
     const name = JSON.stringify(query);
-    const known = this.#ranges.get(name);
-    if (known !== undefined) return known;
-    const range = this.#rows.range(query);
-    this.add(rangeCost(query, range));
-    if (range.lines === null)
-      throw new InvalidRow(`the rows of a range have at most ${transactLimits.rangeBytes} bytes`);
-    const answer = utf8(`[${range.lines.join()}]`);
-    this.#ranges.set(name, answer);
+    let answer = this.#ranges.get(name);
+    if (answer === undefined) {
+      const range = this.#rows.range(query);
+      answer = range.lines && utf8(`[${range.lines.join()}]`);
+      this.add(rangeCost(query, range));
+      this.#ranges.set(name, answer);
+    }
+    if (answer === null) throw new LimitExceeded(invalidReasons.range);
     return answer;
   }
 }
@@ -168,19 +184,23 @@ export function rangeQueryOf(asked: unknown, separator: string | null): RangeQue
   return { prefix, from, limit };
 }
 
-type MessageEnd = { readonly outcome: string; readonly writes: MessageRun['writes'] };
+type MessageEnd = Pick<MessageRun, 'writes' | 'detail'> & { readonly outcome: string };
 
 function failed(cause: FailureCause, reason: string): MessageEnd {
   const text = JSON.stringify(reason.slice(0, tableReasonLengthMax).toWellFormed());
   return { outcome: `["${cause}",${text}]`, writes: noWrites };
 }
 
+function invalid(flaw: InvalidRow, part: 'request' | 'output'): MessageEnd {
+  if (flaw instanceof LimitExceeded) return failed('invalid', flaw.detail);
+  return { ...failed('invalid', invalidReasons[part]), detail: flaw.detail };
+}
+
 /** The host trusts nothing in a program's output. @throws InvalidRow @see spec/protocol/transactions.md Z135 */
 function readOutput(output: Uint8Array): MessageEnd {
   mark('Z135');
   const lines = textOfBytes(output).split('\n', transactLimits.keys + 3);
-  if (lines.length > transactLimits.keys + 2)
-    throw new InvalidRow(`a message reads and writes at most ${transactLimits.keys} keys`);
+  if (lines.length > transactLimits.keys + 2) throw new LimitExceeded(invalidReasons.keys);
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
   const last = lines.pop() ?? '';
   if (lines.length === 0 && (last[0] === '!' || last[0] === '?')) {
@@ -222,7 +242,7 @@ function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCal
   if (reply.kind === 'failed') {
     // Engines disagree on how much fuel a failed call used.
     meter.fuel += terms.fuel;
-    if (flaw !== undefined) return failed('invalid', flaw.detail);
+    if (flaw !== undefined) return invalid(flaw, 'request');
     return failed(reply.class === 'out-of-fuel' ? 'out-of-fuel' : 'trapped', reply.class);
   }
   meter.fuel += reply.fuel + byteFuel * BigInt(reply.value.length);
@@ -232,23 +252,23 @@ function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCal
     meter.checkKeyCount([...output.writes.keys()]);
     return output;
   });
-  return end instanceof InvalidRow ? failed('invalid', end.detail) : end;
+  return end instanceof InvalidRow ? invalid(end, 'output') : end;
 }
 
 /** @see spec/protocol/transactions.md Z132, Z136 */
 export function runMessage(terms: MessageTerms, rows: MessageRows, call: TransactCall): MessageRun {
   mark('Z132');
   const meter = new MessageMeter(terms, rows);
-  const { outcome, writes } = callMessage(terms, meter, call);
+  const end = callMessage(terms, meter, call);
   mark('Z136');
-  for (const [key, value] of writes) {
+  for (const [key, value] of end.writes) {
     if (meter.isExceeded) break;
     meter.value(key);
     // A number such as 1e15 grows when it is written out, so the output's length does not cover this.
     const bytes = utf8Length(value);
     meter.add({ fuel: byteFuel * BigInt(bytes), bytes });
   }
-  meter.fuel += outcomeByteFuel * BigInt(utf8Length(outcome) + 1);
+  meter.fuel += outcomeByteFuel * BigInt(utf8Length(end.outcome) + 1);
   const cost = { fuel: meter.fuel, bytes: meter.bytes };
-  return meter.isExceeded ? { outcome: null, writes: noWrites, cost } : { outcome, writes, cost };
+  return meter.isExceeded ? { outcome: null, writes: noWrites, cost } : { ...end, cost };
 }

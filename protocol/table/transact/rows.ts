@@ -23,6 +23,8 @@ export type RowsOfGroup = { readonly overlay: TrieOverlay; hintBytes: number };
 /** The number of such rows that one fetch asks for, and what each node on the way to them counts. */
 const hintedRowCountMax = 4_096;
 const nodeBytes = 64;
+/** A range fetches this many rows at a time, because its limit allows 32 times the bytes that it pays for. */
+const rangeFetchRowCount = 256;
 
 export class OrderRows implements TransactRows {
   readonly #group: RowsOfGroup;
@@ -59,10 +61,10 @@ export class OrderRows implements TransactRows {
     const span = rangeSpan(prefix, from, view.separator);
     let bytes = 0;
     let hasGaps = false;
-    const { pieces, gaps } = select(top, spanQuery(grains.rows, span, limit), (node) => {
-      if (bytes > transactLimits.rangeBytes) return null;
+    const { pieces } = select(top, spanQuery(grains.rows, span, limit), (node) => {
+      if (hasGaps || bytes > transactLimits.rangeBytes) return null;
       const opened = view.tryOpen(node);
-      hasGaps ||= opened === null;
+      hasGaps = opened === null;
       if (opened?.line) bytes += opened.bytes;
       return opened;
     });
@@ -70,12 +72,13 @@ export class OrderRows implements TransactRows {
     const last = isTooLong ? undefined : pieces.at(-1);
     const paths = last === undefined ? [span.from] : [span.from, last.prefix];
     const ends = paths.map((path) => view.tryFind(path));
+    const next = spanQuery(grains.rows, span, Math.min(limit, pieces.length + rangeFetchRowCount));
     this.#needed = [
-      ...(hasGaps ? gaps.map(({ query }) => query) : []),
+      ...(hasGaps ? select(top, next, view.tryOpen).gaps.map(({ query }) => query) : []),
       ...paths.filter((_, at) => ends[at] === null).map((path) => pathQuery(path)),
     ];
     for (const query of this.#needed) this.#noteLack(query);
-    if (this.#needed.length > 0) return null;
+    if (hasGaps || this.#needed.length > 0) return null;
     return {
       lines: isTooLong ? null : pieces.map(({ line }) => line!),
       depth: ends.reduce((sum, end) => sum + end!.depth, 0),

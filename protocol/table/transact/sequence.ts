@@ -122,10 +122,8 @@ class Sequence {
     return isComplete;
   };
 
-  takeChanges(): readonly RowWrite[] {
-    const changes = [...this.#unsent];
-    this.#unsent.clear();
-    return changes;
+  get changes(): readonly RowWrite[] {
+    return [...this.#unsent];
   }
 
   #inputAt(at: number): string {
@@ -162,7 +160,10 @@ class Sequence {
   }
 
   #range(query: RangeQuery): StoredRange | null {
-    return this.#channel.range(query, this.takeChanges());
+    const range = this.#channel.range(query, this.changes);
+    // Not earlier: after a stack overflow, the repeated call (X93) must send them again.
+    this.#unsent.clear();
+    return range;
   }
 }
 
@@ -175,11 +176,15 @@ function unlessMissing(run: () => MessageRun): MessageRun | null {
   }
 }
 
-/** Apart from `spare`, the result is the same whichever rows the host had at hand. */
+/**
+ * Apart from `spare`, the result is the same whichever rows the host had at hand.
+ * @param onInvalid - Learns what exactly was invalid in a message's request or output.
+ */
 export function* runSequence(
   task: SequenceTask,
   channel: RowChannel,
   call: SequenceCall,
+  onInvalid?: (at: number, detail: string) => void,
 ): Generator<RowFetch, SequenceResult, void> {
   const sequence = new Sequence(task, channel, call);
   const scout = new Scout(task.lines.length, sequence.scout);
@@ -199,7 +204,8 @@ export function* runSequence(
     if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)
       return { end: 'exceeded', spare: sequence.spare };
     outcomes.push(run.outcome);
+    if (run.detail !== undefined) onInvalid?.(at, run.detail);
     used = { fuel: used.fuel + run.cost.fuel, bytes: used.bytes + run.cost.bytes };
   }
-  return { end: 'done', outcomes, changes: sequence.takeChanges(), used, spare: sequence.spare };
+  return { end: 'done', outcomes, changes: sequence.changes, used, spare: sequence.spare };
 }

@@ -2,7 +2,9 @@
 // implementation. An engine that differs is reported with the name of the vector.
 // Method: recompute the vectors and compare them with the file. Count some manually, and corrupt each
 // vector once. `UPDATE_VECTORS=1` rewrites the file, which must be a deliberate decision.
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { examineEngine } from '../../../node/sandbox/executor/engine-vectors.ts';
 import {
@@ -11,6 +13,7 @@ import {
   readVectors,
   testEngine,
 } from '../../../node/sandbox/executor/self-test.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { guardPicosecondsPerFuel } from '../../../protocol/params.ts';
 import { makeVectors } from '../../support/spec/execution-vectors.ts';
 
@@ -78,6 +81,70 @@ describe('manually counted costs', () => {
     expect(of('a fold of one value')).toMatchObject({ outcome: 'ok', used: '0' });
     expect(of('a check that holds').value).toBe('01');
     expect(of('a check that refutes').value).toBe('00');
+  });
+});
+
+describe('the vectors of transactions', () => {
+  test('have the costs and requests that Z141 gives', async () => {
+    const { transactions } = await readVectors();
+    const of = (name: string) => transactions!.find((one) => one.name === name)!;
+    const used = (name: string) => Number(of(name).used);
+    const end = (name: string) => [of(name).outcome, of(name).requests.length];
+    // Both reads have a request of 3 bytes. The program makes the same call, or skips it.
+    expect(used('a read') - used('a read that is skipped')).toBe(110 + 4_096 + 16 * 3 + 2);
+    expect(used('an indirect read') - used('an indirect read that is skipped')).toBe(
+      16 + 4_096 + 16 * 3 + 2,
+    );
+    expect(used('an answer of 24 bytes') - used('an answer of 23 bytes')).toBe(1);
+    expect(used('an answer of 23 bytes')).toBe(used('a read'));
+    expect(used('an answer that does not fit')).toBe(used('an answer that just fits'));
+    // Each value is the answer's length in 4 bytes, and then the room and the byte behind it.
+    expect(of('an answer that just fits').value).toBe(`08000000${hex(utf8('"123456"'))}00`);
+    expect(of('an answer that does not fit').value).toBe(`09000000${'00'.repeat(9)}`);
+    const ends = {
+      'a read that lacks one unit for its request': ['out-of-fuel', 0],
+      'a read that can pay only for its request': ['out-of-fuel', 1],
+      'a read that lacks one unit for its answer': ['out-of-fuel', 1],
+      'a read that has just enough': ['ok', 1],
+      'a trap after a read that leaves no fuel': ['trap', 1],
+      'a loop that can pay for three reads': ['out-of-fuel', 3],
+      'a loop that lacks one unit for its third read': ['out-of-fuel', 2],
+      'a request that ends with the memory': ['ok', 1],
+      'a request beyond the memory': ['trap', 0],
+      'a request at a negative address': ['trap', 0],
+      'a request of negative length': ['trap', 0],
+      'the same without fuel for its length': ['out-of-fuel', 0],
+      'room that ends with the memory': ['ok', 1],
+      'room beyond the memory': ['trap', 0],
+      'negative room': ['trap', 0],
+      'room in memory that has grown': ['ok', 1],
+      'an invalid request': ['trap', 1],
+      'two reads before a trap': ['trap', 2],
+      'two reads before an endless loop': ['out-of-fuel', 2],
+      'two reads before endless recursion': ['too-deep', 2],
+      'a read in a start function': ['ok', 1],
+      'a read in an allocation': ['ok', 1],
+      'a read in a render': ['trap', 0],
+      'a read in the start function of a render': ['trap', 0],
+      'a render without a read': ['ok', 0],
+    };
+    expect(Object.fromEntries(Object.keys(ends).map((name) => [name, end(name)]))).toEqual(ends);
+  });
+
+  test.each(['--liftoff-only', '--no-liftoff'])('pass on the engine with %s', (flag) => {
+    const script = fileURLToPath(new URL('../../engines/vectors.ts', import.meta.url));
+    const words = ['--no-warnings', '--stack-size=3900', flag, script];
+    expect(execFileSync(process.execPath, words, { encoding: 'utf8' })).toMatch(
+      /^[1-9]\d+ null\n$/,
+    );
+  });
+
+  test('fail the self-test if an engine makes another request', async () => {
+    for (const vector of (await readVectors()).transactions!) {
+      const spoiled = { ...vector, requests: [...vector.requests, ''] };
+      const { fault } = examineEngine({ runs: [], calls: [], transactions: [spoiled] });
+      expect(fault).toMatchObject({ vector: vector.name });
+    }
   });
 });
 

@@ -26,9 +26,10 @@ import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { witnessOf } from '../../../protocol/table/trie/witness.ts';
 import { rounds } from '../../support/effort.ts';
 import { never, openSandbox } from '../../support/execution/sandbox.ts';
+import { groupOf } from '../../support/spec/group-vectors.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
-import { linesOf } from '../../support/tables/model.ts';
+import { linesOf, TableHost } from '../../support/tables/model.ts';
 import {
   buildTableProgram,
   drawScriptedKey,
@@ -43,6 +44,7 @@ import {
   definedTrie,
   numberedRows,
   viewOf,
+  viewOfLines,
 } from '../../support/tables/trie-model.ts';
 
 reachEveryLine('table', linesElsewhere('table', [[131, 141]]));
@@ -114,7 +116,7 @@ async function run(rows: AnyRows | TrieView, orders: readonly TableOrder[], sett
   const tries = new LocalTries();
   tries.add(isRemote ? new TrieView(separator, whole.top && TrieNode.stub(whole.top)) : whole);
   const blobs = new TableBlobs();
-  const counts = { fetches: 0, questions: 0, spare: 0n };
+  const counts = { fetches: 0, bytes: 0, questions: 0, spare: 0n };
   const notes: MessageNote[] = [];
   const inner: Executor = inChild ? pool() : thread;
   const transact: Executor['transact'] = async (given, signal) => {
@@ -154,7 +156,9 @@ async function run(rows: AnyRows | TrieView, orders: readonly TableOrder[], sett
     },
     witness: async (queries) => {
       counts.fetches++;
-      return provides?.(queries) === false ? new Uint8Array(0) : witnessOf(whole, queries);
+      const witness = provides?.(queries) === false ? new Uint8Array(0) : witnessOf(whole, queries);
+      counts.bytes += witness.length;
+      return witness;
     },
     ...(setting.explains && { onTransactions: (outcome) => void notes.push(...outcome.notes) }),
   });
@@ -260,7 +264,7 @@ describe('a message', () => {
     ['db.set("b")', 'threw', /cannot have undefined/],
     ['db.set("b", { a: new Map() })', 'threw', /a Map in "a"/],
     ['db.set("b", "x".repeat(16383))', 'threw', /at most 16384 bytes/],
-    ['db.set("b", ["\\ud800"])', 'invalid', /half a character/],
+    ['db.set("b", ["\\ud800"])', 'invalid', /a table cannot store/],
     ['return Promise.resolve(1)', 'threw', /cannot wait/],
     ['db.get(5)', 'threw', /a key must be a string/],
     ['db.get("é".repeat(101))', 'threw', /a key must be a string/],
@@ -284,6 +288,12 @@ describe('a message', () => {
     const longest = new Map([['p/a', 'x'.repeat(16_382)]]);
     const reading = 'return [db.get("p/a").length, db.range("p/", { limit: 1 })[0].value.length]';
     expect(await evaluate(longest, reading)).toEqual(['done', [16_382, 16_382]]);
+  });
+
+  test('is explained with what exactly was invalid', async () => {
+    const orders = [orderOf(bodies('db.set("b", ["\\ud800"])'))];
+    const { notes } = await run(none, orders, { explains: true, inChild: true });
+    expect(notes[0]!.source).toBe('a text has half a character');
   });
 
   test('is explained with its source line and its log, and its outcome has neither', async () => {
@@ -335,6 +345,33 @@ describe('a range', () => {
     expect(await evaluate(rows, count(65), { isRemote: true })).toEqual(['done', 65]);
   });
 
+  test('can have exactly 1 MiB', async () => {
+    const rows = padded(64, 'x'.repeat(16_384 - '["p/00000",""]\n'.length));
+    const counting = 'return db.range("p/", { limit: 99 }).length';
+    expect(await evaluate(rows, counting)).toEqual(['done', 64]);
+    rows.set('p/00000', `${rows.get('p/00000')}x`);
+    expect((await evaluate(rows, counting))[0]).toBe('invalid');
+  });
+
+  test('fetches little more than it pays for, however high its limit', async () => {
+    const orders = [orderOf(bodies('db.range("p/", { limit: 1000 })'))];
+    const { outcomes, bytes } = await run(padded(1_000, 'x'.repeat(8_000)), orders, {
+      isRemote: true,
+    });
+    expect(outcomes[0][0]).toBe('invalid');
+    expect(bytes).toBeLessThan(3 * 2 ** 20);
+    const last = 'return db.range("p/", { limit: 1000 }).at(-1).key';
+    expect(await evaluate(padded(2_000), last, { isRemote: true })).toEqual(['done', 'p/00999']);
+  });
+
+  test('sees many long writes of earlier messages in a sandbox process', async () => {
+    const writing = 'for (let at = 0; at < 81; at++) db.set("p/" + at, "x".repeat(16382))';
+    const counting = (digit: number) => `return db.range("p/${digit}", { limit: 99 }).length`;
+    const orders = [orderOf(bodies(writing, counting(1), counting(8)), { fuel: 2n ** 30n })];
+    const { outcomes, result } = await run(none, orders, { inChild: true });
+    expect([...outcomes.map(([, reply]) => reply), result.rows]).toEqual([null, 11, 2, 81]);
+  });
+
   test('needs a table with a separator', async () => {
     const outcome = await evaluate(none, 'db.range("p/", { limit: 1 })', { separator: null });
     expect(outcome).toEqual(['threw', expect.stringContaining('created with a separator')]);
@@ -342,6 +379,27 @@ describe('a range', () => {
 });
 
 describe('an order', () => {
+  test('gives each call the fields of Z132 in their order', () => {
+    const host = new TableHost();
+    const { rows, terms, orders } = groupOf('', utf8(''), [
+      { lines: ['[ "\\",", {"b":1.0,"a":2} ]'] },
+    ]);
+    host.tries.add(viewOfLines(rows, '/'));
+    const inputs: string[] = [];
+    host.transaction = (input) => {
+      inputs.push(new TextDecoder().decode(input));
+      return { kind: 'failed', class: 'trap' };
+    };
+    host.run(runGroup({ terms, orders }));
+    const table = '07'.repeat(32);
+    const writer = '01'.repeat(32);
+    const owner = '02'.repeat(32);
+    expect(inputs).toEqual([
+      `{"table":"${table}","writer":"${writer}","owners":["${owner}"],"createdMs":5,` +
+        '"timeMs":1800000000000,"separator":"/","key":"\\",","message":{"a":2,"b":1}}',
+    ]);
+  });
+
   test('commits to each signed line with its outcome', async () => {
     const lines = utf8('[ "k", "return 1e2" ]\n["k","context.refuse(1)"]\n');
     const { result } = await run(none, [orderOf([], { lines })]);

@@ -11,6 +11,7 @@ import {
 } from '../../../node/sandbox/executor/engine-vectors.ts';
 import { type FunctionSource, i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { type Extra, f64, moduleOf, type Source } from '../execution/modules.ts';
+import { transactionVectors } from './transaction-vectors.ts';
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 const bytesOf = (text: string): string => Buffer.from(text).toString('hex');
@@ -314,5 +315,6 @@ export function makeVectors(): EngineVectors {
     calls: calls().map(
       ({ name, ...question }): CallVector => ({ name, ...question, ...foundByCall(question) }),
     ),
+    transactions: transactionVectors(),
   };
 }

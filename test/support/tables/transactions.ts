@@ -72,6 +72,9 @@ export function drawScriptedLine(random: Stream): ScriptedLine {
   return [drawScriptedKey(random), operations];
 }
 
+export const invalidOutput =
+  'the output is malformed, or has a key or value that a table cannot store';
+
 export type ModelOutcome = readonly [kind: string, value: unknown];
 type ModelContext = { readonly writer: string; readonly timeMs: number };
 
@@ -104,7 +107,7 @@ export function modelTransaction(
   const refuse = (reason: string) => end('refused', reason);
   try {
     const reply = transact(operations, db, { key, refuse, from: { writer }, timeMs });
-    if ([...own.values()].some(Array.isArray)) return ['invalid', 'a value is at most 32 deep'];
+    if ([...own.values()].some(Array.isArray)) return ['invalid', invalidOutput];
     rows.clear();
     for (const [name, value] of own) rows.set(name, value);
     return ['done', reply ?? null];

@@ -1,0 +1,99 @@
+/** Generates spec/vectors/groups.json: groups of transactions, with programs in WebAssembly. */
+import { openProgram, transact } from '../../../node/sandbox/executor/program.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { groupLogCodec, type TableOrder } from '../../../protocol/table/order-formats.ts';
+import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
+import { op } from '../../fixtures/programs/assemble.ts';
+import { answeringProgram, transactProgram } from '../../fixtures/programs/transact.ts';
+import { TableHost } from '../tables/model.ts';
+import { viewOfLines } from '../tables/trie-model.ts';
+import { type Vectors, vectors } from './vector-cases.ts';
+
+type OrderCase = { readonly lines: readonly string[]; readonly fuelMax?: bigint };
+
+const rows = ['["a",1]', '["p/1","one"]', '["p/2","two"]', '["p/3","three"]', '["q/1",{"b":"é"}]'];
+const line = '["k",0]';
+const once: readonly OrderCase[] = [{ lines: [line] }];
+
+/** A group of transactions on a table of five rows. */
+export function groupOf(name: string, program: Uint8Array, cases: readonly OrderCase[] = once) {
+  const separator = '/';
+  const terms = {
+    table: new Uint8Array(32).fill(7),
+    root: viewOfLines(rows, separator).root,
+    version: 1,
+    timeMs: 1_800_000_000_000,
+    rate: 0n,
+    price: 0n,
+    room: 2 ** 30,
+    format: 2,
+    patch: null,
+    owners: [new Uint8Array(32).fill(2)],
+    createdMs: 5,
+  };
+  const orders = cases.map(
+    ({ lines, fuelMax = 2n ** 30n }, at): TableOrder => ({
+      writer: new Uint8Array(32).fill(1),
+      tag: BigInt(at),
+      lines: bytesOfLines(lines),
+      fuel: 100_000n,
+      rounds: 1,
+      program: blobCid(program),
+      expected: null,
+      budget: 0n,
+      fuelMax,
+      entry: 'transact',
+    }),
+  );
+  return { name, program, separator, rows, terms, orders };
+}
+
+function run({ program, separator, rows, terms, orders }: ReturnType<typeof groupOf>) {
+  const host = new TableHost();
+  host.tries.add(viewOfLines(rows, separator));
+  const opened = openProgram(program);
+  host.transaction = (input, fuel, read) => {
+    const called = transact(opened, { input, fuel }, read);
+    return called.ok ? { ...called, kind: 'ok' } : { kind: 'failed', class: called.class };
+  };
+  const result = host.run(runGroup({ terms, orders }));
+  const { outcomes = [] } = groupLogCodec.decode(host.get(result.log.cid));
+  return { outcomes: outcomes.map((bytes) => linesOfBytes(bytes)), result };
+}
+
+/** Replies with its input, by writing `<` before it and a line feed after it. */
+const echo = transactProgram([
+  ...[...op.i32(1_023), ...op.i32(utf8('<')[0]!), 0x3a, 0, 0],
+  ...[...op.get(0), ...op.get(1), 0x6a, ...op.i32(10), 0x3a, 0, 0],
+  ...[...op.i64((1_023n << 32n) + 2n), ...op.get(1), 0xad, 0x7c],
+]);
+
+export function groupVectors(): Readonly<Record<string, Vectors>> {
+  const wrapping = answeringProgram(['"a"', '"\\u0061"'], '=["a",0]\n=[ "a", [$] ]\n<1e3\n');
+  const twice = { lines: [line, line] };
+  const { fuel } = run(groupOf('', wrapping, [twice])).result.results[0]!;
+  const ranging = ['["p/","p/2",9]', '["p/","p/",2]', '["p/", "p/", 2.0]'];
+  const cases = [
+    groupOf('the input', echo, [{ lines: ['[ "k\\u00e9", {"b":1.0,"a":2,"b":-0} ]'] }]),
+    groupOf('messages and orders see earlier writes', wrapping, [twice, ...once]),
+    groupOf('an order that lacks one unit, and one that has just enough', wrapping, [
+      { ...twice, fuelMax: fuel - 1n },
+      { ...twice, fuelMax: fuel },
+    ]),
+    groupOf(
+      'ranges over deleted and new rows',
+      answeringProgram(ranging, '=["p/1",null]\n=["p/15",true]\n<$\n'),
+      [twice],
+    ),
+    groupOf('a missing row and an empty range', answeringProgram(['"b"', '["r/","r/",1]'], '<$\n')),
+    groupOf('a refusal', answeringProgram(['"p/1"'], '!$\n')),
+    groupOf('an exception with half a character', answeringProgram([], '?"\\ud800"$\n')),
+    groupOf('a read before a trap', answeringProgram(['"a"'], '<$\n', op.unreachable)),
+    groupOf('a read before an endless loop', answeringProgram(['"a"'], '<$\n', op.loopForever)),
+    groupOf('a read before an invalid request', answeringProgram(['"a"', '["p","p",1]'], '<$\n')),
+    groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
+  ];
+  return { transactions: vectors('Z130 to Z138', cases, run) };
+}
