@@ -56,6 +56,7 @@ import { renewalScene } from './support/receipt/renewal-scene.ts';
 import { redrawnScene, rendered, scene } from './support/receipt/scene.ts';
 import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
 import { machineVectors } from './support/spec/vectors.ts';
+import { partScene } from './support/tables/part-proofs.ts';
 import { tableScene } from './support/tables/scene.ts';
 import { sharedScene } from './support/tables/shared-scene.ts';
 import { statementScene } from './support/tables/statement-scene.ts';
@@ -451,6 +452,12 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       writeFileSync(file, formatTrust(checkpointOf(world.genesis, { ...devPolicy, ...stricter })));
       expect(compare([['row', honest.row]], file)).toEqual(['CANNOT TELL']);
     }
+  });
+
+  test('ranges, outcomes and orders of transactions', () => {
+    const { honest, forged } = partScene();
+    expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
+    expect(compare(forged.map(([name, bytes]) => [name, bytes]))).not.toContain('VERIFIED');
   });
 
   test('tables of format 2, large orders and conversions', () => {

@@ -164,6 +164,14 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
     return isConversion(proved.record)
       ? { ...fields, record: { ...fields.record, isEdit: false, isConversion: true } }
       : fields;
+  if (proved.kind === 'range') {
+    const rows = proved.rows.map(({ key, value }) => ({ key, value: parseJson(value) }));
+    return { ...fields, rows };
+  }
+  if (proved.kind === 'outcome') {
+    const reply = parseJson(proved.reply ?? 'null');
+    return { ...fields, message: parseJson(proved.message), reply };
+  }
   return { ...fields, value: proved.value === null ? null : parseJson(proved.value) };
 }
 

@@ -130,7 +130,7 @@ function timeOf(report: VerifyReport): number {
     case 'chain':
       return Math.min(...report.steps.map(timeOf));
     case 'table-proof':
-      return (report.proved!.kind === 'row' ? report.history!.final : report.proved!.record).timeMs;
+      return ('record' in report.proved! ? report.proved.record : report.history!.final).timeMs;
     case 'table-rows':
     case 'statement':
       return report.proved!.untilMs ?? report.proved!.fromMs!;
@@ -155,7 +155,7 @@ function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome
 
 function checkSuccess(report: VerifyReport): CheckOutcome<true> {
   if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', 'the file proves a failure');
-  const isTransition = report.kind === 'table-proof' && report.proved!.kind === 'transition';
+  const isTransition = report.kind === 'table-proof' && 'record' in report.proved!;
   return report.result !== null || isTransition
     ? holds('it succeeded', true)
     : cannotTell('AUDIT_NO_SUCCESS', 'the file has no result of a job or transition');

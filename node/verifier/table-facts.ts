@@ -5,6 +5,7 @@ import type { TableHead, TransitionRecord } from '../../protocol/ledger/tables/s
 import { formatCid, isCid } from '../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
 import {
+  entryOf,
   orderText,
   type ProvedOfTable,
   type ProvedOrder,
@@ -20,14 +21,14 @@ import { dateText } from './text.ts';
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));
 
-function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[] {
+export function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[] {
   return Object.entries(texts).map(([name, text]) => ({ name, text: oneLine(text) }));
 }
 
 /** Which table it is, and what was asked of it. */
 export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
-  const { name } = proved.kind === 'row' ? proved.head : proved.record;
-  const each = proved.kind === 'row' ? null : proved.record.each;
+  const { name } = entryOf(proved);
+  const each = 'head' in proved ? null : proved.record.each;
   const table = `${JSON.stringify(name)}, ${hex(proved.table)}`;
   return factsOf({ table, ...(each !== null && { each }) });
 }
@@ -44,7 +45,7 @@ export function controlFacts(
 }
 
 export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
-  if (proved.kind === 'row') return [{ role: 'owner', key: proved.head.owner }];
+  if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
   return [
     { role: 'owner', key: proved.record.owner },
     { role: 'writer', key: proved.record.writer },
@@ -52,20 +53,46 @@ export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
 }
 
 export function outcomeFacts(
-  proved: ProvedOfTable,
-  { height, timeMs }: ProvedEntry,
+  proved: Extract<ProvedOfTable, { kind: 'row' | 'transition' }>,
+  entry: ProvedEntry,
 ): readonly Fact[] {
   if (proved.kind === 'transition')
     return factsOf({
       ...transitionTexts(proved.record),
+      ...transactionTexts(proved.record, proved.order),
       ...groupTexts(proved.record, proved.order),
     });
+  const { version, at } = headTexts(proved.head, entry);
   return factsOf({
-    version: `${proved.head.version}, root ${idText(proved.head.root)}`,
+    version,
     key: JSON.stringify(proved.key),
     value: proved.value ?? 'none: the table has no such row',
-    at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
+    at,
   });
+}
+
+export function headTexts(
+  { version, root }: TableHead,
+  { height, timeMs }: ProvedEntry,
+): Readonly<Record<'version' | 'at', string>> {
+  return {
+    version: `${version}, root ${idText(root)}`,
+    at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
+  };
+}
+
+function transactionTexts(
+  { messages, refused }: TransitionRecord,
+  order: ProvedOrder | undefined,
+): Readonly<Record<string, string>> {
+  if (order?.outcomes === undefined) return {};
+  const entry = 'transact: each message is a transaction';
+  if (order.outcomes === null) return { entry };
+  return {
+    messages: `${messages.toLocaleString('en')}, of which ${refused.toLocaleString('en')} had no effect`,
+    entry,
+    outcomes: `root ${hex(order.outcomes)}; it takes a proof of one outcome to show a message's reply or refusal`,
+  };
 }
 
 function groupTexts(

@@ -4,6 +4,7 @@ import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { auditStateProof } from '../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
+  entryOf,
   headOfEntry,
   type TableAudit,
   tableTerms,
@@ -85,7 +86,7 @@ export async function sideFileEvidence(
         value: null,
       });
     }
-    const { name, owner, version, root } = proved.kind === 'row' ? proved.head : proved.record;
+    const { name, owner, version, root } = entryOf(proved);
     const layout = savedLayout(root, list);
     if (layout === null)
       return refused(

@@ -1,5 +1,6 @@
 /** Checks that a verified file is about the table and the row that the reader requires. */
 import { hex } from '../../protocol/bytes.ts';
+import { entryOf } from '../../protocol/receipt/table/audit.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../protocol/receipt/verdict.ts';
 import { bareDigits } from '../base/saved-text.ts';
 import { asciiText } from '../base/text.ts';
@@ -29,10 +30,10 @@ function provedTable(report: VerifyReport): ProvedTable | null {
     }
     case 'table-proof': {
       const proved = report.proved!;
-      const address = hex(proved.table);
-      return proved.kind === 'row'
-        ? { address, name: proved.head.name, keys: [proved.key] }
-        : { address, name: proved.record.name, keys: [] };
+      // The key of a message says nothing about a row.
+      const rows = proved.kind === 'range' ? proved.rows : proved.kind === 'row' ? [proved] : [];
+      const keys = rows.map(({ key }) => key);
+      return { address: hex(proved.table), name: entryOf(proved).name, keys };
     }
     case 'table-history':
       return { address: report.proved!.table, name: report.proved!.name, keys: [] };

@@ -1,4 +1,4 @@
-/** Reads the proof of a table's row, or the receipt of a transition or an order. */
+/** Reads the proof of a table's row, a range or an outcome, or the receipt of a transition or an order. */
 
 import { sameBytes } from '../../protocol/bytes.ts';
 import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
@@ -7,6 +7,7 @@ import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
+  entryOf,
   orderText,
   type ProvedOfTable,
   tableTerms,
@@ -28,6 +29,7 @@ import {
 import type { BuiltProgram, FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
+import { messageOutcome, rangeOutcome } from './table-parts.ts';
 import { oneBatch } from './tables/batch.ts';
 import { messagesIn } from './tables/json-file.ts';
 import { sentence } from './text.ts';
@@ -56,7 +58,7 @@ export async function tableEvidence(
     bounds: [{ kind: 'state', terms: tableTerms(proved, state!.proof!.final.version!) }],
     question: [
       ...tableFacts(proved),
-      ...controlFacts(proved.kind === 'row' ? proved.head : proved.record, request.trust),
+      ...controlFacts(entryOf(proved), request.trust),
       ...compared.rows,
     ],
     outcome: tableOutcome(proved, state!.proved!, compared.findings),
@@ -109,7 +111,7 @@ async function compareCopies(
   proved: ProvedOfTable,
   { name, copies, host }: VerifyRequest,
 ): Promise<TableCopies> {
-  if (proved.kind === 'row') return compareRowCopies(proved.head, { name, copies });
+  if ('head' in proved) return compareRowCopies(proved.head, { name, copies });
   const { input, reexecute } = copies;
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
   const program = programRow(holderOf(proved.record), [], copy);
@@ -118,7 +120,9 @@ async function compareCopies(
     findings.push(reportFinding('same-program', holds('your program ran', true)));
   const notes: string[] = [];
   const batch = input && (await readBatch(input, proved.record, notes, host.signal));
-  const rows = [program, ...batchRows(proved.record, batch)];
+  // The proof of an outcome has its own message, so it does not depend on the rest of the batch.
+  const needsBatch = proved.kind === 'transition' || batch !== undefined;
+  const rows = [program, ...(needsBatch ? batchRows(proved.record, batch) : [])];
   const isSameBatch = 'the batch contains the same messages as your file, in the same order';
   if (rows.slice(1).some(isSame))
     findings.push(reportFinding('same-input', holds(isSameBatch, true)));
@@ -206,21 +210,29 @@ function tableOutcome(
   entry: ProvedEntry,
   findings: readonly ReportFinding[],
 ): ProvedOutcome {
-  const rerun = findings.filter(({ check }) => check === 'reexecution');
-  const facts = [
-    ...outcomeFacts(proved, entry),
-    ...rerun.map(({ because }) => ({ name: 'run again', text: sentence(because) })),
-  ];
+  if (proved.kind === 'range') return rangeOutcome(proved, entry);
+  const rerun = findings
+    .filter(({ check }) => check === 'reexecution')
+    .map(({ because }) => ({ name: 'run again', text: sentence(because) }));
+  if (proved.kind === 'outcome') {
+    const outcome = messageOutcome(proved);
+    return { ...outcome, facts: [...outcome.facts!, ...rerun] };
+  }
+  const facts = [...outcomeFacts(proved, entry), ...rerun];
   if (proved.kind === 'row') {
     const what = proved.value === null ? 'absence of a row' : 'row';
     const title = `${what} in version ${proved.head.version}`;
     return { title, summary: 'This is what the table contained for the key at that time.', facts };
   }
   const hasFailed = proved.record.outcome.kind === 'failed';
-  if (proved.order !== undefined && proved.order.count > 1) {
+  const isTransacted = proved.order?.outcomes !== undefined;
+  if (proved.order !== undefined && (proved.order.count > 1 || isTransacted)) {
+    const done = isTransacted
+      ? 'ran these transactions, each with its own outcome'
+      : 'applied this batch to the table atomically';
     const summary = hasFailed
       ? 'The order failed, so it did not change the table.'
-      : `The network applied this batch to the table atomically, in version ${proved.record.version + 1}.`;
+      : `The network ${done}, in version ${proved.record.version + 1}.`;
     return { title: orderText(proved.record, proved.order), summary, hasFailed, facts };
   }
   const bulk = isConversion(proved.record)

@@ -88,7 +88,7 @@ export function factsView(
   const job = 'outputs' in report ? report : null;
   // The key and the value of a table's row have a section of their own.
   const isOneRow =
-    report.kind === 'table-proof' ||
+    (report.kind === 'table-proof' && report.proved?.kind === 'row') ||
     report.kind === 'statement' ||
     (report.kind === 'table-rows' && report.proved?.rows.length === 1);
   const facts = report.facts.filter(

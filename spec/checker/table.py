@@ -4,12 +4,13 @@ from fractions import Fraction
 from .audit import DEV_POLICY, Untold, audited, front
 from .proofs import blob_cid, in_list, tagged, uint64
 from .rows import canonical, parsed
-from .trie import proved_values
+from .trie import proved_range, proved_values
 from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-table-proof']
 SHARES = ['1/20', '1/10', '1/5', 'max']
-VERSION_OF_KIND = {'row': 1, 'transition': 1, 'order': 2, 'trieRow': 4}
+VERSION_OF_KIND = {'row': 1, 'transition': 1, 'order': 2, 'trieRow': 4, 'range': 6, 'outcome': 7}
+CAUSES = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid']
 ROWS_PROOFS = {3: 'rows proof', 5: 'trie rows proof'}
 
 
@@ -94,20 +95,40 @@ def witnessed_rows(root, witness, keys):
     return '; '.join(map(row_text, keys, proved_values(root, witness, keys)))
 
 
+def proved_outcome(root, size, line, leaf, path):
+    """Z145: the key, the message as JSON, and the line of the outcome."""
+    need(in_list(root, size, line - 1, leaf, path), 'Z145: the leaf is not under the root')
+    try:
+        lines = leaf.decode().split('\n')
+        pairs = [parsed(one) for one in lines]
+        need(len(pairs) == 2 and all(type(one) is list and len(one) == 2 for one in pairs),
+             'Z145: not a message and an outcome')
+        (key, message), (end, said) = pairs
+        need(type(key) is str and 1 <= len(key.encode()) <= 200, 'Z1: not a key')
+        need(all(len(canonical(one).encode()) <= 16_384 for one in (message, said)), 'Z2: too long')
+    except UnicodeError:
+        raise Refused('Z145: not UTF-8') from None
+    need((end == 'done' or (end in CAUSES and type(said) is str))
+         and canonical([end, said], -1) == lines[1], 'Z145: not an outcome')
+    return key, canonical(message), lines[1]
+
+
 class TableProof:
     """The checks that follow those of its state proof."""
 
     def __init__(self, about, state, trust):
         self.about, self.state, self.trust = about, state, trust
-        self.is_row = about.kind in ('row', 'trieRow')
+        self.kind = {'transition': 'transition', 'order': 'order', 'outcome': 'order'}.get(
+            about.kind, 'table')
+        self.checks = ['row'] if self.kind == 'table' else ['outcome'] * (about.kind == 'outcome')
 
     def table(self):
-        address, entry, value = proved_entry(self.state, 'table' if self.is_row else self.about.kind)
-        self.entry, name = entry, table_name(address, entry)
-        if self.is_row:
+        address, entry, value = proved_entry(self.state, self.kind)
+        self.entry, self.value, name = entry, value, table_name(address, entry)
+        if self.kind == 'table':
             need(not entry.isDeleted, 'Z51: a deleted table')
             return f'{name}, version {entry.version}'
-        what = (f'order {value.place + 1} of {value.count}' if self.about.kind == 'order' else
+        what = (f'order {value.place + 1} of {value.count}' if self.kind == 'order' else
                 f'transition {entry.number}')
         before = f'{name}: {what} from version {entry.version}, {entry.root.hex()}'
         if entry.outcome.kind == 'failed':
@@ -115,9 +136,24 @@ class TableProof:
         return f'{before}, to {entry.outcome.root.hex()}'
 
     def row(self):
+        if self.about.kind == 'range':
+            asked = self.about.range
+            rows, has_more = proved_range(self.entry.root, self.about.witness, asked.prefix,
+                                          asked.from_, asked.isAfter, asked.limit)
+            is_part = has_more or asked.isAfter or asked.from_ != asked.prefix
+            extent = f'{"only some" if is_part else "all"} rows with the prefix {asked.prefix!a}'
+            return '; '.join([extent, *(row_text(*row) for row in rows)])
         if self.about.kind == 'trieRow':
             return witnessed_rows(self.entry.root, self.about.witness, [self.about.key])
         return row_in(self.about, self.about.key, self.entry.root, self.entry.pages)
+
+    def outcome(self):
+        root, about = getattr(self.value, 'outcomes', None), self.about
+        need(self.entry.outcome.kind == 'done' and root is not None, 'Z144: no outcome root')
+        key, message, end = proved_outcome(root, self.entry.messages, about.line, about.leaf,
+                                           about.path)
+        effect = 'was applied' if end.startswith('["done",') else 'failed, and had no effect'
+        return f'line {about.line}, {key!a} with {message!a}, {effect}: {end!a}'
 
     def policy(self):
         return checked_policy(self.entry, self.state.version, self.trust)
@@ -144,7 +180,7 @@ class RowsProof(TableProof):
 
     def __init__(self, carried, states, trust):
         self.carried, self.states, self.state, self.trust = carried, states, states[0], trust
-        self.is_row = True
+        self.checks = ['row']
 
     def table(self):
         version = self.carried.tableVersion
@@ -171,7 +207,7 @@ def is_of_table(data):
 
 
 def audited_table(data, trust):
-    """As `audited`, after Z50, Z90 and Z114."""
+    """As `audited`, after Z50, Z90, Z114, Z142 and Z144."""
     version = front(data, MAGICS)[1]
     if version not in (*VERSION_OF_KIND.values(), *ROWS_PROOFS):
         return None, [('file', 'unknown', 'Z50: another version')], 'CANNOT TELL'
@@ -192,7 +228,7 @@ def audited_table(data, trust):
         states, findings = [*states, state], findings or found
     proof = (RowsProof(carried, states, trust) if version in ROWS_PROOFS else
              TableProof(carried.about, states[0], trust))
-    for check in ('table', 'row', 'policy') if proof.is_row else ('table', 'policy'):
+    for check in ('table', *proof.checks, 'policy'):
         try:
             findings.append((check, 'ok', getattr(proof, check)()))
         except Untold as why:

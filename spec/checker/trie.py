@@ -158,6 +158,28 @@ def proved_values(root, witness, keys):
     return [values.get(key) for key in keys]
 
 
+def proved_range(root, witness, prefix, start, is_after, limit):
+    """Z142, Z143: the keys and values as JSON, and whether more follow."""
+    try:
+        separator, stubs, rows = matched(root, witness)
+        values = [(key_of(row.line), value_in(row.line)) for row in rows]
+    except UnicodeError:
+        raise Refused('Z104: not UTF-8') from None
+    need(separator is not None and separator in prefix and start.startswith(prefix), 'Z142: no range')
+    shared, first = path_of(prefix, separator)[:-8], path_of(start, separator)
+    first = first[:-1] + '1' if is_after else first
+
+    def meets_span(node):
+        highest = node.prefix.ljust(BITS_MAX, '1')
+        return highest >= first and (node.prefix.startswith(shared) or shared.startswith(node.prefix))
+
+    need(all(map(meets_span, rows)) and len(rows) <= (limit or 16_384), 'Z143: another row')
+    hiding = [stub for stub in stubs if meets_span(stub)]
+    need(not hiding or (len(rows) == limit and hiding[0].prefix > rows[-1].prefix),
+         'Z143: a stub hides a part of the range')
+    return values, bool(hiding)
+
+
 def largest(top, fits):
     """The largest subtrees that fit, in path order."""
     waiting = [top] if top else []

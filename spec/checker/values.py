@@ -388,7 +388,7 @@ head_fields = dict(
     **table_terms, program=maybe(cid), writers=maybe(many(key, 64)), createdHeight=height,
     version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag)
 trie_head = struct(**head_fields, control=maybe(control['control']), separator=separator,
-                   patch=maybe(cid))
+                   patch=maybe(cid), createdMs=time)
 
 
 def table(wire):
@@ -414,11 +414,12 @@ large = dict(fuelMax=uint(2**33, 1))
 order = union(
     waiting=struct(order=extended(dict(
         writer=key, tag=tokens, lines=data(48_640, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
-        program=cid, expected=maybe(count), budget=tokens), large)),
+        program=cid, expected=maybe(count), budget=tokens), large, dict(entry=word('transact')))),
     ended=extended(dict(
         record=transition, place=uint(255), count=uint(256, 1),
-        log=maybe(struct(cid=cid, bytes=uint(2**20, 1))),
-        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large))
+        log=maybe(struct(cid=cid, bytes=uint(10 * 2**20, 1))),
+        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large,
+        dict(outcomes=maybe(digest))))
 table_eras = extended(dict(next=count, version=count, eras=many(struct(
     version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
     root=maybe(cid)), 64)), dict(converted=count))
@@ -427,11 +428,14 @@ table_history = extended(dict(
     magic=text(21), version=uint(2, 1), since=count, programs=many(cid, 64), head=carried_state,
     records=many(carried_state, 32_768)), dict(eras=carried_state))
 table_proof = struct(
-    magic=text(19), version=uint(4, 1), state=carried_state,
+    magic=text(19), version=uint(7, 1), state=carried_state,
     about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
                            lines=data(65_536, 0)),
                 transition=struct(), order=struct(),
-                trieRow=struct(key=utf8(200, 1), witness=data(2**20, 0))))
+                trieRow=struct(key=utf8(200, 1), witness=data(2**20, 0)),
+                range=struct(range=struct(prefix=utf8(200, 1), from_=utf8(200, 1), isAfter=flag,
+                                          limit=maybe(uint(16_384, 1))), witness=data(2**23, 0)),
+                outcome=struct(line=uint(8_192, 1), leaf=data(65_536, 0), path=path)))
 rows_proof = struct(
     magic=text(19), version=uint(3, 3), state=carried_state, later=maybe(carried_state),
     tableVersion=count, pageCount=uint(2**18, 1), keys=many(utf8(200, 1), 64, 1),
@@ -518,7 +522,7 @@ types = {
     'order': Type(order, 49_664),
     'table eras': Type(table_eras, 8_192),
     'table history with eras': Type(table_history, 2**28),
-    'table proof': Type(table_proof, 10 * 2**20 + 2**18 + 2**17),
+    'table proof': Type(table_proof, 17 * 2**20 + 2**18 + 2**17),
     'rows proof': Type(rows_proof, 2 * (9 * 2**20 + 2**18) + 2**23),
     'trie rows proof': Type(trie_rows_proof, 2 * (9 * 2**20 + 2**18) + 2**25 + 2**16),
     'table witness': Type(table_witness, 2**27),

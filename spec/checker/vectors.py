@@ -15,7 +15,7 @@ from .rows import canonical, parsed
 from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
                      partitions_sum)
 from .statement import salted_tree
-from .table import holders, pages_of
+from .table import holders, pages_of, proved_outcome
 from .values import Refused, encode, plain, types
 
 raw = bytes.fromhex
@@ -125,6 +125,23 @@ def trie_proof(name, root, witness, keys):
         return 'AUDIT_ROW'
 
 
+def trie_range(name, root, range, witness):
+    try:
+        rows, has_more = trie.proved_range(raw(root), raw(witness), range['prefix'], range['from'],
+                                           range['isAfter'], range['limit'])
+        return {'rows': [list(row) for row in rows], 'hasMore': has_more}
+    except Refused:
+        return 'AUDIT_ROW'
+
+
+def trie_outcome(name, root, size, line, leaf, path):
+    try:
+        key, sent, end = proved_outcome(raw(root), size, line, raw(leaf), [raw(one) for one in path])
+        return {'key': key, 'message': sent, 'isApplied': end.startswith('["done",')}
+    except Refused:
+        return 'AUDIT_OUTCOME'
+
+
 def trie_patch(separator, rows, letters, changes):
     """An edit of a table with the keys k0, k1 and so on. A change of null deletes, and others pad."""
     def line(key, length):
@@ -222,6 +239,8 @@ FUNCTIONS = {
     'trie': {
         'path': lambda separator, key: trie.bytes_of(trie.path_of(key, separator)),
         'proof': trie_proof,
+        'range': trie_range,
+        'outcome': trie_outcome,
         'patch': trie_patch,
         'parts': trie_parts,
         'decoding': lambda type, bytes: types[type].read(raw(bytes)),

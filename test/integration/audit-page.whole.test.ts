@@ -44,6 +44,7 @@ import { renewalScene } from '../support/receipt/renewal-scene.ts';
 import { scene } from '../support/receipt/scene.ts';
 import { everyKind } from '../support/released/every-kind.ts';
 import { fixtures } from '../support/released/released.ts';
+import { partScene } from '../support/tables/part-proofs.ts';
 import { tableScene } from '../support/tables/scene.ts';
 import { statementScene } from '../support/tables/statement-scene.ts';
 
@@ -217,6 +218,14 @@ describe('the page', () => {
     );
     expect(await report(page, file(honest.earlier))).toMatch(
       /^VERIFIED\n.*nobody.*until at least/s,
+    );
+    const parts = partScene().honest;
+    expect(await report(page, file(parts.complete))).toMatch(
+      /^VERIFIED\n.*These are all the rows.*"ama\/2": \{"grade":2\}/s,
+    );
+    expect(await report(page, file(parts.first))).toMatch(/^VERIFIED\n.*only a part of the range/s);
+    expect(await report(page, file(parts.refused))).toMatch(
+      /^VERIFIED: failed\n.*\nKey\n"ama\/1"\n.*no effect: the program refused it/s,
     );
     const statements = statementScene();
     expect(await report(page, file(statements.honest.row))).toMatch(

@@ -149,7 +149,7 @@ export const boundaries = {
       ...readerPackages,
       ...['merkletreejs', 'buffer-reverse', 'crypto-js', 'treeify'],
     ],
-    linesMax: 57_300,
+    linesMax: 60_200,
   },
 } satisfies Record<string, Boundary>;
 

@@ -51,6 +51,13 @@ import {
   withTables,
 } from './open.ts';
 import { ownerLines } from './owners.ts';
+import {
+  outcomeOptions,
+  printOutcome,
+  printRange,
+  rangeOptions,
+  refuseOptions,
+} from './part-proofs.ts';
 import { printVersion, transitionLine } from './version-lines.ts';
 
 type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
@@ -59,17 +66,20 @@ const oneRow = ({ rows, ...rest }: ManyRows): ProvedRow => ({ value: rows[0]!.va
 
 const get = defineCommand({
   name: 'table get',
-  summary: 'Print a row after checking its proof; null if there is none.',
+  summary:
+    'Print a row, or a range of rows, after checking its proof; null if there is no such row.',
   examples: [
     ['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.'],
     ['anwansi table get bank acct-0001 --statement ama.statement', 'For a customer.'],
     ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
     ['anwansi table get bank acct-0001 --mirror bank.db --at 2026-06-30T23:59Z', 'Offline.'],
+    ['anwansi table get registry ama/ --range --proof ama.proof', 'All rows with this prefix.'],
   ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
   options: {
     ...tableOptions,
     ...versionOptions,
+    ...rangeOptions,
     proof: proofOption,
     statement: {
       ...proofOption,
@@ -81,6 +91,11 @@ const get = defineCommand({
     const { output } = context;
     for (const path of [values.proof, values.statement])
       if (path !== undefined) await checkTarget(path);
+    if (values.range) {
+      refuseOptions(values, ['at', 'mirror', 'statement'], 'does not work with --range');
+      return withTables(context, values, 'read', (opened) => printRange(context, opened, values));
+    }
+    refuseOptions(values, ['from', 'after', 'limit'], 'needs --range');
     const report = async ({ proof, ...row }: ProvedRow, statement?: Uint8Array): Promise<void> => {
       if (statement !== undefined) await saveProof(values.statement!, statement, output);
       if (values.proof !== undefined) {
@@ -238,6 +253,10 @@ const log = defineCommand({
     ['anwansi table log bank', 'Includes failed batches, with the reason.'],
     ['anwansi table log bank --at 7', 'Its messages, and its rows before and after.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
+    [
+      'anwansi table log bank --order day1.receipt --line 2 --proof reply.proof',
+      'One transaction.',
+    ],
   ],
   arguments: { table },
   options: {
@@ -252,9 +271,15 @@ const log = defineCommand({
     },
     number: countOption('N', 'Show only this transition, and verify its receipt.'),
     receipt: fileOption('Output file for that receipt.'),
+    ...outcomeOptions,
   },
   run: (context, values) =>
     withTables(context, values, 'read', async ({ tables, table, session }) => {
+      if (values.order !== undefined) {
+        refuseOptions(values, ['at', 'number', 'receipt'], 'does not work with --order');
+        return printOutcome(context, { tables, table }, values);
+      }
+      refuseOptions(values, ['line', 'proof'], 'needs --order');
       if (values.at !== undefined) {
         if ((values.number ?? values.receipt) !== undefined)
           throw usageError(

@@ -36,18 +36,25 @@ export function nullIfUnavailable(error: unknown): null {
   throw error;
 }
 
-function audited(
+type AuditedProof = ProvedOfTable & { readonly blockTimeMs: number };
+
+/** Audits a proof that a node has sent about this table. */
+export function audited(session: TableSession, table: Uint8Array, bytes: Uint8Array): AuditedProof {
+  const proved = auditedProof(session, bytes);
+  if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
+  return proved;
+}
+
+export function auditedProof(
   { trust, suite, network }: TableSession,
-  table: Uint8Array,
   bytes: Uint8Array,
-): ProvedOfTable & { readonly blockTimeMs: number } {
+): AuditedProof {
   const { proved, code, findings, state } = auditTableProof(bytes, trust, {
     suite,
     nowMs: Date.now(),
   });
   if (proved === null)
     throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
-  if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
   if (!sameBytes(state!.proved!.network, network)) throw wrongAnswer('a proof of another network');
   return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }

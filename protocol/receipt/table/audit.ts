@@ -1,12 +1,14 @@
 /**
- * Audits the proof of a row, or the receipt of a transition or an order, offline.
+ * Audits the proof of a row, a range or an outcome, or the receipt of a transition or an order, offline.
  *
  * All are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
  *
  * - A *row proof* proves the table's head in the state, one page under the head's root, and the lines
  *   of that page, or in format 2 a witness (`trie-rows.ts`). A key belongs to exactly one page, so the same proof can show that a row is absent.
+ * - A *range proof* proves the head, and a witness of the rows with a prefix (`range.ts`).
  * - A *transition receipt* proves the record that the ledger wrote when a batch was applied or failed.
  * - An *order receipt* proves the outcome of one order, which contains a record of its own.
+ * - An *outcome proof* adds one transaction of that order, with its reply or refusal (`outcome.ts`).
  *
  * All rely on the seats that computed the table's transitions, so the audit also compares the
  * table's error bound with the reader's policy (`../state/terms.ts`).
@@ -52,6 +54,7 @@ import {
   skips,
   verdictOf,
 } from '../verdict.ts';
+import { checkOutcome, type ProvedMessage } from './outcome.ts';
 import {
   isAboutRow,
   proofVersions,
@@ -59,11 +62,12 @@ import {
   tableProofCodec,
   tableProofMagic,
 } from './proof.ts';
+import { checkRange, type ProvedRange } from './range.ts';
 import { checkTrieRows } from './trie-rows.ts';
 
 /**
  * One line of an audit. The checks are `file`, the state proof checks, `table`, `row` (for the proof of
- * a row), and `policy`.
+ * a row or a range), `outcome` (for that of an outcome), and `policy`.
  */
 export type TableFinding = Omit<StateFinding, 'check'> & {
   readonly check:
@@ -71,6 +75,7 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
     | 'file'
     | 'table'
     | 'row'
+    | 'outcome'
     | 'policy'
     | 'same-input'
     | 'same-program'
@@ -95,7 +100,19 @@ export type ProvedOfTable = { readonly table: Uint8Array } & (
       /** Set in the receipt of an order. The record's number and roots are then those of its group. */
       readonly order?: ProvedOrder;
     }
+  | ({ readonly kind: 'range'; readonly head: TableHead } & ProvedRange)
+  | ({
+      readonly kind: 'outcome';
+      /** The order has succeeded, even if this message has not. */
+      readonly record: TransitionRecord;
+      readonly order: ProvedOrder;
+    } & ProvedMessage)
 );
+
+/** The head or the record on which a proof rests. */
+export function entryOf(proved: ProvedOfTable): TableHead | TransitionRecord {
+  return 'head' in proved ? proved.head : proved.record;
+}
 
 /** The result of {@link auditTableProof}. */
 export type TableAudit = {
@@ -133,8 +150,14 @@ export function auditTableProof(
   const state = file && auditStateProof(file.state, trust, options);
   findings.push(...(state?.findings ?? []));
   let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
-  if (file !== null && isAboutRow(file.about))
-    shown = report('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
+  const about = file?.about;
+  if (about && isAboutHead(about))
+    shown = report('row', shown?.kind === 'row' ? checkRows(shown, about) : undefined);
+  if (about?.kind === 'outcome')
+    shown = report(
+      'outcome',
+      shown?.kind === 'transition' ? checkMessage(shown, about) : undefined,
+    );
   const terms = shown && tableTerms(shown, state!.proof!.final.version!);
   report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
   const { verdict, code } = verdictOf(findings);
@@ -149,7 +172,7 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   if (!Object.values<number>(proofVersions).includes(version))
     return cannotTell(
       'TABLE_PROOF_VERSION',
-      `the file has format version ${version}, but this release reads versions 1 to 5`,
+      `the file has format version ${version}, but this release reads versions 1 to ${proofVersions.outcome}`,
     );
   const file = tryDecode(tableProofCodec, bytes);
   if (file === null || version !== proofVersions[file.about.kind])
@@ -208,14 +231,31 @@ function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOf
   return holds(`${orderText(record, order)} ${end}`, { kind: 'transition', table, record, order });
 }
 
+function checkMessage(
+  { table, record, order }: Extract<ProvedOfTable, { kind: 'transition' }>,
+  about: About<'outcome'>,
+): CheckOutcome<ProvedOfTable> {
+  mark('Z144');
+  if (record.outcome.kind !== 'done' || !order?.outcomes)
+    return fails('AUDIT_OUTCOME', 'the order is not a successful order of transactions');
+  const { value, ...outcome } = checkOutcome(order.outcomes, record.messages, about);
+  return { ...outcome, value: value && { kind: 'outcome', table, record, order, ...value } };
+}
+
+type About<Kind> = Extract<TableProof['about'], { kind: Kind }>;
+
+function isAboutHead(about: TableProof['about']): about is About<'row' | 'trieRow' | 'range'> {
+  return isAboutRow(about) || about.kind === 'range';
+}
+
 function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<ProvedOfTable> {
-  if (about.kind === 'order') return checkOrder(entry);
+  if (about.kind === 'order' || about.kind === 'outcome') return checkOrder(entry);
   mark('Z51');
   const other = fails(
     'AUDIT_TABLE',
-    `the state proof in the file is not for ${isAboutRow(about) ? 'a table' : 'a transition'}`,
+    `the state proof in the file is not for ${isAboutHead(about) ? 'a table' : 'a transition'}`,
   );
-  if (isAboutRow(about)) {
+  if (isAboutHead(about)) {
     const found = headOfEntry(entry);
     if (found === null) return other;
     const { table, head } = found;
@@ -225,7 +265,7 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
       kind: 'row',
       table,
       head,
-      key: about.key,
+      key: about.kind === 'range' ? about.range.prefix : about.key,
       value: null,
     });
   }
@@ -240,9 +280,19 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
   return holds(`transition ${number} ${end}`, { kind: 'transition', table, record });
 }
 
+function checkRows(
+  shown: Extract<ProvedOfTable, { kind: 'row' }>,
+  about: About<'row' | 'trieRow' | 'range'>,
+): CheckOutcome<ProvedOfTable> {
+  if (about.kind !== 'range') return checkRow(shown, about);
+  const { table, head } = shown;
+  const { value, ...outcome } = checkRange(head.root, about.range, about.witness);
+  return { ...outcome, value: value && { kind: 'range', table, head, ...value } };
+}
+
 function checkRow(
   shown: Extract<ProvedOfTable, { kind: 'row' }>,
-  about: Extract<TableProof['about'], { kind: 'row' | 'trieRow' }>,
+  about: About<'row' | 'trieRow'>,
 ): CheckOutcome<ProvedOfTable> {
   const { value, ...outcome } =
     about.kind === 'row'
@@ -255,7 +305,7 @@ function checkRow(
   } as CheckOutcome<ProvedOfTable>;
 }
 
-type RowInPage = Omit<Extract<TableProof['about'], { kind: 'row' }>, 'kind'>;
+type RowInPage = Omit<About<'row'>, 'kind'>;
 
 export function checkPageUnder(
   { root, pages: size }: Pick<TableHead, 'root' | 'pages'>,
@@ -297,7 +347,7 @@ export function checkPage(
 
 /** The error bound of what a file proves. It starts over when a table is deleted and recreated. */
 export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
-  if (shown.kind === 'row') return headTerms(shown.head, rules, table);
+  if ('head' in shown) return headTerms(shown.head, rules, table);
   const { lossExponent, adversary } = shown.record;
   return { lossExponent, adversary, rules, subject: `any version since ${table} was last created` };
 }

@@ -1,4 +1,4 @@
-/** The format that proves a row of a table or its absence, a transition, or an order. */
+/** The format that proves a row of a table or its absence, a range, a transition, an order, or one outcome. */
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
 import { sizedText } from '../../machine/value.ts';
@@ -6,8 +6,11 @@ import { inclusionProof, listProofShape } from '../../merkle/list.ts';
 import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/paged/page.ts';
 import { pageCountMax } from '../../table/round-formats.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
+import { type OrderOutcomes, outcomeLeaves } from '../../table/transact/outcomes.ts';
 import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
+import { outcomeShape } from './outcome.ts';
+import { type KeyRange, rangeLimits, rangeShape } from './range.ts';
 import { rowWitnessBytesMax } from './trie-rows.ts';
 
 export const tableProofMagic = 'anwansi-table-proof';
@@ -22,12 +25,14 @@ export const proofVersions = {
   transition: tableProofVersion,
   order: orderReceiptVersion,
   trieRow: trieRowVersion,
+  range: 6,
+  outcome: 7,
 } as const;
 
 const tableProofShape = struct({
   magic: text(tableProofMagic.length),
-  version: uint(trieRowVersion, tableProofVersion),
-  /** A state proof of the table's head (for a row), the transition's record, or the order's entry. */
+  version: uint(proofVersions.outcome, tableProofVersion),
+  /** A state proof of the table's head (for rows), the transition's record, or the order's entry. */
   state: bytesUpTo(stateProofBytesMax),
   about: union({
     row: struct({
@@ -41,6 +46,8 @@ const tableProofShape = struct({
     transition: struct({}),
     order: struct({}),
     trieRow: struct({ key: sizedText(rowKeyBytesMax, 1), witness: bytesUpTo(rowWitnessBytesMax) }),
+    range: struct({ range: rangeShape, witness: bytesUpTo(rangeLimits.witnessBytes) }),
+    outcome: outcomeShape,
   }),
 });
 
@@ -48,7 +55,7 @@ const tableProofShape = struct({
 export type TableProof = ShapeOf<typeof tableProofShape>;
 export const tableProofCodec: Codec<TableProof> = codec(
   'table proof',
-  stateProofBytesMax + 2 * pageLimits.bytes + rowWitnessBytesMax,
+  stateProofBytesMax + 2 * pageLimits.bytes + rangeLimits.witnessBytes,
   tableProofShape,
 );
 
@@ -84,6 +91,28 @@ export function issueRowProof({ state, key, pages, index, lines }: RowProofPiece
 export function issueTrieRowProof(state: Uint8Array, key: string, witness: Uint8Array): Uint8Array {
   const about = { kind: 'trieRow', key, witness } as const;
   return tableProofCodec.encode({ ...front, version: trieRowVersion, state, about });
+}
+
+/** @param witness - Answers the range's query in the head's version, and shows no other row. */
+export function issueRangeProof(
+  state: Uint8Array,
+  range: KeyRange,
+  witness: Uint8Array,
+): Uint8Array {
+  const about = { kind: 'range', range, witness } as const;
+  return tableProofCodec.encode({ ...front, version: proofVersions.range, state, about });
+}
+
+/** @param state - As in the receipt of the order. @throws InvalidRow */
+export function issueOutcomeProof(
+  state: Uint8Array,
+  { lines, outcomes }: OrderOutcomes,
+  line: number,
+): Uint8Array {
+  const leaves = outcomeLeaves(lines, outcomes);
+  const path = inclusionProof(leaves, line - 1);
+  const about = { kind: 'outcome', line, leaf: leaves[line - 1]!, path } as const;
+  return tableProofCodec.encode({ ...front, version: proofVersions.outcome, state, about });
 }
 
 /** Whether a proof is that of a row, in either format. Its state proof is then that of the head. */

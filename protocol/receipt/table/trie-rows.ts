@@ -26,23 +26,25 @@ export function checkTrieRows(
   const hasOtherRow = shown.some(({ prefix }) => !paths.includes(prefix));
   if (hasOtherRow || view.gaps(paths.map((path) => pathQuery(path))).length > 0)
     return fails('AUDIT_ROW', 'the rows in the proof are not those of its keys');
-  const rows = keys.map((key, at) => {
+  const rows: WitnessedRow[] = [];
+  for (const [at, key] of keys.entries()) {
     const { row } = view.find(paths[at]!);
-    return { key, line: row?.line, value: row && valueOfLine(row.line, quoted(key)) };
-  });
-  if (!rows.every(({ line, value }) => value === null || (line!.endsWith(']') && isStored(value))))
-    return fails('AUDIT_ROW', 'the encoding of a row is not canonical');
-  return holds(
-    "the table's root hash confirms each row, or its absence",
-    rows.map(({ key, value }) => ({ key, value })),
-  );
+    const value = row && storedValueOf(row.line!, key);
+    if (row !== null && value === null)
+      return fails('AUDIT_ROW', 'the encoding of a row is not canonical');
+    rows.push({ key, value });
+  }
+  return holds("the table's root hash confirms each row, or its absence", rows);
 }
 
-function isStored(value: string): boolean {
+/** The value in the line of a key's row. Null if no table can have that line. */
+export function storedValueOf(line: string, key: string): string | null {
+  const value = valueOfLine(line, quoted(key));
   try {
-    return value !== 'null' && valueText(parseJsonText(value)) === value;
+    const isStored = value !== 'null' && valueText(parseJsonText(value)) === value;
+    return isStored && line.endsWith(']') ? value : null;
   } catch (error) {
-    if (error instanceof InvalidRow) return false;
+    if (error instanceof InvalidRow) return null;
     throw error;
   }
 }

@@ -14,6 +14,7 @@ import {
   utf8Length,
   valueText,
 } from '../row.ts';
+import type { FailureCause } from './outcomes.ts';
 
 export const transactLimits = {
   /** The keys that one message reads by name or writes. */
@@ -40,8 +41,7 @@ const invalidReasons = {
 /** Unlike the detail of any other `InvalidRow`, this one is the reason in the outcome. */
 class LimitExceeded extends InvalidRow {}
 
-export const failureCauses = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid'] as const;
-export type FailureCause = (typeof failureCauses)[number];
+export type { FailureCause };
 
 /** Fuel, and the bytes of rows that were handled. */
 export type TransactCost = { readonly fuel: bigint; readonly bytes: number };

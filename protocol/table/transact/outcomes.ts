@@ -6,7 +6,9 @@ import { bytesUpTo, struct } from '../../codec/schema.ts';
 import { listRoot } from '../../merkle/list.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { InvalidRow, linesOfBytes, parseTuple } from '../row.ts';
-import { type FailureCause, failureCauses } from './message.ts';
+
+export const failureCauses = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid'] as const;
+export type FailureCause = (typeof failureCauses)[number];
 
 /** What became of one message. Unless its cause is null, it had no effect. */
 export type MessageOutcome =

@@ -23,7 +23,7 @@ import {
   answerProofCodec,
 } from '../../../protocol/receipt/state/answer-proof.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
+import { auditTableProof, entryOf } from '../../../protocol/receipt/table/audit.ts';
 import { issueTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
@@ -76,7 +76,7 @@ function tableByFormerKeys(bytes: Uint8Array): Uint8Array {
 function versionsIn(name: string) {
   return readSavedVersions(read(name))!.map(({ proof, list }) => {
     const { proved } = auditTableProof(proof, devTrust);
-    const { root } = proved!.kind === 'row' ? proved!.head : proved!.record;
+    const { root } = entryOf(proved!);
     return { proof, pages: pagesOfList(root, list) };
   });
 }

@@ -253,6 +253,7 @@ export const trieTypes: readonly WireType[] = [
       ...(d.flag() && controlled(d)),
       separator: d.pick([null, '/', 'é:']),
       patch: d.maybe(() => cid(d)),
+      createdMs: count(d),
     }),
     'table in rules 6',
   ),
@@ -262,8 +263,11 @@ export const trieTypes: readonly WireType[] = [
       const entry = orderEntry(d);
       const large = { fuelMax: BigInt(d.int(2 ** 33, 1)) };
       return entry.kind === 'ended'
-        ? { ...entry, ...large }
-        : { ...entry, order: { ...entry.order, ...large } };
+        ? { ...entry, ...large, ...(d.flag() && { outcomes: d.maybe(() => d.digest()) }) }
+        : {
+            ...entry,
+            order: { ...entry.order, ...large, ...(d.flag() && { entry: 'transact' as const }) },
+          };
     },
     'order in rules 6',
   ),

@@ -1,4 +1,6 @@
 /** Generates spec/vectors/trie.json. */
+import { checkOutcome } from '../../../protocol/receipt/table/outcome.ts';
+import { checkRange } from '../../../protocol/receipt/table/range.ts';
 import { checkTrieRows } from '../../../protocol/receipt/table/trie-rows.ts';
 import { gather } from '../../../protocol/table/format.ts';
 import type { Gathered } from '../../../protocol/table/round-formats.ts';
@@ -7,6 +9,7 @@ import { runTransition, type TransitionResult } from '../../../protocol/table/ta
 import { summariesOf } from '../../../protocol/table/trie/node.ts';
 import { pathBytes, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { TableHost } from '../tables/model.ts';
+import { outcomeCases, rangeCases } from '../tables/part-proofs.ts';
 import {
   type AnyRows,
   numberedRows,
@@ -126,6 +129,16 @@ export function trieVectors(): Readonly<Record<string, Vectors>> {
         return rows?.map(({ value }) => value) ?? 'AUDIT_ROW';
       },
     ),
+    range: vectors('Z142, Z143', Object.values(rangeCases()).flat(), ({ root, range, witness }) => {
+      const { value, code } = checkRange(root, range, witness);
+      return (
+        code ?? { rows: value!.rows.map((row) => [row.key, row.value]), hasMore: value!.hasMore }
+      );
+    }),
+    outcome: vectors('Z145', Object.values(outcomeCases()).flat(), (given) => {
+      const { value, code } = checkOutcome(given.root, given.size, given);
+      return code ?? { key: value!.key, message: value!.message, isApplied: value!.cause === null };
+    }),
     patch: patchVectors(),
     parts: partVectors(),
     decoding: decodingVectors(),

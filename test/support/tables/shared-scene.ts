@@ -79,7 +79,7 @@ export function sharedScene() {
     ],
     [
       'an order in format 6',
-      honest.order.with(tableProofMagic.length + 2, 6),
+      honest.order.with(tableProofMagic.length + 2, 8),
       'TABLE_PROOF_VERSION',
     ],
     [

@@ -121,7 +121,7 @@ export function trieScene() {
     ['a witness in version 1', inVersion(honest.row, 1), 'TABLE_PROOF_MALFORMED'],
     ['a row in version 5', inVersion(honest.row, 5), 'TABLE_PROOF_MALFORMED'],
     ['rows in version 3', inVersion(honest.earlier, 3), 'TABLE_PROOF_MALFORMED'],
-    ['a row in version 6', inVersion(honest.row, 6), 'TABLE_PROOF_VERSION'],
+    ['a row in version 8', inVersion(honest.row, 8), 'TABLE_PROOF_VERSION'],
     ['rows of a later version', rows({ witness: witness(keys) }), 'AUDIT_ROW'],
     ['rows from before the conversion', rows({ tableVersion: 2, later: null }), 'AUDIT_ROW'],
     ['rows without one of the keys', rows({ keys: ['a', 'b'] }), 'AUDIT_ROW'],
