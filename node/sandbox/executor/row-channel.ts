@@ -1,4 +1,4 @@
-/** The questions by which a sandbox process reads a table's rows, and the parent's checks of what it sends. */
+/** Answers a sandbox process's questions about a table's rows, and checks what it sends. Web pages import this too. */
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
 import { lookAheadCount } from '../../../protocol/table/transact/look-ahead.ts';
@@ -9,38 +9,17 @@ import {
   rowCost,
 } from '../../../protocol/table/transact/message.ts';
 import type {
-  RowChannel,
-  RowFetch,
   RowWrite,
   SequenceResult,
   SequenceTask,
 } from '../../../protocol/table/transact/sequence.ts';
 import type { HostRows } from '../../base/interfaces.ts';
-import { type Answerer, askParent } from './channel.ts';
-import { HostFailure } from './instance.ts';
+import type { Answerer } from './channel.ts';
 
 /** Parsed JSON can take 60 times its length in memory, so a question carries only this many writes. */
-const sentWriteCountMax = 16;
+export const sentWriteCountMax = 16;
 /** Enough for those writes, and for the keys of one guess, even if they consist of escapes. */
 const questionLengthMax = 1024 * 1024;
-
-/** Runs in the child, and blocks until the parent has fetched what it lacked. */
-export function awaitRows({ isNeeded }: RowFetch): void {
-  if (!askParent<boolean>(['load', isNeeded]))
-    throw new HostFailure('unavailable', 'rows of the table are unavailable');
-}
-
-/** The child's side. */
-export const parentRows: RowChannel = {
-  rows: (keys) => askParent(['rows', keys]),
-  range: ({ prefix, from, limit }, changes) => {
-    let at = 0;
-    for (; changes.length - at > sentWriteCountMax; at += sentWriteCountMax)
-      askParent(['writes', null, changes.slice(at, at + sentWriteCountMax)]);
-    return askParent(['range', [prefix, from, limit], changes.slice(at)]);
-  },
-  wait: () => awaitRows({ isNeeded: true }),
-};
 
 function check(isSound: boolean): asserts isSound {
   if (!isSound) throw new Error('the sandbox process has sent something invalid');
@@ -65,7 +44,7 @@ function checkWrites(changes: readonly RowWrite[], bytesMax: number): number {
   return bytes;
 }
 
-/** The parent's side. It keeps all rows that the child reads and writes, so it counts their bytes too. */
+/** The parent keeps all rows that the child reads and writes, so it counts their bytes too. */
 export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows): Answerer {
   // A written key counts twice here, and so does a spare byte that a guess and a scout both use. The rest
   // covers the answers with which an honest child exceeds its allowances.
