@@ -27,7 +27,7 @@ import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
 import { withTimeout } from '../../base/async.ts';
-import type { WantedTrie } from '../runtime/tables/tables.ts';
+import type { WantedTrie } from '../runtime/tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../storage/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';

@@ -32,7 +32,7 @@ import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
 import type { ChainLag } from './stats/chain-lag.ts';
 import type { TransitionCosts } from './stats/transition-costs.ts';
-import type { NodeTables } from './tables/tables.ts';
+import type { NodeTables } from './tables/node-tables.ts';
 import type { UplinkMeter } from './uplink.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */

@@ -19,6 +19,8 @@ import type { Blobs } from '../../storage/blobs.ts';
 import { leaseName } from '../../storage/page-leases.ts';
 import type { NamedPage, TableShelf } from '../../storage/page-store.ts';
 
+/** Timeout in milliseconds for peers to supply what a reader asks for. */
+export const readTimeoutMs = 1_000;
 /** Maximum concurrent page requests per caller. */
 const requestCountMax = 6;
 /** Number of decoded lists to cache. A transition uses the list before it and the list after it. */

@@ -12,106 +12,44 @@
  * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
  * - `restore.ts` accepts lost pages from clients.
  * - `journal-writer.ts` keeps receipts and inputs for followers, in `../../storage/table-journal.ts`.
- * - `catalog.ts` lists the tables of the final state.
+ * - `catalog.ts` lists the tables of the final state, and `input-pins.ts` pins their programs and batches.
+ * - `seat-requests.ts` asks the other seats what they hold.
  *
- * This file connects them, and pins table programs and queued batches.
+ * This file connects them, and implements the interface of `node-tables.ts`.
  */
 
-import { type Hex, hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { sameBytes } from '../../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { blobCid, cidCodec, isCid } from '../../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../../protocol/merkle/cid.ts';
-import { formatOf } from '../../../../protocol/table/round-formats.ts';
-import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
-import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { defaultScrubIntervalMs } from '../../../base/defaults.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import { holderAsker } from '../../network/ask-holders.ts';
 import { pageFetcher } from '../../network/page-fetch.ts';
 import { answerTableRequest } from '../../network/page-requests.ts';
-import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
-import { shortAnswer, transfer } from '../../network/silence.ts';
+import { peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { answerTrieRequest, isTrieRequest } from '../../network/trie-requests.ts';
-import { openTableShelf, type TableShelf } from '../../storage/page-store.ts';
-import {
-  openTableJournal,
-  type TableJournal,
-  type TableJournalOptions,
-} from '../../storage/table-journal.ts';
+import { openTableShelf } from '../../storage/page-store.ts';
+import { openTableJournal, type TableJournalOptions } from '../../storage/table-journal.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
-import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
-import { type AskSeat, surveyCopies, type TableHolding } from './copies.ts';
+import { createTableIndex } from './catalog.ts';
 import { startHolder } from './holder.ts';
+import { inputPinner } from './input-pins.ts';
 import {
   type JournalWriter,
   type JournalWriterParts,
   startJournalWriter,
 } from './journal-writer.ts';
-import { ownPartsOf, type PartCount, type TableLaneParts } from './lane.ts';
-import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
-import { type OfferedPage, restorePage } from './restore.ts';
+import { ownPartsOf, type TableLaneParts } from './lane.ts';
+import { type PageMaintenance, startMaintenance } from './maintenance.ts';
+import type { NodeTables, WantedTrie } from './node-tables.ts';
+import { restorePage } from './restore.ts';
+import { holdingsOf, seatRequests } from './seat-requests.ts';
 import type { FinalView } from './share.ts';
-import { type TableSupplyParts, tableSupply } from './supply.ts';
+import { readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
 import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
-
-/** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
-const readTimeoutMs = 1_000;
-const holdingMsMax = 5_000;
-
-export type WantedTableBlob = {
-  readonly cid: Uint8Array;
-  /** The prefix of a page; null for a list, a batch or refusals. */
-  readonly prefix: string | null;
-  readonly bytesMax: number;
-};
-
-export type WantedTrie = {
-  readonly table: Uint8Array;
-  readonly root: Uint8Array;
-  readonly queries: readonly TrieQuery[];
-};
-
-export type NodeTables = {
-  /** The tables of the final state that are not deleted, in no particular order. */
-  readonly list: () => readonly ListedTable[];
-  readonly addresses: TableIndex['addresses'];
-  /**
-   * Reads and verifies a blob, from the disk or otherwise from holders. Null if nobody provides it.
-   * @throws the signal's reason
-   */
-  readonly read: (
-    table: Uint8Array,
-    wanted: WantedTableBlob,
-    signal: AbortSignal,
-  ) => Promise<Uint8Array | null>;
-  /** Opens a version of format 2 as far as the queries ask. Null if nobody provides that. */
-  readonly openTrie: (asked: WantedTrie, signal: AbortSignal) => Promise<TrieView | null>;
-  /** A witness of limited size, which may answer only a part of the queries. */
-  readonly witness: (asked: WantedTrie, signal: AbortSignal) => Promise<Uint8Array | null>;
-  /** Asks every seat. Null if the table is unknown or its list is unavailable. */
-  readonly holdings: (
-    table: Uint8Array,
-    signal: AbortSignal,
-  ) => Promise<readonly TableHolding[] | null>;
-  /** Stores a page or list of an existing table if it is lost and the bytes match its id. */
-  readonly offer: (
-    table: Uint8Array,
-    page: OfferedPage,
-    signal: AbortSignal,
-  ) => Promise<RestoreState>;
-  /** The same for a page of format 2. */
-  readonly offerWitness: NodeTries['restore'];
-  /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
-  readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
-  /** Our seat's progress in the job of a round; null unless it is running parts of it. */
-  readonly ownParts: (job: Uint8Array) => PartCount | null;
-  readonly eviction: TableShelf['eviction'];
-  readonly journal: Pick<TableJournal, 'receipt' | 'input'>;
-  /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
-  readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
-};
 
 export type TableKeeping = {
   readonly face: NodeTables;
@@ -327,96 +265,4 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     },
     close: () => shelf.close().finally(journal.close).finally(tries.close),
   };
-}
-
-/** Returns a function that updates the pins on a table's program and on its queued batches. */
-function inputPinner(
-  { blobs, programs }: TableKeepingParts,
-  index: TableIndex,
-): (table: Uint8Array) => void {
-  /** For each table: its program, and the blobs that its run and its queue refer to. */
-  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
-  return (table) => {
-    const store = index.store();
-    const head = store.head(table).get()!;
-    const run = store.run(table).get();
-    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
-    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
-      (cid) => cid ?? [],
-    );
-    const program = head.isDeleted ? null : head.program;
-    const before = inputs.get(hex(table));
-    for (const cid of pinned) blobs.claim(cid);
-    programs.replace(before?.program ?? null, program);
-    for (const cid of before?.pinned ?? []) blobs.release(cid);
-    if (program === null && pinned.length === 0) inputs.delete(hex(table));
-    else inputs.set(hex(table), { program, pinned });
-  };
-}
-
-type SeatRequests = {
-  /** The peer id of each connected seat, including our own, by its key. */
-  readonly peers: (recheck?: boolean) => Promise<ReadonlyMap<Hex | null, string>>;
-  readonly asker: (signal: AbortSignal) => AskSeat;
-};
-
-function seatRequests(
-  { network, keys }: TableKeepingParts,
-  keysOf: PeerKeys,
-  answer: TableKeeping['answer'],
-): SeatRequests {
-  const peers: SeatRequests['peers'] = async (recheck) => {
-    const found = new Map(
-      [...(await keysOf(holdingMsMax, recheck))].map(([peer, key]) => [key, peer]),
-    );
-    return keys === null ? found : found.set(hex(keys.publicKey), network.self);
-  };
-  return {
-    peers,
-    asker: (signal) => async (key, body) => {
-      const peer = (await peers()).get(key);
-      if (peer === undefined) return null;
-      const limits = shortAnswer(holdingMsMax, signal);
-      const sent =
-        peer === network.self ? answer(body) : transfer(network, peer, 'blob', body, limits);
-      return sent.catch(() => null);
-    },
-  };
-}
-
-async function holdingsOf(
-  {
-    index,
-    supply,
-    tries,
-    final,
-  }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'> & {
-    readonly tries: NodeTries;
-  },
-  seats: SeatRequests,
-  table: Uint8Array,
-  signal: AbortSignal,
-): Promise<readonly TableHolding[] | null> {
-  const { rules } = final();
-  const head = index.store().head(table).get();
-  if (head !== null && formatOf(head) === 2) {
-    await seats.peers(true);
-    return tries.holdings(table, seats.asker(signal));
-  }
-  const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
-  if (head === null || listing === null) return null;
-  const peers = await seats.peers(true);
-  const copies = await surveyCopies({
-    table,
-    adversary: head.adversary,
-    pages: listing.pages,
-    rules,
-    ask: seats.asker(signal),
-    isSampled: true,
-  });
-  return copies.map(({ due, held }, seat) => ({
-    seat,
-    due: due.length,
-    held: held !== null && peers.has(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
-  }));
 }
