@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { tableCommands } from '../node/cli/table/table.ts';
 import { verify } from '../node/client/index.ts';
 import { openDatabase } from '../node/extras/mirror/database.ts';
+import { upgradeMirror } from '../node/extras/mirror/schema.ts';
 import { readLeasedPages } from '../node/validator/storage/page-differences.ts';
 import { extentEnd, PageFiles } from '../node/validator/storage/page-files.ts';
 import { PageLeases } from '../node/validator/storage/page-leases.ts';
@@ -83,6 +84,24 @@ test('the mirror proves each version that it has, and no later one', async () =>
   expect((await ask(readMirror('bank.db', mirroredVersion + 1))).documents).toMatchObject([
     { errors: [{ code: 'TABLE_VERSION_UNKNOWN' }] },
   ]);
+});
+
+test('the mirror keeps its messages and its proofs when it gets the columns for transactions', async () => {
+  copyFileSync(join(directory, 'bank.db'), join(directory, 'upgraded.db'));
+  const database = await openDatabase(join(directory, 'upgraded.db'), 'write');
+  const messages = () => database.query<{ refusal: string | null }>('select * from bank_messages');
+  const before = await messages();
+  await upgradeMirror(database, 'bank');
+  const added = ({ refusal }: (typeof before)[0]) => ({
+    entry: 'step',
+    cause: refusal && 'refused',
+    reply: null,
+  });
+  expect(before).not.toEqual([]);
+  expect(await messages()).toEqual(before.map((one) => ({ ...one, ...added(one) })));
+  await database.close();
+  const read = await ask(readMirror('upgraded.db', mirroredVersion));
+  expect(changed(history[mirroredVersion - 1]!.documents, read.documents)).toEqual([]);
 });
 
 test('the mirror is rejected with a changed history', async () => {

@@ -132,7 +132,13 @@ export const tableDeclarations = {
     path: '/v1/tables/{address}/transitions/{number}/refusals',
     summary: 'The messages of a batch that its program has refused',
     params: ofTransition,
-    answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
+    answers: {
+      200: {
+        description:
+          'Lines of `[key, line, reason]`. A group has no such list, so ask for that of each order.',
+        content: bytesContent,
+      },
+    },
     problems: [404, 503],
   },
   transitionBatch: {
@@ -170,7 +176,12 @@ export const tableDeclarations = {
     path: '/v1/tables/{address}/orders/{writer}/{tag}/refusals',
     summary: 'The messages of an order that its program has refused',
     params: ofOrder,
-    answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
+    answers: {
+      200: {
+        description: 'Lines of `[key, line, reason]`. Transactions have outcomes instead.',
+        content: bytesContent,
+      },
+    },
     problems: [404, 503],
   },
   orderOutcomes: {

@@ -19,7 +19,11 @@ export function printVersion(context: Context, details: VersionDetails): void {
   if (omitted !== null) context.output.warn(`its messages and changes are not shown: ${omitted}`);
   const data = {
     ...details,
-    messages: messages.map((one) => ({ ...one, message: parseJson(one.message) })),
+    messages: messages.map((one) => ({
+      ...one,
+      message: parseJson(one.message),
+      reply: parseJson(one.reply ?? 'null'),
+    })),
     changes: changes.map(({ key, before, after, place }) => ({
       key,
       before: parseJson(before ?? 'null'),
@@ -33,7 +37,7 @@ export function printVersion(context: Context, details: VersionDetails): void {
       : `version ${version}: the table ${version ? 'was deleted' : 'is empty'}`,
     ...messages.map(
       (one) =>
-        `message  ${shortened(one.writer)} to ${one.key === null ? 'every row' : JSON.stringify(one.key)}: ${one.message}  ${outcomeOfMessage(one)}`,
+        `message  ${shortened(one.writer)} to ${one.key === null ? 'every row' : JSON.stringify(one.key)}: ${one.message}  ${outcomeOfMessage(one)}${one.reply === null ? '' : `, reply ${one.reply}`}`,
     ),
     ...changes.map(
       ({ key, before, after }) =>

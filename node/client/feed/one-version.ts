@@ -5,7 +5,13 @@ import { type TransitionView, transitionView } from '../../api-schema/table-view
 import { TableError } from '../../verifier/tables/error.ts';
 import type { TableSession } from '../tables/session.ts';
 import type { TextChange } from './format-replica.ts';
-import { netChanges, programLoader, type ReplayedVersion, replayRecord } from './replay.ts';
+import {
+  netChanges,
+  programLoader,
+  type ReplayedVersion,
+  replayRecord,
+  type TextOrder,
+} from './replay.ts';
 import { Replica } from './replica.ts';
 import { gapError, isGap, nodeSource } from './source.ts';
 import { positionAt } from './start.ts';
@@ -14,10 +20,11 @@ import { messagesOf, type WatchedMessage } from './watch.ts';
 /** A larger batch would read most pages of a large table. The rules already limit what a group reads. */
 const messageCountMax = 8_192;
 
-/** `message` is JSON. `failure` is the code of an order that had no effect. */
+/** `message` and `reply` are JSON. `failure` is the code of an order that had no effect. */
 export type SentMessage = WatchedMessage<string> & {
   readonly order: number;
   readonly writer: string;
+  readonly entry: TextOrder['entry'];
   readonly failure: string | null;
 };
 
@@ -72,6 +79,7 @@ export async function versionDetails(
         ...one,
         order: order.place,
         writer: order.writer,
+        entry: order.entry,
         failure: order.failure,
       })),
     );

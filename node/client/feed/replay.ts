@@ -2,7 +2,7 @@
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import { loneOrderLog } from '../../../protocol/receipt/table/rerun.ts';
+import { hasLoggedOutcomes, loneOrderLog } from '../../../protocol/receipt/table/rerun.ts';
 import { isConversion } from '../../../protocol/table/change.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
@@ -26,11 +26,15 @@ export type TextOrder = {
   readonly place: number;
   readonly writer: string;
   readonly tag: string;
+  /** The function of the program that its messages were for; null for an edit or a conversion. */
+  readonly entry: 'step' | 'transact' | null;
   readonly lines: Uint8Array | null;
   readonly each: string | null;
   /** The code of its failure, if it had no effect. */
   readonly failure: string | null;
   readonly refusals: readonly TableRefusal[];
+  /** Only transactions have these, in place of refusals: one line for each message. */
+  readonly outcomes: Uint8Array | null;
 };
 
 export type ReplayedVersion = {
@@ -110,22 +114,25 @@ async function replayOrders(
   );
   const result = await replica.run(record, unlessFailed(work), sandbox);
   if ('failure' in result || !sameBytes(result.root, root)) return null;
+  if (!hasLoggedOutcomes(result, log, record.batch?.cid ?? result.log.cid)) return null;
   const done = result.results.filter(({ failure }) => failure === null);
   const isSame = (field: 'messages' | 'refused'): boolean =>
     done.reduce((sum, one) => sum + one[field], 0) === record[field];
   if (!isSame('messages') || !isSame('refused')) return null;
   // The log can list further orders, which the group has left in the queue.
   const orders = result.results.map(({ failure, refusals }, place): TextOrder => {
-    const { writer, tag, lines } = log.orders[place]!;
+    const { writer, tag, lines, entry = 'step' } = log.orders[place]!;
     const refused = failure ? [] : refusalsAt(replica, refusals);
     return {
       place,
       writer: hex(writer),
       tag: `${tag}`,
+      entry,
       lines,
       each: null,
       failure: failure?.code ?? null,
       refusals: refused,
+      outcomes: log.outcomes?.[place] ?? null,
     };
   });
   return { kind: 'orders', orders, changes };
@@ -166,10 +173,12 @@ function orderOf({ isEdit, writer, tag, each }: TransitionRecord): TextOrder {
     place: 0,
     writer: hex(writer),
     tag: `${tag}`,
+    entry: isEdit ? null : 'step',
     lines: null,
     each: isEdit ? null : each,
     failure: null,
     refusals: [],
+    outcomes: null,
   };
 }
 

@@ -125,7 +125,7 @@ export class TrieReplica implements FormatReplica {
     const openTrie = async (queries: readonly TrieQuery[], kept?: TrieView): Promise<TrieView> => {
       if (kept === undefined && view.unpacked.size > unpackedCountMax)
         view = new UnpackingView(base);
-      return isComplete ? view : this.#fill(at, view, queries);
+      return isComplete ? (kept ?? view) : this.#fill(at, kept ?? view, queries);
     };
     const tries = new LocalTries();
     const end = await driveTable(work, { blobs: this.#blobs, sandbox, tries, openTrie });

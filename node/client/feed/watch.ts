@@ -1,5 +1,8 @@
 /** The public form of a table's feed. */
-import { parseJson } from '../../../protocol/json.ts';
+import { parseJson, textEnd } from '../../../protocol/json.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import type { FailureCause } from '../../../protocol/table/transact/message.ts';
+import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import {
@@ -48,11 +51,15 @@ export type WatchedMessage<Message = unknown> = {
   readonly line: number;
   readonly key: string | null;
   readonly message: Message;
+  /** Why the message had no effect, although its order succeeded. `cause` is then set too. */
   readonly refusal: string | null;
+  readonly cause: FailureCause | null;
+  /** What a transaction returned; null for any other message. */
+  readonly reply: Message | null;
 };
 
 /** An order or a bulk batch. If it has a `failure` code, none of its messages had an effect. */
-export type WatchedOrder = Pick<TextOrder, 'place' | 'writer' | 'tag' | 'failure'> & {
+export type WatchedOrder = Pick<TextOrder, 'place' | 'writer' | 'tag' | 'entry' | 'failure'> & {
   readonly messages: Iterable<WatchedMessage>;
 };
 
@@ -63,22 +70,45 @@ export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs'> & 
   readonly changes: Iterable<RowChange>;
 };
 
-/** The messages of an order, as canonical JSON. */
+type MessageEnd = Pick<WatchedMessage<string>, 'refusal' | 'cause' | 'reply'>;
+
+function endOfStep(refusal: string | null): MessageEnd {
+  return { refusal, cause: refusal === null ? null : 'refused', reply: null };
+}
+
+function endOfTransaction(line: string): MessageEnd {
+  const outcome = parseOutcome(line);
+  // Parsing would reorder the fields whose names are numbers.
+  return outcome.cause === null
+    ? { refusal: null, cause: null, reply: line.slice(textEnd(line, 1) + 1, -1) }
+    : { refusal: outcome.reason, cause: outcome.cause, reply: null };
+}
+
+/** The messages of an order and their replies, as canonical JSON. */
 export function* messagesOf({
   lines,
   each,
   refusals,
+  outcomes,
 }: TextOrder): Generator<WatchedMessage<string>> {
   if (each !== null) {
-    yield { line: 0, key: null, message: each, refusal: null };
+    yield { line: 0, key: null, message: each, ...endOfStep(null) };
     for (const { key, line, reason } of refusals)
-      if (line === null) yield { line: 0, key, message: each, refusal: reason };
+      if (line === null) yield { line: 0, key, message: each, ...endOfStep(reason) };
   }
   const reasons = new Map(refusals.map(({ line, reason }) => [line, reason]));
+  const ends = outcomes === null ? [] : linesOfBytes(outcomes, outcomes.length);
   const texts =
     lines === null ? [] : new TextDecoder().decode(lines).replace(/\n$/, '').split('\n');
-  for (const [at, text] of lines?.length ? texts.entries() : [])
-    yield { line: at + 1, ...keyAndMessage(text), refusal: reasons.get(at + 1) ?? null };
+  for (const [at, text] of lines?.length ? texts.entries() : []) {
+    const end =
+      at < ends.length ? endOfTransaction(ends[at]!) : endOfStep(reasons.get(at + 1) ?? null);
+    yield { line: at + 1, ...keyAndMessage(text), ...end };
+  }
+}
+
+function parsedMessage(one: WatchedMessage<string>): WatchedMessage {
+  return { ...one, message: parseJson(one.message), reply: parseJson(one.reply ?? 'null') };
 }
 
 /** A writer that does not use this library can send any bytes, in an order that then fails. */
@@ -146,12 +176,9 @@ export async function* watchTable(
       timeMs,
       root: cidView(root),
       orders: orders.map((order) => {
-        const { place, writer, tag, failure } = order;
-        const messages = lazily(
-          () => messagesOf(order),
-          (one) => ({ ...one, message: parseJson(one.message) }),
-        );
-        return { place, writer, tag, failure, messages };
+        const { place, writer, tag, entry, failure } = order;
+        const messages = lazily(() => messagesOf(order), parsedMessage);
+        return { place, writer, tag, entry, failure, messages };
       }),
       changes: lazily(
         () => changes,

@@ -46,7 +46,7 @@ export type TransitionRerun = LocalSandbox & {
 /** The failures that follow from the rows, the batch and the program alone. */
 const computedCodes = [
   ...['TABLE_BATCH', 'TABLE_STEP_THREW', 'TABLE_SENT_REFUSED', 'TABLE_TOO_MANY_ROUNDS'],
-  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL', noSuccessCode],
+  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL', 'TABLE_NO_TRANSACT', noSuccessCode],
 ];
 
 /** @param record - The record from a verified receipt. */

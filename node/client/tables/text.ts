@@ -112,13 +112,9 @@ export function otherRowsWarnings(
 export function outcomeOfMessage({
   failure,
   refusal,
-}: {
-  readonly failure: string | null;
-  readonly refusal: string | null;
-}): string {
-  return failure !== null
-    ? `failed with ${failure}`
-    : refusal !== null
-      ? `refused: ${refusal}`
-      : 'applied';
+  cause,
+}: Readonly<Record<'failure' | 'refusal' | 'cause', string | null>>): string {
+  if (failure !== null) return `failed with ${failure}`;
+  if (cause === null) return 'applied';
+  return cause === 'out-of-fuel' ? 'out of fuel' : `${cause}: ${refusal}`;
 }

@@ -26,7 +26,14 @@ import type { TableSession } from '../../client/tables/session.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { currentLines, type MirroredVersion, rebuild } from './archive.ts';
 import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
-import { type MirrorEntry, openEntry, storedText, storeSeparator } from './schema.ts';
+import {
+  type MirrorEntry,
+  mirrorFormats,
+  openEntry,
+  storedText,
+  storeSeparator,
+  upgradeMirror,
+} from './schema.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
@@ -202,18 +209,20 @@ function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {
 async function store(
   database: MirrorDatabase,
   { address, prefix, version: last }: MirrorEntry,
-  next: FeedVersion,
+  next: FeedVersion & { readonly separator: string | null | undefined },
 ): Promise<void> {
   const { version, kind, timeMs, orders } = next;
-  const moved = await database.query(
-    'update anwansi_mirrors set version = ? where address = ? and version = ? returning version',
+  const [moved] = await database.query<Pick<MirrorEntry, 'format'>>(
+    'update anwansi_mirrors set version = ? where address = ? and version = ? returning format',
     [version, address, last],
   );
-  if (moved.length === 0)
+  if (moved === undefined)
     throw new TableError(
       'MIRROR_IN_USE',
       `another process has changed the mirror since version ${last}`,
     );
+  const format = next.separator === undefined ? moved.format : mirrorFormats.trie;
+  if (format !== moved.format) await upgradeMirror(database, prefix);
   const insert = (
     name: string,
     rows: readonly (readonly MirrorValue[])[],
@@ -231,7 +240,7 @@ async function store(
   ]);
   if (last < 0 && kind === 'snapshot' && database.dialect === 'sqlite')
     return storeSorted(database, prefix, next);
-  for (const chunk of chunksOf(messageRows(next))) await insert('messages', chunk);
+  for (const chunk of chunksOf(messageRows(next, format))) await insert('messages', chunk);
   if (kind === 'delete') {
     await database.query(
       `insert into ${prefix}_changes select ?, 0, key, null from ${prefix}_rows`,
@@ -276,10 +285,13 @@ async function storeSorted(
   );
 }
 
-function* messageRows({ version, orders }: FeedVersion): Generator<readonly MirrorValue[]> {
+function* messageRows(
+  { version, orders }: FeedVersion,
+  format: number,
+): Generator<readonly MirrorValue[]> {
   for (const order of orders) {
-    const { place, writer, tag, failure } = order;
-    for (const { line, key, message, refusal } of messagesOf(order))
+    const { place, writer, tag, entry, failure } = order;
+    for (const { line, key, message, refusal, cause, reply } of messagesOf(order))
       yield [
         version,
         place,
@@ -290,6 +302,7 @@ function* messageRows({ version, orders }: FeedVersion): Generator<readonly Mirr
         message,
         failure,
         refusal && storedText(refusal),
+        ...(format === mirrorFormats.trie ? [entry, cause, reply] : []),
       ];
   }
 }

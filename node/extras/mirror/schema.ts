@@ -4,7 +4,8 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { inTransaction, type MirrorDatabase } from './database.ts';
 
-const mirrorFormat = 1;
+/** A mirror keeps the first format, which release 0.5 can use too, until its table has format 2. */
+export const mirrorFormats = { paged: 1, trie: 2 } as const;
 /** PostgreSQL's names have up to 63 bytes, including our suffixes. */
 const prefixLengthMax = 36;
 
@@ -47,7 +48,7 @@ function statements({ dialect }: MirrorDatabase, prefix: string): readonly strin
 }
 
 function checked(entry: MirrorEntry): MirrorEntry {
-  if (entry.format !== mirrorFormat)
+  if (entry.format !== mirrorFormats.paged && entry.format !== mirrorFormats.trie)
     throw new TableError(
       'MIRROR_DATABASE',
       `the mirror has format ${entry.format}, which needs a later release`,
@@ -86,7 +87,7 @@ export function openEntry(
       name: storedText(name),
       owner: hex(owner),
       prefix,
-      format: mirrorFormat,
+      format: mirrorFormats.paged,
       version: -1,
     };
     for (const statement of statements(database, prefix))
@@ -99,6 +100,20 @@ export function openEntry(
   });
 }
 
+/** Adds what a table of format 2 needs. The caller has begun a transaction. */
+export async function upgradeMirror(database: MirrorDatabase, prefix: string): Promise<void> {
+  for (const statement of [
+    `create table if not exists ${prefix}_separators (version bigint primary key, separator text)`,
+    `alter table ${prefix}_messages add column entry text not null default 'step'`,
+    `alter table ${prefix}_messages add column cause text`,
+    `alter table ${prefix}_messages add column reply text`,
+    `update ${prefix}_messages set cause = 'refused' where refusal is not null`,
+  ])
+    await database.query(statement);
+  const values = [mirrorFormats.trie, prefix];
+  await database.query('update anwansi_mirrors set format = ? where prefix = ?', values);
+}
+
 /** The root of format 2 depends on the separator, which a node may no longer know. */
 export async function storeSeparator(
   database: MirrorDatabase,
@@ -106,9 +121,6 @@ export async function storeSeparator(
   version: number,
   separator: string | null,
 ): Promise<void> {
-  await database.query(
-    `create table if not exists ${prefix}_separators (version bigint primary key, separator text)`,
-  );
   const row = [version, separator && storedText(separator)];
   await database.query(`insert into ${prefix}_separators values (?, ?)`, row);
 }

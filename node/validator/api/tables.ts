@@ -1,7 +1,7 @@
 /** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
 
 import { promisify } from 'node:util';
-import { gzip } from 'node:zlib';
+import { constants, gzip } from 'node:zlib';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -25,8 +25,10 @@ import {
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
+import { logBytesMax } from '../../../protocol/table/order-formats.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
@@ -49,9 +51,6 @@ import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
 import { workView } from './table-work-view.ts';
-
-/** Any reader can ask for a batch, so a larger one is not worth the processor time. */
-const compressedBytesMax = 1024 * 1024;
 
 type Reader = ReturnType<typeof tableReader>;
 
@@ -151,12 +150,21 @@ function tableView({
 
 /** A group's log also lists the orders that it left waiting, so a follower would pay several times for each. */
 async function batchResponse(bytes: Uint8Array, request: Request): Promise<Response> {
-  if (!acceptsGzip(request) || bytes.length > compressedBytesMax)
+  // Any reader can ask, so large logs get the fastest level, and larger batches are not worth the time.
+  if (!acceptsGzip(request) || bytes.length > logBytesMax.withOutcomes)
     return bytesResponse(bytes, bytesType);
-  return bytesResponse(new Uint8Array(await promisify(gzip)(bytes)), bytesType, {
+  const options = bytes.length > logBytesMax.plain ? { level: constants.Z_BEST_SPEED } : {};
+  return bytesResponse(new Uint8Array(await promisify(gzip)(bytes, options)), bytesType, {
     'content-encoding': 'gzip',
     vary: 'accept-encoding',
   });
+}
+
+/** An empty list must not hide refused messages. For a group in format 1, that is released behavior. */
+function refusalsOf({ refusals, refused, root }: TransitionRecord): Uint8Array | null {
+  if (refusals === null && refused > 0 && isTrieRoot(root))
+    unknown('no list of these refusals: ask for the refusals or the outcomes of each order');
+  return refusals;
 }
 
 function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
@@ -223,7 +231,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       return bytesResponse(await reader.blob(table, program, request.signal), bytesType);
     }),
     route(routes.transitionRefusals, async ({ params, request }) => {
-      const { refusals } = recordAt(params);
+      const refusals = refusalsOf(recordAt(params));
       const bytes = await reader.blob(unhex(params.address)!, refusals, request.signal);
       return bytesResponse(bytes, bytesType);
     }),
@@ -263,7 +271,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly R
       const entry = read();
       if (entry?.kind !== 'ended') unknown(`no outcome of an order with the tag ${order.tag}`);
       return bytesResponse(
-        await reader.blob(order.table, entry.record.refusals, signal),
+        await reader.blob(order.table, refusalsOf(entry.record), signal),
         bytesType,
       );
     }),

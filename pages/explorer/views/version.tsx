@@ -204,6 +204,7 @@ function Details({
         </button>
       </p>
     );
+  const hasReplies = messages.some(({ entry }) => entry === 'transact');
   const { timeMs, endedHeight, program, after } = transition;
   return (
     <>
@@ -230,19 +231,24 @@ function Details({
           <Grid
             label="messages"
             isTall
-            columns={['Sent by', 'To row', 'Message', 'Outcome']}
-            rows={messages
-              .slice(0, limit)
-              .map((one) => [
-                <Account id={one.writer} />,
-                one.key === null ? 'every row' : row(one.key),
-                fields(one.message),
-                <span
-                  class={`badge ${(one.failure ?? one.refusal) === null ? 'settled' : 'failed'}`}
-                >
-                  {oneLine(outcomeOfMessage(one))}
-                </span>,
-              ])}
+            columns={['Sent by', 'To row', 'Message', 'Outcome', ...(hasReplies ? ['Reply'] : [])]}
+            rows={messages.slice(0, limit).map((one) => [
+              <Account id={one.writer} />,
+              one.key === null ? 'every row' : row(one.key),
+              fields(one.message),
+              <span class={`badge ${(one.failure ?? one.refusal) === null ? 'settled' : 'failed'}`}>
+                {oneLine(outcomeOfMessage(one))}
+              </span>,
+              ...(hasReplies
+                ? [
+                    one.reply && (
+                      <div class="fields">
+                        <Value value={parseJson(one.reply)} />
+                      </div>
+                    ),
+                  ]
+                : []),
+            ])}
             empty=""
           />
           {more(messages)}

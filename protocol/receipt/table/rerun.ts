@@ -88,9 +88,7 @@ function* rerunGroup(
     return fails('AUDIT_REEXECUTION', "the group's log contradicts the receipt that names it");
   const result = yield* unlessFailed(runGroup(log, limits));
   if ('failure' in result) return compare(record, result, 'group');
-  const hasTransactions =
-    log.outcomes !== undefined || result.results.some(({ outcomes }) => outcomes);
-  if (hasTransactions && !sameBytes(result.log.cid, blobCid(input)))
+  if (!hasLoggedOutcomes(result, log, blobCid(input)))
     return fails(
       'AUDIT_REEXECUTION',
       'running the group again gives other outcomes than its log has',
@@ -112,6 +110,13 @@ function* rerunGroup(
       'running the order again gives other outcomes than its receipt',
     );
   return compare(record, order ? orderEnd(result, order.place) : groupEnd(result), 'group');
+}
+
+/** Whether the transactions of a rerun have the outcomes that are in the log, whose id is `cid`. */
+export function hasLoggedOutcomes(result: GroupResult, log: GroupLog, cid: Uint8Array): boolean {
+  const hasTransactions =
+    log.outcomes !== undefined || result.results.some(({ outcomes }) => outcomes);
+  return !hasTransactions || sameBytes(result.log.cid, cid);
 }
 
 function fitsRecord({ terms, orders }: GroupLog, { table, record, order }: RecordedRun): boolean {

@@ -42,7 +42,7 @@ export async function seatsOf(
   const machines = await createMachines(count, {
     changes: { ...dev, parameters: quick, ...changes },
   });
-  const { genesis, executor, directoryOf } = machines;
+  const { genesis, executor, scratch, directoryOf } = machines;
   /** The seats that are partitioned off, and can reach only each other. */
   const apart = new Set<number>();
   const isApart = (name: string): boolean => apart.has(Number.parseInt(name, 10));
@@ -75,7 +75,7 @@ export async function seatsOf(
     await machines.remove();
     expect(failures).toEqual([]);
   });
-  const programPath = join(machines.scratch, 'bank.wasm');
+  const programPath = join(scratch, 'bank.wasm');
   await writeFile(programPath, bank);
   const blobs = new TableBlobs();
   /** Runs a record's transition in memory and returns its root. Run the earlier transitions first. */
@@ -89,5 +89,5 @@ export async function seatsOf(
     Promise.all(
       seats.map((seat) => rm(join(directoryOf(seat), 'tables'), { recursive: true, force: true })),
     );
-  return { nodes, start, stop, rootInMemory, losePages, apart, directoryOf };
+  return { nodes, start, stop, rootInMemory, losePages, apart, directoryOf, executor, scratch };
 }

@@ -2,18 +2,23 @@
 // Method: follow the records of a bare ledger through a source that verifies nothing, as if a quorum had
 // signed them. The false root is that of the previous version, so all of its pages can be fetched.
 import { describe, expect, test } from 'vitest';
+import type { TransactRun } from '../../../../node/base/interfaces.ts';
 import { followFeed } from '../../../../node/client/feed/feed.ts';
 import type { FeedSource } from '../../../../node/client/feed/source.ts';
+import { messagesOf } from '../../../../node/client/feed/watch.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
+import { utf8 } from '../../../../protocol/bytes.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../../protocol/table/change.ts';
+import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
+import { runSequence } from '../../../../protocol/table/transact/sequence.ts';
 import { all } from '../../../support/nodes/client-answers.ts';
 import { TableWorld } from '../../../support/tables/world.ts';
 
 const payment = [['a', { cents: 1, to: 'b' }]];
 
-/** The same five transitions before and after a conversion, and then a large order. */
+/** The same five transitions before and after a conversion, a large order, and an order of transactions. */
 const world = new TableWorld(4, 1, { version: 6 });
 const table = world.create();
 const send = (...changes: (readonly [number, TableChange])[]): void => {
@@ -29,12 +34,24 @@ for (const format of [1, 2]) {
   if (format === 1) send([0, world.conversion(table)]);
 }
 send([1, world.order(table, new Array(40).fill(payment[0]), { fuelMax: 2n ** 30n })]);
+const swaps = [
+  ['a', { cents: 1 }],
+  ['a', 'refuse'],
+];
+send([1, world.order(table, swaps, { fuelMax: 2n ** 30n, entry: 'transact' })]);
 const records = world.records(table);
 
 const executor = {
   files: { write: async () => 'bank', remove: async () => {} },
   render: async (_path: string, _parameters: Uint8Array, input: Uint8Array) =>
     world.host.program(input),
+  transact: async ({ task, rows }: TransactRun) => {
+    const sequence = runSequence(task, rows, () => world.host.transaction);
+    for (let next = sequence.next(); ; next = sequence.next()) {
+      if (next.done) return { kind: 'transacted', result: next.value };
+      await rows.load(next.value);
+    }
+  },
 };
 const { signal } = new AbortController();
 const session = { signal, executor: async () => executor } as unknown as TableSession;
@@ -59,7 +76,7 @@ function follow(record: TransitionRecord, changes: Partial<FeedSource> = {}) {
 }
 
 test('only the orders of one block, and a large order, form a group', () => {
-  expect(records.filter(isGroup).map(({ number }) => number)).toEqual([1, 7, 11]);
+  expect(records.filter(isGroup).map(({ number }) => number)).toEqual([1, 7, 11, 12]);
 });
 
 test('a conversion changes no row, and stops the feed if its root has other rows', async () => {
@@ -87,12 +104,28 @@ test('a witness that shows nothing new stops the feed', async () => {
   });
 });
 
+test('transactions show their outcomes, and stop the feed if their log has other ones', async () => {
+  const record = records[12]!;
+  const [order] = (await follow(record))[0]!.orders;
+  expect([...messagesOf(order!)]).toMatchObject([
+    { cause: null, refusal: null, reply: expect.stringContaining('"message":{"cents":1}') },
+    { cause: 'refused', refusal: 'no', reply: null },
+  ]);
+  const { outcomes: _, ...log } = groupLogCodec.decode(world.host.get(record.batch!.cid));
+  const outcomes = [utf8('["done","forged"]\n["refused","no"]\n')];
+  for (const bytes of [log, { ...log, outcomes }].map((one) => groupLogCodec.encode(one))) {
+    const batch = { cid: world.host.put(bytes), bytes: bytes.length };
+    await expect(follow({ ...record, batch })).rejects.toMatchObject({ code: 'AUDIT_REEXECUTION' });
+  }
+});
+
 const kinds = ['an edit', 'a group', 'a single order', 'a bulk batch', 'a message to each row'];
 
 describe.each([
   ...kinds.map((kind, at) => [`${kind} in format 1`, at] as const),
   ...kinds.map((kind, at) => [`${kind} in format 2`, 6 + at] as const),
   ['a large order', 11] as const,
+  ['an order of transactions', 12] as const,
 ])('%s', (_, number) => {
   const record = records[number]!;
 
@@ -110,7 +143,7 @@ describe.each([
   });
 
   test('stops the feed if its number of refusals is false', async () => {
-    await expect(follow({ ...record, refused: 1 })).rejects.toMatchObject({
+    await expect(follow({ ...record, refused: record.refused + 1 })).rejects.toMatchObject({
       code: 'AUDIT_REEXECUTION',
     });
   });
