@@ -19,7 +19,7 @@ import { type AppliedBatch, isFailure } from './result.ts';
 import { type TableSession, withSignal } from './session.ts';
 
 /** The failed messages of one order that get a source line, and as many refused ones. */
-export const sourceCountMax = 8;
+const sourceCountMax = 8;
 const searchMsMax = 10_000;
 /** A longer group does not run again. */
 const logBytesMax = 512 * 1024;
