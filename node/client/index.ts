@@ -88,7 +88,6 @@ export type {
 } from './tables/apply.ts';
 export type { AuditedTable, TableAuditOptions } from './tables/audit.ts';
 export type { DryRunOptions, DryRunResult } from './tables/dry-run.ts';
-export type { TableEntry } from './tables/entry.ts';
 export type { BatchTicket } from './tables/follow.ts';
 export type { ManyRows } from './tables/many-rows.ts';
 export type { OutcomeProof } from './tables/outcome-proof.ts';
@@ -96,6 +95,7 @@ export type { OwnerSettings } from './tables/owners.ts';
 export type { RangeOptions, RowRange } from './tables/range.ts';
 export type { TableRefusal, TableVersion } from './tables/read.ts';
 export type { TransactionReply } from './tables/result.ts';
+export type { TableEntry } from './tables/session.ts';
 export type { RowStatement } from './tables/statements.ts';
 export {
   type NewTable,

@@ -13,13 +13,12 @@ import { TableError } from '../../verifier/tables/error.ts';
 import type { Status } from '../http/http.ts';
 import { hasLargeOrders } from './order-basis.ts';
 import { fetchBlob } from './reexecute.ts';
-import type { TableSession } from './session.ts';
+import type { KnownProgram, TableEntry, TableSession } from './session.ts';
 
-export const tableEntries = ['transact', 'step'] as const;
-/** The export of a table's program that gets the lines of a batch. */
-export type TableEntry = (typeof tableEntries)[number];
+export type { TableEntry };
 
-export type KnownProgram = { readonly bytes: Uint8Array; readonly entries: readonly TableEntry[] };
+/** The first one that a program exports is its default. */
+export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
 
 /** A program without `transact` is taken to have a step, as the ledger does. */
 export function knownProgram(bytes: Uint8Array): KnownProgram {

@@ -20,8 +20,6 @@ import {
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
-import type { KnownProgram } from './entry.ts';
-import type { SearchPacer } from './sources.ts';
 import { asWriteError } from './write-error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -34,6 +32,13 @@ export type OrderBasis = {
   readonly readMs: number;
   readonly usedMs: number;
 };
+
+/** The export of a table's program that gets the lines of a batch. */
+export type TableEntry = 'transact' | 'step';
+export type KnownProgram = { readonly bytes: Uint8Array; readonly entries: readonly TableEntry[] };
+
+/** Runs a search for source lines, or skips it. See `sources.ts`. */
+export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
 
 export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
   readonly node: Client;

@@ -16,7 +16,7 @@ import { provedOutcomes } from './outcomes.ts';
 import { latestHead, provedReceipt, type TableRefusal } from './read.ts';
 import { fetchInput } from './reexecute.ts';
 import { type AppliedBatch, isFailure } from './result.ts';
-import { type TableSession, withSignal } from './session.ts';
+import { type SearchPacer, type TableSession, withSignal } from './session.ts';
 
 /** The failed messages of one order that get a source line, and as many refused ones. */
 const sourceCountMax = 8;
@@ -28,9 +28,7 @@ const orderFuelMax = 2n ** 31n;
 /** A search is paid for with time: a fixed part at its start, and a multiple of its duration at its end. */
 const pace = { startMs: 5_000, durationFactor: 10, debtMsMax: 120_000 };
 
-/** Runs a search, or skips it if searches would take more than a tenth of the time. */
-export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
-
+/** Skips a search if searches would take more than a tenth of the time. */
 export function searchPacer(now: () => number = () => performance.now()): SearchPacer {
   let paidUntilMs = -Infinity;
   return async (search) => {
@@ -67,7 +65,7 @@ export async function withSources(
   };
 }
 
-type SourceRequest = {
+type SourceSearch = {
   readonly table: Uint8Array;
   readonly receipt: Uint8Array;
   /** Indexes into the order's refusals. */
@@ -78,7 +76,7 @@ type SourceRequest = {
 /** Adds to `found` as it goes, so that an error or a timeout keeps what is known. */
 async function findSources(
   session: TableSession,
-  { table, receipt, failed, refused }: SourceRequest,
+  { table, receipt, failed, refused }: SourceSearch,
   found: Map<number, string>,
 ): Promise<void> {
   const proved = provedReceipt(session, table, receipt);
