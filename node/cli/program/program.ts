@@ -69,7 +69,7 @@ export const programNew = defineCommand({
       describe: 'Create a transact function for `anwansi table` (ts only). It needs rules 6.',
     },
     forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
-    ledger: { kind: 'flag', describe: 'Like --for-table, but copy the ledger example.' },
+    ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the ledger example.' },
   },
   run: async (
     { output, resolvePath },

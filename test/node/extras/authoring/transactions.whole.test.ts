@@ -118,7 +118,8 @@ export function transact(verb, db, { refuse, ...context }) {
 }
 export const step = (row, amount) => (amount === 'count' ? ++calls : row + amount);`;
   beforeAll(() => build('both', source));
-  const [writer, owner] = ['a', 'b'].map((digit) => digit.repeat(64));
+  const writer = 'a'.repeat(64);
+  const owner = 'b'.repeat(64);
 
   test('gets its settings, and both change one table', async () => {
     const settings = { owners: [owner], timeMs: 9, createdMs: 4 };
@@ -126,7 +127,7 @@ export const step = (row, amount) => (amount === 'count' ? ++calls : row + amoun
     writeCase(
       'both',
       [
-        { separator: '/', writer: writer!.toUpperCase(), ...settings },
+        { separator: '/', writer: writer.toUpperCase(), ...settings },
         { key: 'p/1', value: 1 },
         { each: 10 },
         { key: 'a', message: 'range' },
