@@ -1,7 +1,7 @@
 // Goal: the host accepts exactly the requests and outputs that the specification allows, and a call that is
 // repeated after a stack overflow (X93) gives the same result at the same price.
 // Method: functions in place of programs, because the JavaScript runtime never sends most of these.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { KeyGuesser } from '../../../protocol/table/transact/look-ahead.ts';
 import {
@@ -133,6 +133,22 @@ describe('a message', () => {
     expect(runMessage(small, counting, calling(keys(9))).outcome).toBe(null);
     expect(runMessage(small, counting, calling([], writes(keys(9)))).outcome).toBe(null);
     expect(count).toBe(2 + 2);
+  });
+
+  test('gets no more fuel than its order has left, and an unpaid output is not parsed', () => {
+    const parse = vi.spyOn(JSON, 'parse');
+    onTestFinished(() => parse.mockRestore());
+    const given: bigint[] = [];
+    const parsedWith = (fuel: bigint): number => {
+      runMessage({ ...terms, allowance: { ...allowance, fuel } }, rows, (...call) => {
+        given.push(call[1]);
+        return calling([])(...call);
+      });
+      return parse.mock.calls.length;
+    };
+    // The call uses 10 units, and its output has 3 bytes.
+    expect([57n, 58n, 1_001n].map(parsedWith)).toEqual([0, 1, 2]);
+    expect(given).toEqual([57n, 58n, 1_000n]);
   });
 
   test.each(['"a"', '["p/","p/",1]', '["long/","long/",1]'])(

@@ -12,6 +12,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
+import { ledgerValueBytesMax } from '../../../protocol/params.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
@@ -460,6 +461,30 @@ describe('an order', () => {
     const long = new Map([['a', 'x'.repeat(16_382)]]);
     expect(await codeOf(repeated(1_019, 'db.get("a")'), {}, long)).toBe(null);
     expect(await codeOf(repeated(1_020, 'db.get("a")'), {}, long)).toBe('TABLE_NOT_SMALL');
+  });
+
+  test('counts in its group with the bytes of its limit if it exceeds that, and with its root', () => {
+    const host = new TableHost();
+    const { rows, terms } = groupOf('', utf8(''));
+    host.tries.add(viewOfLines(rows, '/'));
+    host.transaction = () => ({ kind: 'failed', class: 'trap' });
+    host.program = () => ({ kind: 'failed', class: 'trap' });
+    const started = (
+      count: number,
+      changes: Partial<TableOrder>,
+      before: TableOrder[] = [],
+    ): number => {
+      const orders = [...before, ...new Array(count).fill(orderOf([['k', 0]], changes))];
+      return host.run(runGroup({ terms, orders })).results.length;
+    };
+    expect(started(3, { fuel: 2n ** 30n, fuelMax: 2n ** 28n })).toBe(1);
+    expect(started(3, { fuel: 2n ** 30n, fuelMax: 2n ** 28n - 1n })).toBe(2);
+    // The failure of each step has its key and the detail `trap`.
+    const { entry: _, ...step } = orderOf([['k'.repeat(200), 0]], { fuel: 1n });
+    const room = ledgerValueBytesMax - 2_048 - 100 * (104 + 200 + 4);
+    expect(started(150, { fuel: 1n }, new Array(100).fill(step))).toBe(
+      100 + Math.ceil(room / (104 + 34)),
+    );
   });
 
   test('is the last of its group once the outcomes have 4 MiB', async () => {

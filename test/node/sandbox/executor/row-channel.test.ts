@@ -179,10 +179,11 @@ describe('a result', () => {
 
 test('a question fails before it is sent if the stack is almost full', async () => {
   const channel = new URL('../../../../node/sandbox/executor/channel.ts', import.meta.url);
-  // It fills the stack, and then asks at each level on the way back, until that succeeds.
+  // It fills the stack, and then asks at each level on the way back, until that succeeds. Compiling a
+  // function takes much stack, so the code that runs before the first write is compiled in advance.
   const script = `
     import { askParent } from '${channel}';
-    askParent(0);
+    Buffer.from(JSON.stringify(0));
     const deeper = () => { try { return deeper(); } catch { return askParent(1); } };
     process.exitCode = deeper() + askParent(10);`;
   const child = spawn(process.execPath, ['--no-warnings', '--input-type=module', '-e', script]);
@@ -198,5 +199,5 @@ test('a question fails before it is sent if the stack is almost full', async () 
     () => child.kill(),
   );
   const code = await new Promise((resolve) => child.once('exit', resolve));
-  expect([code, heard]).toEqual([11, [0, 1, 10]]);
+  expect([code, heard]).toEqual([11, [1, 10]]);
 });
