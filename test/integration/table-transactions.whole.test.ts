@@ -185,7 +185,11 @@ test('each failure costs only its own message, and has its source line', async (
     { cause: 'out-of-fuel', refusal: 'out-of-fuel', source: inLine(6) },
     { cause: 'out-of-fuel', source: inLine(6) },
     { cause: 'trapped', refusal: 'too-deep', source: inLine(7) },
-    { cause: 'invalid', refusal: 'a value is at most 32 deep', source: null },
+    {
+      cause: 'invalid',
+      refusal: expect.stringContaining('a table cannot store'),
+      source: 'a value is at most 32 deep',
+    },
     { cause: 'refused', source: null },
     { line: 8, cause: null, reply: { sum: 2 } },
   ]);
