@@ -1,5 +1,5 @@
 /** Tunes the garbage collector of a process that runs nodes. Libraries leave it to their host. */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const flags: Readonly<Record<string, string>> = {
   // V8's own maximum growth between full collections. With a small heap, the buffers for 8 MB of input
@@ -10,6 +10,12 @@ const flags: Readonly<Record<string, string>> = {
   'allocation-site-pretenuring': '--no-allocation-site-pretenuring',
 };
 
+/** From this size on, a node's heap may grow to only 2.5 times its live objects, instead of 4 times. */
+const largeHeap = { bytes: 384 * 1024 * 1024, flag: '--heap-growing-percent=150', checkMs: 1_000 };
+
+const isSetByOperator = (name: string): boolean =>
+  process.execArgv.some((given) => given.includes(name));
+
 let isTuned = false;
 let isStreaming = false;
 
@@ -17,7 +23,17 @@ let isStreaming = false;
 export function tuneHeap(): void {
   isTuned = true;
   for (const [name, flag] of Object.entries(flags))
-    if (!process.execArgv.some((given) => given.includes(name))) setFlagsFromString(flag);
+    if (!isSetByOperator(name)) setFlagsFromString(flag);
+}
+
+/** For a node, where garbage would otherwise take most of a gigabyte while it writes a large table. */
+export function limitHeapGrowth(): void {
+  if (isSetByOperator('heap-growing-percent')) return;
+  const timer = setInterval(() => {
+    if (getHeapStatistics().total_heap_size < largeHeap.bytes) return;
+    setFlagsFromString(largeHeap.flag);
+    clearInterval(timer);
+  }, largeHeap.checkMs).unref();
 }
 
 /**
