@@ -7,6 +7,7 @@ import { fastestSuite } from '../node/job-host/host.ts';
 import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { hex } from '../protocol/bytes.ts';
 import { bytesOfLines } from '../protocol/table/row.ts';
+import { triePathOf } from '../protocol/table/trie/path.ts';
 import { until } from '../test/support/until.ts';
 import { clientEntryOf } from './checkout.ts';
 import { bankProgram } from './table-network.ts';
@@ -123,6 +124,17 @@ export type TableShape = {
   readonly historyCount?: number;
 };
 
+/** A huge table is imported in the order of its paths, so that each batch rewrites only a part of it. */
+function* importOrder(kind: TableKind, rowCount: number): Generator<number> {
+  const isHuge = rowCount > checkedRowCountMax;
+  const firstBytes = new Uint8Array(rowCount).map((_, at) =>
+    isHuge ? triePathOf(kind.row(at, '').key, null).charCodeAt(0) : 0,
+  );
+  for (let byte = 0; byte < 256; byte++)
+    for (let at = firstBytes.indexOf(byte); at >= 0; at = firstBytes.indexOf(byte, at + 1))
+      yield at;
+}
+
 /** The rows and transfers of a table, and the balances that must result. Every peer gets the same. */
 function workloadOf(
   { name, rowCount, historyCount = 0 }: TableShape,
@@ -139,7 +151,7 @@ function workloadOf(
   };
   return {
     *rows(): Generator<TableRow> {
-      for (let at = 0; at < rowCount; at++) yield kind.row(at, writerIds[keyOf(at)]!);
+      for (const at of importOrder(kind, rowCount)) yield kind.row(at, writerIds[keyOf(at)]!);
       for (let at = 0; at < historyCount; at++) {
         const [from, to] = partiesOf(at, rowCount);
         const legs = [{ from: `a${from}`, to: `a${to}`, amount: 1, currency: 'EUR' }];
