@@ -1,4 +1,4 @@
-// Goal: the payments guide works as it is written.
+// Goal: the payments guide works as it is written, with both ledgers and across a switch between them.
 // Method: run its shell blocks and its server against a closed network of four processes. Each comment
 // after a command must appear in that command's output.
 import { spawn } from 'node:child_process';
@@ -16,7 +16,7 @@ const blocks = (language: string): string[] => codeBlocks('docs/guides/payments.
 test('a back end on a closed network applies a payment once', { timeout: 480_000 }, async () => {
   const { firms, path, start, advances, found, remove } = newConsortium();
   onTestFinished(remove);
-  await found('--closed');
+  await found('--closed --rules 6');
   await Promise.all(founders.map((name) => start(name)));
   await advances(...founders);
   const env = {
@@ -33,15 +33,24 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
   mkdirSync(path('node_modules'));
   symlinkSync(packageRoot, path('node_modules', 'anwansi'));
   writeFileSync(path('server.mjs'), blocks('js')[0]!);
-  const server = spawn(process.execPath, ['server.mjs'], {
-    ...options,
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  onTestFinished(() => void server.kill('SIGKILL'));
-  const ended = once(server, 'exit');
-  await Promise.race([once(server.stdout, 'data'), ended]);
-  expect(uses).toHaveLength(5);
-  for (const block of uses) await paste(block, options);
+  const serve = async (): Promise<() => Promise<void>> => {
+    const server = spawn(process.execPath, ['server.mjs'], {
+      ...options,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    onTestFinished(() => void server.kill('SIGKILL'));
+    const ended = once(server, 'exit');
+    await Promise.race([once(server.stdout, 'data'), ended]);
+    return async () => {
+      server.kill('SIGTERM');
+      expect(await ended).toEqual([0, null]);
+    };
+  };
+  const stop = await serve();
+  const switching = uses.pop()!;
+  expect(uses).toHaveLength(7);
+  // Later blocks use the variables of earlier ones.
+  await paste(uses.join('\n'), options);
   const mirror = new DatabaseSync(path('ledger.db'));
   const keysOf = (sql: string) =>
     mirror
@@ -49,7 +58,12 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
       .all()
       .map(({ key }) => key);
   const history = blocks('sql')[0]!;
-  expect(keysOf(history)).toEqual(['transfer/invoice-1', 'transfer/invoice-2']);
+  expect(keysOf(history)).toEqual([
+    'transfer/invoice-1',
+    'transfer/invoice-2',
+    'transfer/room-1',
+    'transfer/room-1',
+  ]);
   expect(keysOf(history.replace("'ama'", "'bob'"))).toEqual([]);
   mirror.close();
   for (const [name, status] of [
@@ -57,6 +71,17 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     ['%', 400],
   ])
     expect((await fetch(`http://127.0.0.1:${env.PORT}/account/${name}`)).status).toBe(status);
-  server.kill('SIGTERM');
-  expect(await ended).toEqual([0, null]);
+  await stop();
+
+  // The same payments on the first ledger. After the switch, they are repeats.
+  await paste(
+    `anwansi program new first --ledger; anwansi program build first
+    backend=$(tail -1 issuer.csv | cut -d, -f5)
+    ${setUp!.trim().split('\n').at(-1)!.replace('payments', 'first')}`,
+    options,
+  );
+  const stopAgain = await serve();
+  const repeats = uses[0]!.replace('"balance":0', '"balance":2500');
+  await paste(`${uses[0]}${switching}${repeats}${uses[1]}`, options);
+  await stopAgain();
 });

@@ -49,6 +49,7 @@ export const programNew = defineCommand({
     ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
     ['anwansi program new shop --for-table', 'Transactions on the rows of a table.'],
     ['anwansi program new shop --for-table-step', 'A step function, which sees one row at a time.'],
+    ['anwansi program new payments --ledger2', 'Accounts, transfers and holds, as transactions.'],
     ['anwansi program new payments --ledger', 'A step function for accounts and transfers.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
@@ -69,18 +70,21 @@ export const programNew = defineCommand({
       describe: 'Create a transact function for `anwansi table` (ts only). It needs rules 6.',
     },
     forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
-    ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the ledger example.' },
+    ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the example ledger.' },
+    ledger2: { kind: 'flag', describe: 'Like --for-table, but copy the example ledger2.' },
   },
   run: async (
     { output, resolvePath },
-    { name: folder, machine, table, ledger, forTableStep, lang: given, ...values },
+    { name: folder, machine, table, ledger, ledger2, forTableStep, lang: given, ...values },
   ) => {
-    const forTable = values.forTable || forTableStep || ledger;
+    const forTable = values.forTable || forTableStep || ledger || ledger2;
     const flag = forTableStep ? '--for-table-step' : '--for-table';
     if (forTable && (machine || table))
       throw usageError(`${flag} excludes --machine and --table`, 'Use one.');
     if (forTableStep && values.forTable)
       throw usageError('--for-table and --for-table-step exclude each other', 'Use one.');
+    if (ledger2 && (ledger || forTableStep))
+      throw usageError('--ledger2 excludes --ledger and --for-table-step', 'Use one.');
     if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
     if (forTable && (given ?? 'ts') !== 'ts')
       throw usageError(`there is no ${flag} template for --lang ${given}`, 'Use --lang ts.');
@@ -94,7 +98,8 @@ export const programNew = defineCommand({
         `there is no --table template for --lang ${lang}`,
         'Use --lang ts, js or python.',
       );
-    const tableKind = ledger ? 'ledger' : forTableStep ? 'step' : 'transact';
+    const example = ledger2 ? 'ledger2' : ledger ? 'ledger' : null;
+    const tableKind = example ?? (forTableStep ? 'step' : 'transact');
     const kind = forTable ? tableKind : machine ? 'machine' : table ? 'table' : 'lines';
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
@@ -119,9 +124,10 @@ export const programNew = defineCommand({
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
-    if (kind === 'transact') {
+    if (kind === 'transact' || ledger2) {
       output.note('transactions need a network with rules 6: anwansi dev --nodes 4 --rules 6');
-      output.note('for a network with older rules, use --for-table-step instead');
+      const older = ledger2 ? '--ledger' : '--for-table-step';
+      output.note(`for a network with older rules, use ${older} instead`);
     }
     if (table)
       output.note('this is a job over CSV files; --for-table makes the program for anwansi table');

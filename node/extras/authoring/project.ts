@@ -166,6 +166,7 @@ const reads = {
   transact: { table: true },
   step: { table: true },
   ledger: { table: true },
+  ledger2: { table: true },
 } as const;
 
 /**
@@ -196,6 +197,7 @@ export async function beginProject(
       transact: ['template-step', 'template-transact'],
       step: ['template-step'],
       ledger: ['template-step', 'ledger'],
+      ledger2: ['template-step', 'template-transact', 'ledger2'],
     }[kind];
     for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');

@@ -32,7 +32,12 @@ export function accountFlaw(row: unknown): string | null {
  * Pays or reserves the legs in order, and writes the accounts only if every leg is possible.
  * @returns Why a leg is not possible.
  */
-export function post(action: 'pay' | 'reserve', legs: Leg[], db: Db, writer: string): string | undefined {
+export function post(
+  action: 'pay' | 'reserve',
+  legs: Leg[],
+  db: Db,
+  writer: string,
+): string | undefined {
   const accounts: Record<string, Account> = {};
   for (const leg of legs) {
     const toKey = `account/${leg.to}`;

@@ -32,8 +32,10 @@ export function change(message: unknown, db: Db, context: Transaction): Reply {
 
   const effect = effectOf(request, db, context);
   const isOwnAccount = effect.writer === from.writer;
-  if (!isOwnAccount && !owners.includes(from.writer))
-    return refuse(`only the table's owners${effect.writer === null ? '' : " or the account's writer"} can do this`);
+  if (!isOwnAccount && !owners.includes(from.writer)) {
+    const others = effect.writer === null ? '' : " or the account's writer";
+    return refuse(`only the table's owners${others} can do this`);
+  }
   const approvals = { ...earlier?.approvals, [from.writer]: timeMs };
   const hasApproved = (owner: string) => timeMs < (approvals[owner] ?? -Infinity) + approvalLifeMs;
   const missing = isOwnAccount ? [] : owners.filter((owner) => !hasApproved(owner));
@@ -47,13 +49,15 @@ export function change(message: unknown, db: Db, context: Transaction): Reply {
 /** Why a message is not a change, or null. */
 function changeFlaw(message: unknown): string | null {
   const { kind, account, overdraft, writer, idLifeMs }: Fields = isObject(message) ? message : {};
-  const isOfAccount = (...more: string[]) => hasOnly(message, ['kind', 'account', ...more]) && isName(account);
+  const isOfAccount = (...more: string[]) =>
+    hasOnly(message, ['kind', 'account', ...more]) && isName(account);
   switch (kind) {
     case 'overdraft':
       if (isOfAccount('overdraft') && isWhole(overdraft)) return null;
       return 'expected only kind, account, and an overdraft from 0 to 10^15';
     case 'handOver':
-      if (isOfAccount('writer') && typeof writer === 'string' && writerPattern.test(writer)) return null;
+      if (isOfAccount('writer') && typeof writer === 'string' && writerPattern.test(writer))
+        return null;
       return 'expected only kind, account, and a writer of 64 lowercase hexadecimal digits';
     case 'close':
       return isOfAccount() ? null : 'expected only kind and account';
@@ -76,7 +80,9 @@ function effectOf(request: ChangeRequest, db: Db, context: Transaction): Effect 
   switch (request.kind) {
     case 'overdraft': {
       const row = { ...account, overdraft: request.overdraft };
-      return availableIn(row) < 0 ? refuse('more than this overdraft is in use') : { key, row, writer: null };
+      return availableIn(row) < 0
+        ? refuse('more than this overdraft is in use')
+        : { key, row, writer: null };
     }
     case 'handOver': {
       // The owners have granted an overdraft to one key, which cannot pass it on.
@@ -84,7 +90,8 @@ function effectOf(request: ChangeRequest, db: Db, context: Transaction): Effect 
       return { key, row: { ...account, writer: request.writer }, writer };
     }
     case 'close':
-      if (account.balance !== 0 || account.heldAmount) return refuse('the account has a balance or a hold');
+      if (account.balance !== 0 || account.heldAmount)
+        return refuse('the account has a balance or a hold');
       return { key, row: { ...account, closedMs: context.timeMs }, writer: account.writer };
   }
 }

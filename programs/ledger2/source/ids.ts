@@ -30,7 +30,11 @@ function isTooOld(createdMs: number, db: Db, context: Transaction): boolean {
 }
 
 /** Why a new transfer cannot have this time, or null. */
-export function ageFlaw(createdMs: number | undefined, db: Db, context: Transaction): string | null {
+export function ageFlaw(
+  createdMs: number | undefined,
+  db: Db,
+  context: Transaction,
+): string | null {
   if (createdMs === undefined) return null;
   if (createdMs > context.timeMs + clockErrorMsMax) return 'createdMs is in the future';
   return isTooOld(createdMs, db, context) ? 'createdMs is older than the lifetime of ids' : null;

@@ -25,7 +25,9 @@ export function transact(message: unknown, db: Db, context: Transaction): unknow
   const kind = isObject(message) ? message.kind : undefined;
   if (kind === 'retire' && hasOnly(message, ['kind'])) return retire(db, context);
   if (!keyPattern.test(key))
-    return refuse('expected the key account/NAME, transfer/ID or change/ID, with 1 to 64 letters, digits or _.:@-');
+    return refuse(
+      'expected the key account/NAME, transfer/ID or change/ID, with 1 to 64 letters, digits or _.:@-',
+    );
   if (key.startsWith('transfer/'))
     return kind === undefined ? transfer(message, db, context) : endHold(message, db, context);
   return key.startsWith('account/') ? open(message, db, context) : change(message, db, context);

@@ -21,7 +21,7 @@ export type Account = {
 export type Leg = { from: string; to: string; amount: number; currency: string };
 
 export type TransferRequest = {
-  /** A repeat must have the same value. That makes it safe to retire the id, which otherwise stays forever. */
+  /** A repeat must have the same value, so the id can be retired. Without it, the id stays forever. */
   createdMs?: number | undefined;
   /** Makes the transfer a hold, which can be committed before this time. */
   expiresMs?: number | undefined;

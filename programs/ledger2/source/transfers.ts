@@ -26,10 +26,13 @@ export function transfer(message: unknown, db: Db, context: Transaction): Reply 
   const { createdMs, expiresMs, legs, memo } = request;
   const row = db.get(key);
   if (row !== null) {
-    const isRepeat = isTransfer(row) && row.writer === from.writer && textOf(row) === textOf(request);
+    const isRepeat =
+      isTransfer(row) && row.writer === from.writer && textOf(row) === textOf(request);
     if (isRepeat) return replyOf(row);
     const hasOtherTime = isTransfer(row) && row.createdMs !== createdMs;
-    return refuse(`the id was used ${hasOtherTime ? 'with another createdMs' : 'for another transfer'}`);
+    return refuse(
+      `the id was used ${hasOtherTime ? 'with another createdMs' : 'for another transfer'}`,
+    );
   }
   const timeFlaw = ageFlaw(createdMs, db, context);
   if (timeFlaw !== null) return refuse(timeFlaw);
@@ -37,13 +40,32 @@ export function transfer(message: unknown, db: Db, context: Transaction): Reply 
   if (isHold && expiresMs <= timeMs) return refuse('expiresMs has passed');
   const reason = post(isHold ? 'reserve' : 'pay', legs, db, from.writer);
   const state = reason !== undefined ? 'rejected' : isHold ? 'held' : 'settled';
-  db.set(key, { createdMs, expiresMs, legs, memo, state, reason, writer: from.writer } satisfies Transfer);
+  db.set(key, {
+    createdMs,
+    expiresMs,
+    legs,
+    memo,
+    state,
+    reason,
+    writer: from.writer,
+  } satisfies Transfer);
   return { state, reason };
 }
 
 /** The request as it was first sent. */
-function textOf({ createdMs, expiresMs, legs, memo, heldAmounts }: TransferRequest & Partial<Transfer>): string {
-  const parts = legs.map(({ from, to, amount, currency }, at) => [from, to, heldAmounts?.[at] ?? amount, currency]);
+function textOf({
+  createdMs,
+  expiresMs,
+  legs,
+  memo,
+  heldAmounts,
+}: TransferRequest & Partial<Transfer>): string {
+  const parts = legs.map(({ from, to, amount, currency }, at) => [
+    from,
+    to,
+    heldAmounts?.[at] ?? amount,
+    currency,
+  ]);
   return JSON.stringify([createdMs, expiresMs, parts, memo]);
 }
 
@@ -53,12 +75,15 @@ export function endHold(message: unknown, db: Db, context: Transaction): Reply {
   const isCommit = hasOnly(message, ['kind', 'amounts']) && message.kind === 'commit';
   const isVoid = hasOnly(message, ['kind']) && message.kind === 'void';
   if (!isCommit && !isVoid)
-    return refuse('expected only the kind commit, void or retire, and for commit optionally amounts');
+    return refuse(
+      'expected only the kind commit, void or retire, and for commit optionally amounts',
+    );
   const hold = db.get(key);
   if (!isTransfer(hold) || hold.expiresMs === undefined) return refuse('no such hold');
   const amounts = isCommit ? amountsToPay(message.amounts, hold, context) : null;
   if (hold.state !== 'held') {
-    const isOtherCommit = amounts !== null && hold.state === 'settled' && `${amounts}` !== `${amountsOf(hold.legs)}`;
+    const isOtherCommit =
+      amounts !== null && hold.state === 'settled' && `${amounts}` !== `${amountsOf(hold.legs)}`;
     return isOtherCommit ? refuse('the hold was committed with other amounts') : replyOf(hold);
   }
   release(hold.legs, db);
@@ -73,12 +98,21 @@ function amountsToPay(given: unknown, hold: Transfer, { refuse }: Transaction): 
   const held = hold.heldAmounts ?? amountsOf(hold.legs);
   if (given === undefined) return held;
   const isValid =
-    Array.isArray(given) && given.length === held.length && given.every((one, at) => isWhole(one, 0, held[at]));
-  return isValid ? given : refuse('expected one amount for each leg, from 0 to the amount that is held');
+    Array.isArray(given) &&
+    given.length === held.length &&
+    given.every((one, at) => isWhole(one, 0, held[at]));
+  return isValid
+    ? given
+    : refuse('expected one amount for each leg, from 0 to the amount that is held');
 }
 
 /** Like any payment, this needs the present writer of every payer. A refusal leaves the hold open. */
-function committed(hold: Transfer, amounts: number[], db: Db, { from, refuse }: Transaction): Transfer {
+function committed(
+  hold: Transfer,
+  amounts: number[],
+  db: Db,
+  { from, refuse }: Transaction,
+): Transfer {
   const legs = hold.legs.map((leg, at) => ({ ...leg, amount: amounts[at]! }));
   const reason = post('pay', legs, db, from.writer);
   if (reason !== undefined) return refuse(reason);
@@ -89,5 +123,7 @@ function committed(hold: Transfer, amounts: number[], db: Db, { from, refuse }: 
 function voided(hold: Transfer, db: Db, { from, refuse }: Transaction): Transfer {
   const payers = hold.legs.map((leg) => db.get(`account/${leg.from}`));
   const isPayer = payers.some((payer) => isAccount(payer) && payer.writer === from.writer);
-  return isPayer ? { ...hold, state: 'voided' } : refuse("only a payer's writer can void a hold before it expires");
+  return isPayer
+    ? { ...hold, state: 'voided' }
+    : refuse("only a payer's writer can void a hold before it expires");
 }

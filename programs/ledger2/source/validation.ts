@@ -51,8 +51,10 @@ export function requestFlaw(message: unknown): string | null {
 }
 
 function contentFlaw({ createdMs, expiresMs, legs, memo }: Fields): string | null {
-  if (createdMs !== undefined && !isWhole(createdMs)) return 'createdMs must be milliseconds since 1970';
-  if (expiresMs !== undefined && !isWhole(expiresMs)) return 'expiresMs must be milliseconds since 1970';
+  if (createdMs !== undefined && !isWhole(createdMs))
+    return 'createdMs must be milliseconds since 1970';
+  if (expiresMs !== undefined && !isWhole(expiresMs))
+    return 'expiresMs must be milliseconds since 1970';
   if (memo !== undefined && !(typeof memo === 'string' && memo.length <= memoLengthMax))
     return `a memo is a string of up to ${memoLengthMax} characters`;
   if (!Array.isArray(legs) || legs.length < 1 || legs.length > legCountMax)

@@ -96,6 +96,16 @@ describe('the template', () => {
   });
 });
 
+test('a copy of `ledger2` has the right types and passes its tests', async () => {
+  expect((await program('new books --ledger2')).err).toMatch(
+    /create books\n.*--rules 6.*--ledger /s,
+  );
+  expect((await program('build books')).err).not.toContain('warning');
+  expect(typeErrors('books')).toBe('');
+  expect((await program('test books')).out).toContain('3 passed, 0 failed');
+  expect((await program('new both --ledger --ledger2')).exitCode).toBe(2);
+});
+
 test('the example of the reference has the right types and passes its test', async () => {
   const page = readFileSync(join(packageRoot, 'docs/reference/transactions.md'), 'utf8');
   await build('manual', /```ts\n(.*?)```/s.exec(page)![1]!);
