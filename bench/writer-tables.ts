@@ -161,8 +161,8 @@ function workloadOf(
       }
     },
     next: (payee?: number): { readonly key: number; readonly message: TableMessage } => {
-      const [from, usualPayee] = partiesOf(++serial, rowCount);
-      const to = payee ?? usualPayee;
+      const [from, spreadPayee] = partiesOf(++serial, rowCount);
+      const to = payee ?? spreadPayee;
       const cents = Number(!kind.isOverdraft(serial));
       balances[from]! -= cents;
       balances[to]! += cents;

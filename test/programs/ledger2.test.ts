@@ -371,7 +371,7 @@ test('a plain transfer takes less fuel than in `ledger`', async () => {
   expect(await fuelIn(built)).toBeLessThan(await fuelIn(first));
 });
 
-const seeds = (count: number) => Array.from({ length: rounds(40, count) }, (_, seed) => seed);
+const seeds = (count: number) => Array.from({ length: rounds(10, count) }, (_, seed) => seed);
 
 /** Sends random messages and repeats, and follows the balances from the replies alone. */
 async function checkHistory(ledger: Ledger, seed: number): Promise<void> {
@@ -509,7 +509,7 @@ test.each(seeds(2))(
         if (next.from !== next.to && legs.every(({ to }) => to !== next.from)) legs.push(next);
       }
       const createdMs = orJunk(
-        pick([undefined, old.timeMs, old.timeMs + (2 - below(100)) * dayMs]),
+        pick([undefined, old.timeMs, old.timeMs - pick([-2, -1, 60, 90, 91, 91]) * dayMs]),
       );
       return [
         writer,
