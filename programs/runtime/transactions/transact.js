@@ -21,9 +21,12 @@
   let refusal = null;
   let log = '';
 
-  const isLonger = (text, bytes) =>
-    3 * text.length > bytes &&
-    (text.length > bytes || encodeURI(text).replace(/%../g, '.').length > bytes);
+  /** `encodeURI` writes three characters for each byte outside ASCII. */
+  const isLonger = (text, bytes) => {
+    if (3 * text.length <= bytes || text.length > bytes) return text.length > bytes;
+    const wide = text.match(/[\u0080-\uffff]+/g)?.join('') ?? '';
+    return text.length - wide.length + encodeURI(wide).length / 3 > bytes;
+  };
 
   const shown = (value) => {
     try {

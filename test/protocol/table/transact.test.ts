@@ -297,6 +297,19 @@ describe('a message', () => {
     expect(notes[0]!.source).toBe('a text has half a character');
   });
 
+  test('can write several of the longest rows with the default fuel, whatever their characters', async () => {
+    const values = [
+      '"\\"".repeat(8191)',
+      '"é".repeat(8191)',
+      '"😀".repeat(4095) + "ab"',
+      '"x".repeat(16382)',
+    ];
+    const all = values.map((value, at) => `db.set("k${at}", ${value})`).join(';');
+    const longer = values.map((value) => `db.set("k", ${value} + "x")`);
+    const { outcomes } = await run(none, [orderOf(bodies(all, ...longer), { fuel: 2n ** 26n })]);
+    expect(outcomes.map(([kind]) => kind)).toEqual(['done', ...longer.map(() => 'threw')]);
+  });
+
   test('is explained with its source line and its log, and its outcome has neither', async () => {
     const verbs = ['refuse', 'throw', 'loop', 'set', 'pass'];
     const orders = [orderOf(verbs.map((verb) => ['k', verb]))];
