@@ -71,6 +71,12 @@ test.each(['node start --observer', '--json node restore'])(
   },
 );
 
+test('transactions need no package, which a sandbox cannot read if node_modules is a link', async () => {
+  const entryPoints = ['node/sandbox/executor/child-transactions.ts'];
+  const { packages } = await contentsOf([{ entryPoints, platform: 'node', format: 'esm' }]);
+  expect(packages).toEqual([]);
+});
+
 test('the sandbox may read only the folders of its own code', () => {
   expect(childFolders.map((folder) => relative(packageRoot, folder))).toEqual([
     'node/sandbox/executor',

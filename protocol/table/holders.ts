@@ -1,11 +1,17 @@
-/** Which seats store a page: each of 64 buckets is held by the seats whose keys rank highest for it. */
+/** Where a row is stored: its path selects one of 64 buckets, and each is held by the seats whose keys rank highest for it. */
 import { mark } from '../assert.ts';
 import { compareBytes, hex } from '../bytes.ts';
-import { hash } from '../crypto/hash.ts';
+import { type Digest, hash } from '../crypto/hash.ts';
 import { recent } from '../lru.ts';
 
 export const bucketBits = 6;
 export const bucketCount = 2 ** bucketBits;
+
+/** The path of a row, which determines its page. @see spec/protocol/table.md Z3 */
+export function pathOf(key: string): Digest {
+  mark('Z3');
+  return hash('table-key', key);
+}
 
 /**
  * Buckets are rotated by the table's address; otherwise all small tables would have the same holders.

@@ -15,7 +15,6 @@ import {
 } from '../codec/schema.ts';
 import { addressShape, tokensShape } from '../machine/value.ts';
 import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../params.ts';
-import { tableFailureShape } from './failure.ts';
 import { largeOrderLimits } from './limits.ts';
 import {
   cidShape,
@@ -23,6 +22,7 @@ import {
   messageFuelMax,
   patchField,
   roundCountMax,
+  tableFailureShape,
   tableSizeFields,
 } from './round-formats.ts';
 import { rowValueBytesMax } from './row.ts';

@@ -10,13 +10,21 @@ import {
   nullable,
   type ShapeOf,
   struct,
+  text,
   uint,
   union,
 } from '../codec/schema.ts';
 import { addressShape, sizedText } from '../machine/value.ts';
 import { cidBytes, jobLaneCountMax, timeMsMax, valueBytesMax } from '../params.ts';
-import { tableFailureShape } from './failure.ts';
+import { type TableFailure, tableReasonLengthMax } from './failure.ts';
 import { pageShape } from './paged/page.ts';
+
+export const tableFailureShape = struct<TableFailure>({
+  code: text(64),
+  detail: sizedText(3 * tableReasonLengthMax),
+  key: nullable(sizedText(200)),
+  line: nullable(uint(2 ** 32)),
+});
 
 export const roundCountMax = 8;
 /**

@@ -2,7 +2,6 @@
 
 import { mark } from '../assert.ts';
 import { utf8 } from '../bytes.ts';
-import { type Digest, hash } from '../crypto/hash.ts';
 import { parseJson, textEnd } from '../json.ts';
 import type { TableFailure } from './failure.ts';
 import { TableFault, tableFailure } from './failure.ts';
@@ -155,12 +154,6 @@ export function compareKeys(a: string, b: string): number {
   for (let at = 0; at < length; at++)
     if (a.charCodeAt(at) !== b.charCodeAt(at)) return a.codePointAt(at)! - b.codePointAt(at)!;
   return a.length - b.length;
-}
-
-/** The path of a row, which determines its page. @see spec/protocol/table.md Z3 */
-export function pathOf(key: string): Digest {
-  mark('Z3');
-  return hash('table-key', key);
 }
 
 export function bytesOfLines(lines: readonly string[]): Uint8Array {

@@ -1,5 +1,6 @@
 /** A follower's copy of a table of format 1, in memory: fetches its pages, builds them, and compares them. */
 import { hex } from '../../../protocol/bytes.ts';
+import { pathOf } from '../../../protocol/table/holders.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import {
   joinPages,
@@ -11,7 +12,7 @@ import {
   writePageList,
   writePages,
 } from '../../../protocol/table/paged/page.ts';
-import { compareKeys, linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
+import { compareKeys, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { mapLimit } from '../../base/async.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../../program/local-table.ts';
 import type { VersionName } from '../tables/version.ts';

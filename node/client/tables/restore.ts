@@ -2,8 +2,9 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
+import { pathOf } from '../../../protocol/table/holders.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
-import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
+import { bytesOfLines, compareKeys } from '../../../protocol/table/row.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { boundedWork } from '../../base/async.ts';
 import {

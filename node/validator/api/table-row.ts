@@ -1,9 +1,10 @@
 /** Reads one row of a table's head for the API, in either format. */
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { issueRowProof, issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { pathOf } from '../../../protocol/table/holders.ts';
 import { rowInPage } from '../../../protocol/table/paged/page.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
-import { linesOfBytes, pathOf, quoted, textAt } from '../../../protocol/table/row.ts';
+import { linesOfBytes, quoted, textAt } from '../../../protocol/table/row.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { allPaths, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.ts';

@@ -23,12 +23,12 @@ import {
   tableTermFields,
   transitionRequestFields,
 } from '../../table/change.ts';
-import { tableFailureShape } from '../../table/failure.ts';
 import {
   cidShape,
   countShape,
   patchField,
   roundCountMax,
+  tableFailureShape,
   tableSizeFields,
 } from '../../table/round-formats.ts';
 import { separatorShape } from '../../table/trie/path.ts';

@@ -32,9 +32,10 @@ import {
 import { blobCid, cidDigest, isCid } from '../../merkle/blob.ts';
 import { verifyInclusion } from '../../merkle/list.ts';
 import { tableAddress } from '../../table/change.ts';
+import { pathOf } from '../../table/holders.ts';
 import { isUnder, pageCodec, rowInPage } from '../../table/paged/page.ts';
 import { formatOf } from '../../table/round-formats.ts';
-import { InvalidRow, parseJsonText, pathOf, valueText } from '../../table/row.ts';
+import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {
   auditStateProof,

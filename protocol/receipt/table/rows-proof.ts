@@ -11,6 +11,7 @@ import { bytesUpTo, list, nullable, type ShapeOf, struct, text, uint } from '../
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
 import { sizedText } from '../../machine/value.ts';
 import { inclusionProof, listProofShape } from '../../merkle/list.ts';
+import { pathOf } from '../../table/holders.ts';
 import {
   isUnder,
   pageCodec,
@@ -20,7 +21,7 @@ import {
   type TablePage,
 } from '../../table/paged/page.ts';
 import { countShape, pageCountMax } from '../../table/round-formats.ts';
-import { pathOf, rowKeyBytesMax } from '../../table/row.ts';
+import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {
   auditStateProof,

@@ -1,6 +1,7 @@
 /** Gathers on a table of format 1: merge a round's new pages into the page list, and sort the next round's messages by page. */
 
 import { mark } from '../../assert.ts';
+import { pathOf } from '../holders.ts';
 import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
 import {
   type GatherMeter,
@@ -23,7 +24,7 @@ import {
   steppedCodec,
   tableBytesMax,
 } from '../round-formats.ts';
-import { bytesOfLines, InvalidRow, pathOf, textAt } from '../row.ts';
+import { bytesOfLines, InvalidRow, textAt } from '../row.ts';
 import {
   joinPages,
   type PageLimits,

@@ -2,11 +2,12 @@
 import { groupBy } from '../../group-by.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
+import { pathOf } from '../holders.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel } from '../limits.ts';
 import { sum } from '../messages.ts';
 import { listEntryCost, pageCountMax, type TableSize } from '../round-formats.ts';
-import { compareKeys, lineAt, type PageText, pageText, pathOf, quoted, textAt } from '../row.ts';
+import { compareKeys, lineAt, type PageText, pageText, quoted, textAt } from '../row.ts';
 import { replacePages } from './gather.ts';
 import {
   type DraftPage,

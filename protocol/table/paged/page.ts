@@ -6,8 +6,9 @@ import { CodecError } from '../../codec/error.ts';
 import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
 import { blobCid, listBlob, listBlobBytesMax, verifyListBlob } from '../../merkle/blob.ts';
 import { cidBytes } from '../../params.ts';
+import { pathOf } from '../holders.ts';
 import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
-import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, pathOf, textAt } from '../row.ts';
+import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, textAt } from '../row.ts';
 
 /** The maximum size of a page. Tests use smaller limits. */
 export type PageLimits = { readonly rows: number; readonly bytes: number };

@@ -10,8 +10,8 @@ import { nullable, type Shape } from '../../codec/schema.ts';
 import { domainPrefix, sha256Text } from '../../crypto/hash.ts';
 import { sizedText } from '../../machine/value.ts';
 import { digestBytes } from '../../params.ts';
-import { bucketBits } from '../holders.ts';
-import { pathOf, rowKeyBytesMax } from '../row.ts';
+import { bucketBits, pathOf } from '../holders.ts';
+import { rowKeyBytesMax } from '../row.ts';
 
 export const separatorBytesMax = 8;
 export const separatorShape: Shape<string | null> = nullable(sizedText(separatorBytesMax, 1));
