@@ -14,12 +14,10 @@ import {
   scriptedLedger,
 } from '../support/tables/books.ts';
 
-const [one, two, owner, coOwner] = ['1', '2', 'a', 'b'].map((digit) => digit.repeat(64)) as [
-  string,
-  string,
-  string,
-  string,
-];
+const one = '1'.repeat(64);
+const two = '2'.repeat(64);
+const owner = 'a'.repeat(64);
+const coOwner = 'b'.repeat(64);
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 const startMs = 1_800_000_000_000;
@@ -40,7 +38,9 @@ const account = (balance: number, writer = one, more = {}) => ({
 const leg = (from: string, to: string, amount: number) => ({ from, to, amount, currency: 'EUR' });
 const refused = (reason: string) => ({ refused: expect.stringContaining(reason) });
 const rejected = (reason: string) => ({ state: 'rejected', reason });
-const [settled, held, applied] = ['settled', 'held', 'applied'].map((state) => ({ state }));
+const settled = { state: 'settled' };
+const held = { state: 'held' };
+const applied = { state: 'applied' };
 const [commit, cancel, retire] = ['commit', 'void', 'retire'].map((kind) => ({ kind }));
 
 function openBooks(ledger: Ledger) {

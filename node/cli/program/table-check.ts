@@ -5,7 +5,7 @@ import { plainText } from '../../base/text.ts';
 import { openProject, readCases } from '../../extras/authoring/project.ts';
 import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
 import { checkTable, type TableCheck } from '../../extras/authoring/table-check.ts';
-import { readBatches } from '../../extras/authoring/table-test.ts';
+import { readBatches } from '../../extras/authoring/table-test-file.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { SandboxedProgram } from '../../program/program.ts';
 import type { Context } from '../frame/command.ts';

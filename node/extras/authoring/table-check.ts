@@ -25,12 +25,12 @@ import {
   isTransaction,
   outcomeLines,
   runBatches,
-  type TestBatch,
   type TestedBatch,
   type TestedTransaction,
   type TestVariation,
   transactionText,
 } from './table-test.ts';
+import type { TestBatch } from './table-test-file.ts';
 
 export type TableCheck = {
   /** The number of messages that steps received in successful batches. */

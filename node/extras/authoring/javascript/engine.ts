@@ -21,7 +21,7 @@ const enginePackage = '@jitl/quickjs-wasmfile-release-sync';
  * every call of a program would pay for each of its pages.
  */
 const publishedStackBytes = 5 * 2 ** 20;
-const usualStackBytes = 2 ** 19;
+const defaultStackBytes = 2 ** 19;
 /** Each transaction starts from a copy of the whole memory, which is faster if that fits the processor's cache. */
 const transactionStackBytes = 2 ** 18;
 
@@ -112,7 +112,7 @@ async function readEngine(readsRows: boolean): Promise<OpenedEngine> {
     [local, localTime],
   ]);
   assert(stubs.size === 4 && !stubs.has(undefined), 'the engine is the version that is expected');
-  const stackBytes = readsRows ? transactionStackBytes : usualStackBytes;
+  const stackBytes = readsRows ? transactionStackBytes : defaultStackBytes;
   const { smaller, heapAt } = shrinkStack(bytes, stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
   const plain = prepareEngine(smaller, code);

@@ -31,7 +31,11 @@ const hostFunctionType = `${[i32, i32, i32, i32, i32]}>${i32}`;
 /** The body of that function. It takes the request as a string, and returns the answer as one. */
 function hostFunction(functions: ReadonlyMap<string, number>): Instructions {
   // A stub has no locals, so it reuses the parameters that it does not need.
-  const [context, request, requestBytes, answer, answerBytes] = [0, 1, 2, 3, 4];
+  const context = 0;
+  const request = 1;
+  const requestBytes = 2;
+  const answer = 3;
+  const answerBytes = 4;
   const firstArgument = answer;
   const engine = (name: string, ...values: readonly Instructions[]): Instructions => [
     ...values.flat(),

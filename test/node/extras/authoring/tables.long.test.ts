@@ -11,11 +11,8 @@ import { programBench } from '../../../../node/cli/program/bench.ts';
 import { programCheck } from '../../../../node/cli/program/check.ts';
 import { programBuild, programNew, programTest } from '../../../../node/cli/program/program.ts';
 import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
-import {
-  readBatches,
-  runBatches,
-  testTable,
-} from '../../../../node/extras/authoring/table-test.ts';
+import { runBatches, testTable } from '../../../../node/extras/authoring/table-test.ts';
+import { readBatches } from '../../../../node/extras/authoring/table-test-file.ts';
 import { sandboxProgram } from '../../../../node/extras/authoring/workspace.ts';
 import { machineProgram } from '../../../../node/program/admitted.ts';
 import { tableProgram } from '../../../../node/program/kind.ts';

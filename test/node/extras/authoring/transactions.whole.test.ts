@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
 import { programCheck } from '../../../../node/cli/program/check.ts';
 import { programBuild, programNew, programTest } from '../../../../node/cli/program/program.ts';
-import { readBatches } from '../../../../node/extras/authoring/table-test.ts';
+import { readBatches } from '../../../../node/extras/authoring/table-test-file.ts';
 import { loadTable } from '../../../../node/extras/simulate/program.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
