@@ -100,7 +100,7 @@ function parseSettings(data: unknown): Partial<TestSettings> {
   );
 }
 
-const zeroAddress = new Uint8Array(32);
+export const zeroAddress = new Uint8Array(32);
 
 /**
  * Parses the line format described in programs/template-transact/README.md.

@@ -46,6 +46,7 @@ import {
   replyLine,
   rowLine,
   type TestBatch,
+  zeroAddress,
 } from './table-test-file.ts';
 import type { TestedCase } from './test-case.ts';
 
