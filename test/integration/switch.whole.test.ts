@@ -2,7 +2,7 @@
 // reported.
 // Method: run the command line as separate processes.
 
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { createClient } from '../../node/client/http/http.ts';
@@ -25,6 +25,9 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
     latest: 5,
     ready: [],
   });
+  expect((await runWords(commands, words(`node rules --api ${first.api}`))).out).toContain(
+    'supports 1 to 5, not counting unreleased rules that it has not chosen',
+  );
   expect((await first.stop()).exitCode).toBe(0);
 
   const seat = join(directory, 'small', 'node-0');
@@ -36,9 +39,7 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
     );
     return exitCode === 0 ? document.data : document.errors[0].code;
   };
-  expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
   const genesis = genesisCodec.decode(bytesOf('small', 'genesis.cbor'));
-  writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode(genesis));
   expect([await rules('--ready none'), existsSync(join(seat, 'ready-rules'))]).toEqual([
     { own: null },
     false,
@@ -59,6 +60,8 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
   writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode({ ...genesis, epochMs: 0 }));
   expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
+  rmSync(join(seat, 'genesis.cbor'));
+  expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
 });
 
 test('unknown rules are refused in commands, in the library and in a genesis file', async () => {

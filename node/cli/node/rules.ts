@@ -154,7 +154,7 @@ function rulesLines({ version, epoch }: SeenRules): readonly string[] {
   const requested = rules.own !== null && rules.own > version ? rules.own : null;
   const lacks = rules.ready.some((one) => one.version > rules.latest);
   return [
-    `${first}; the software of the node knows 1 to ${rules.latest}`,
+    `${first}; the node supports 1 to ${rules.latest}, not counting unreleased rules that it has not chosen`,
     ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
     `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
     `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,

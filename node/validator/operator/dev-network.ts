@@ -1,6 +1,7 @@
 /** Runs development networks: all validators in this process, or each in a process of its own. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { extname, join } from 'node:path';
@@ -38,7 +39,7 @@ import {
 } from '../runtime/dev-network.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
-import { readGenesis } from './genesis.ts';
+import { adoptGenesis, readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { markUnused } from './keys.ts';
 import { watchSettings } from './live-settings.ts';
@@ -84,6 +85,15 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
     opened.add('the network', () => network.stop());
     const { promise: failed, reject } = Promise.withResolvers<never>();
     failed.catch(() => undefined);
+    const file = {
+      genesis,
+      bytes: genesisCodec.encode(genesis),
+      network: networkId(genesis),
+      closed: null,
+    };
+    // As `node start` would, so that the operator's commands accept each seat's directory.
+    for (const { paths } of seats)
+      await adoptGenesis(paths, { ...file, adopted: existsSync(paths.genesis) });
     for (const [seat, node] of network.nodes.entries()) {
       node.watch(failureLines({ log, node, ended: reject }, { seat }));
       opened.add('the readiness for other rules', followReadiness(node, seats[seat]!.paths, log));
@@ -104,13 +114,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       network: network.hosts[0]!,
       executor: network.executor,
       scratch: network.scratch,
-      genesis: {
-        genesis,
-        bytes: new Uint8Array(0),
-        network: networkId(genesis),
-        closed: null,
-        adopted: true,
-      },
+      genesis: { ...file, adopted: true },
       config,
       paths: first.paths,
       log,
