@@ -51,17 +51,19 @@ export function checkTableName(report: VerifyReport, wanted: string): CheckOutco
   // A creator chooses the name, so the form of the reader's text decides what it is compared with.
   const [first = '', ...rest] = wanted.split('/');
   const digits = bareDigits(first);
+  const isKey = /^[\da-f]{64}$/.test(digits);
   const isSame =
     rest.length > 0
       ? digits === owner && rest.join('/') === name
-      : /^[\da-f]{64}$/.test(digits)
+      : isKey
         ? digits === address
         : wanted === name;
+  const advice = rest.length > 0 && !isKey ? '; in OWNER/NAME, the owner must be a public key' : '';
   return isSame
     ? holds(`the table is ${exact(wanted)}`, true)
     : cannotTell(
         'AUDIT_OTHER_TABLE_NAME',
-        `the table is ${exact(name)} of the owner ${owner}, at ${address}, not ${exact(wanted)}`,
+        `the table is ${exact(name)} of the owner ${owner}, at ${address}, not ${exact(wanted)}${advice}`,
       );
 }
 

@@ -327,9 +327,20 @@ test('the command prints replies, escaped refusals and their source lines', asyn
   expect(tried.out).toContain(`log line 3, "e": sum 1\n${lines}\nrow "c": null -> 1`);
   const applied = await command('apply sums three.jsonl');
   expect(applied).toMatchObject({ exitCode: 0, out: expect.stringContaining(lines) });
+  expect(applied.out).toContain('3 messages in 1 round, 1 refused, 1 failed\n');
   expect((await command('apply sums three.jsonl --try-program both.wasm')).err).toContain(
     'needs --dry-run',
   );
+});
+
+test('the command says that a table without a separator has no ranges', async () => {
+  writeFileSync(join(directory, 'both.wasm'), programs.both);
+  const [flat, divided] = [
+    await command('create undivided --program both.wasm'),
+    await command('create divided --program both.wasm --separator /'),
+  ];
+  expect(flat.err).toContain('create it again with --separator');
+  expect(divided).toMatchObject({ exitCode: 0, err: expect.not.stringContaining('separator') });
 });
 
 test('the command applies a long file only in pieces', async () => {

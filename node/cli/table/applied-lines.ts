@@ -21,7 +21,7 @@ function refusalLine(refusal: TableRefusal): string {
   const why = {
     refused: reason,
     threw: reason,
-    'out-of-fuel': 'the program ran out of fuel (see --fuel)',
+    'out-of-fuel': 'the program ran out of fuel (--fuel N sets the limit)',
     trapped: `the program trapped (${reason})`,
     invalid: `the program broke a rule (${reason})`,
   }[cause];
@@ -46,8 +46,9 @@ export function appliedLines(
   const replies = (applied.replies ?? []).filter(({ reply }) => reply !== null);
   const replyLengthMax = replies.length === 1 ? Infinity : shownReplyLengthMax;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
+  const failedCount = refusals?.filter(({ cause = 'refused' }) => cause !== 'refused').length;
   return [
-    `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
+    `${versionText(applied)}: ${tallyText({ ...applied, round }, failedCount)}`,
     `root ${applied.root}`,
     ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
     ...(pieces
@@ -71,7 +72,8 @@ export function appliedLines(
 }
 
 export function costLine(cost: BatchCost | null): string {
-  if (cost === null) return 'cost unknown';
+  if (cost === null)
+    return 'cost unknown: an earlier call sent the batch, or the node does not know its cost';
   const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
   const deposit = tokens(cost.deposit);
   return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${deposit.startsWith('-') ? `${deposit.slice(1)} of the deposit refunded` : `${deposit} as deposit`}`;

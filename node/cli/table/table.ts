@@ -11,6 +11,7 @@ import { plainText, shellWord } from '../../base/text.ts';
 import { checkRows } from '../../client/tables/check-rows.ts';
 import type { NewTable, TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
+import { exportsTransact } from '../../sandbox/executor/program.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import { accountKey, keyForms, priceLimit } from '../account/keys.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -162,6 +163,10 @@ const create = defineCommand({
         });
       isLoading = false;
       output.note(`${name}: ${versionText(view)}`);
+      if (!view.separator && requested.program && exportsTransact(requested.program))
+        output.note(
+          'The table has no separator, and cannot get one later. If its program calls db.range, or you want to read ranges, delete it and create it again with --separator.',
+        );
       printResult(context, view, [view.address]);
     }),
 });

@@ -68,12 +68,13 @@ export function batchText({
   return `${edit ? 'edit' : 'batch'} of ${parts.filter(Boolean).join(' and ')}`;
 }
 
-export function tallyText({
-  messages,
-  round,
-  refused,
-}: Pick<TransitionView, 'messages' | 'round' | 'refused'>): string {
-  return `${howMany(messages, 'message')} in ${howMany(round, 'round')}, ${refused.toLocaleString('en')} refused`;
+/** @param failedCount - How many of the messages that `refused` counts are known to have failed instead. */
+export function tallyText(
+  { messages, round, refused }: Pick<TransitionView, 'messages' | 'round' | 'refused'>,
+  failedCount = 0,
+): string {
+  const failed = failedCount === 0 ? '' : `, ${failedCount.toLocaleString('en')} failed`;
+  return `${howMany(messages, 'message')} in ${howMany(round, 'round')}, ${(refused - failedCount).toLocaleString('en')} refused${failed}`;
 }
 
 export function piecesText({ appliedThrough, openThrough }: PiecesDone): string {

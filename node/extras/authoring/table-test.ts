@@ -276,12 +276,12 @@ export async function testTable(
 ): Promise<TestedCase> {
   const passed = { name, state: 'passed', fault: null, tried: [], differing: null } as const;
   const failed = (fault: string): TestedCase => ({ ...passed, state: 'failed', fault });
-  if (inputPath === null || expected === null)
+  if (inputPath === null)
     return failed(`a table test needs both tests/${name}.input and tests/${name}.expected`);
   try {
     const input = await readFile(inputPath);
     const batches = readBatches(`tests/${basename(inputPath)}`, input, sandbox.program.exports);
-    const wanted = readExpected(`tests/${name}.expected`, expected);
+    const wanted = expected && readExpected(`tests/${name}.expected`, expected);
     const tested = await runBatches(sandbox, batches);
     const runs = batches.map((batch, at) => [batch, tested[at]!] as const);
     const found = [...tested.flatMap(outcomeLines), ...((await tested.at(-1)?.rows()) ?? [])];
@@ -290,6 +290,13 @@ export async function testTable(
         ? []
         : [transactionText(batch, transaction), ...transaction.log.map((line) => `  log: ${line}`)],
     );
+    if (wanted === null)
+      return {
+        ...failed(
+          `tests/${name}.expected is missing: if the results below are right, save their JSON lines in that file`,
+        ),
+        details: [...details, ...found],
+      };
     const shown = details.length > 0 && { details };
     const fault = faultOf(wanted, found, runs);
     if (fault === null) return { ...passed, ...shown };

@@ -97,7 +97,9 @@
     checkedKey(from, '"from"');
     for (const name in unknown) throw new TypeError(`db.range has no option "${name}"`);
     if (separator === null)
-      throw new TypeError('db.range needs a table that was created with a separator');
+      throw new TypeError(
+        'db.range needs a table that was created with a separator: create it again with --separator, or begin a test with {"separator":"/"}',
+      );
     if (!prefix.includes(separator))
       throw new TypeError(`the prefix must contain the table's separator, ${stringify(separator)}`);
     if (!from.startsWith(prefix)) throw new TypeError('"from" must begin with the prefix');

@@ -66,6 +66,9 @@ test.each([
     expect(await codeOf({ tableName }), tableName).toBe(null);
   for (const tableName of [name!.toUpperCase(), owner, `${other}/${name}`, `${owner}/x`])
     expect(await codeOf({ tableName }), tableName).toBe('AUDIT_OTHER_TABLE_NAME');
+  const textOf = async (tableName: string) => (await release.report(file, { tableName })).reason;
+  expect(await textOf(`dev0/${name}`)).toContain('the owner must be a public key');
+  expect(await textOf(`${other}/${name}`)).not.toContain('must be');
   expect(await codeOf({ rowKey: key })).toBe(hasRow ? null : 'AUDIT_OTHER_ROW_KEY');
   expect(await codeOf({ rowKey: `${key} ` })).toBe('AUDIT_OTHER_ROW_KEY');
 });

@@ -388,7 +388,7 @@ describe('a range', () => {
 
   test('needs a table with a separator', async () => {
     const outcome = await evaluate(none, 'db.range("p/", { limit: 1 })', { separator: null });
-    expect(outcome).toEqual(['threw', expect.stringContaining('created with a separator')]);
+    expect(outcome).toEqual(['threw', expect.stringContaining('create it again with --separator')]);
   });
 });
 

@@ -2,7 +2,7 @@
 // Method: the authoring commands on the template, on the manual's example, and on a program with both entry
 // points, in the real sandbox.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
@@ -177,6 +177,16 @@ export const step = (row, amount) => (amount === 'count' ? ++calls : row + amoun
     writeCase('both', [{ key: 'a', message: 'x' }], expected);
     const { out, exitCode } = await program('test both');
     expect([exitCode, out]).toEqual([4, expect.stringContaining(said)]);
+  });
+
+  test('fails a test without its expected file, and prints the lines for it', async () => {
+    writeCase('both', [{ key: 'a', message: 'x' }], []);
+    rmSync(at('both/tests/paying.expected'));
+    const { out, exitCode } = await program('test both');
+    expect([exitCode, out]).toEqual([4, expect.stringContaining('paying.expected is missing')]);
+    expect(out).toContain('log: doing x');
+    writeFileSync(at('both/tests/paying.expected'), out.match(/^ +\{.*\n/gm)!.join(''));
+    expect((await program('test both')).exitCode).toBe(0);
   });
 
   test('has its step checked, which needs a message to it', async () => {
