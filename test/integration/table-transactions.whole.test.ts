@@ -335,10 +335,8 @@ test('the command prints replies, escaped refusals and their source lines', asyn
 
 test('the command says that a table without a separator has no ranges', async () => {
   writeFileSync(join(directory, 'both.wasm'), programs.both);
-  const [flat, divided] = [
-    await command('create undivided --program both.wasm'),
-    await command('create divided --program both.wasm --separator /'),
-  ];
+  const flat = await command('create undivided --program both.wasm');
+  const divided = await command('create divided --program both.wasm --separator /');
   expect(flat.err).toContain('create it again with --separator');
   expect(divided).toMatchObject({ exitCode: 0, err: expect.not.stringContaining('separator') });
 });

@@ -1,3 +1,4 @@
+/** Reads the files of a table's test: NAME.input and NAME.expected. */
 import { z } from 'zod';
 import { unhex, utf8 } from '../../../protocol/bytes.ts';
 import { timeMsMax } from '../../../protocol/params.ts';
