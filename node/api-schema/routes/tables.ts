@@ -196,7 +196,7 @@ export const tableDeclarations = {
         content: cborContent,
       },
     },
-    problems: [404, 503],
+    problems: [404, 429, 503],
   },
   tableRow: {
     method: 'get',

@@ -1,7 +1,5 @@
 /** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
 
-import { promisify } from 'node:util';
-import { constants, gzip } from 'node:zlib';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -25,7 +23,6 @@ import {
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
-import { logBytesMax } from '../../../protocol/table/order-formats.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
@@ -44,9 +41,9 @@ import {
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import { groupLogReader } from './group-logs.ts';
+import { batchResponder, groupLogReader } from './group-logs.ts';
 import { orderWaiter } from './order-waiters.ts';
-import { acceptsGzip, bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
+import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
@@ -148,18 +145,6 @@ function tableView({
   };
 }
 
-/** A group's log also lists the orders that it left waiting, so a follower would pay several times for each. */
-async function batchResponse(bytes: Uint8Array, request: Request): Promise<Response> {
-  // Any reader can ask, so large logs get the fastest level, and larger batches are not worth the time.
-  if (!acceptsGzip(request) || bytes.length > logBytesMax.withOutcomes)
-    return bytesResponse(bytes, bytesType);
-  const options = bytes.length > logBytesMax.plain ? { level: constants.Z_BEST_SPEED } : {};
-  return bytesResponse(new Uint8Array(await promisify(gzip)(bytes, options)), bytesType, {
-    'content-encoding': 'gzip',
-    vary: 'accept-encoding',
-  });
-}
-
 /** An empty list must not hide refused messages. For a group in format 1, that is released behavior. */
 function refusalsOf({ refusals, refused, root }: TransitionRecord): Uint8Array | null {
   if (refusals === null && refused > 0 && isTrieRoot(root))
@@ -168,6 +153,7 @@ function refusalsOf({ refusals, refused, root }: TransitionRecord): Uint8Array |
 }
 
 function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+  const batchResponse = batchResponder();
   const recordAt = ({
     address,
     number,
