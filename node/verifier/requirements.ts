@@ -2,6 +2,7 @@
 
 import { unreachable } from '../../protocol/assert.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../protocol/receipt/verdict.ts';
+import { isTrieRoot } from '../../protocol/table/trie/node.ts';
 import { bareDigits } from '../base/saved-text.ts';
 import { oneLine, spanText } from '../base/text.ts';
 import { plannerFeatures } from '../engines/sql/features.ts';
@@ -155,7 +156,18 @@ function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome
 
 function checkSuccess(report: VerifyReport): CheckOutcome<true> {
   if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', 'the file proves a failure');
-  const isTransition = report.kind === 'table-proof' && 'record' in report.proved!;
+  const proved = report.kind === 'table-proof' ? report.proved! : null;
+  if (proved?.kind === 'transition' && proved.record.refused > 0) {
+    const { order, record } = proved;
+    // The receipt of a whole group does not say which of its orders had transactions.
+    const isTrieGroup = order === undefined && record.refusals === null && isTrieRoot(record.root);
+    if (order?.outcomes || isTrieGroup)
+      return cannotTell(
+        'AUDIT_NO_SUCCESS',
+        `${record.refused} of ${record.messages} messages had no effect; ask for the outcome proof of the transaction that matters`,
+      );
+  }
+  const isTransition = proved !== null && 'record' in proved;
   return report.result !== null || isTransition
     ? holds('it succeeded', true)
     : cannotTell('AUDIT_NO_SUCCESS', 'the file has no result of a job or transition');

@@ -73,5 +73,6 @@ export function checkRange(
   }
   const isComplete = !hasMore && !range.isAfter && range.from === range.prefix;
   const shown = { ...range, rows, hasMore, isComplete };
-  return holds("the table's root hash confirms each row, and that none is missing", shown);
+  const extent = isComplete ? 'and that none is missing' : 'but only for a part of the range';
+  return holds(`the table's root hash confirms each row, ${extent}`, shown);
 }

@@ -148,7 +148,8 @@ describe('the report', () => {
   ] as const)('says how much the range "%s" shows', async (name, title, shows) => {
     expect((await report(honest[name])).title).toBe(`${title} in version 1`);
     expect(await textsOf(honest[name])).toMatchObject({ shows });
-    const { code } = await report(honest[name], { require: ['no-warnings'] });
+    const { code, findings } = await report(honest[name], { require: ['no-warnings'] });
+    expect(JSON.stringify(findings).includes('none is missing')).toBe(title.startsWith('complete'));
     expect(code).toBe(title.startsWith('complete') ? null : 'AUDIT_WARNING');
   });
 
@@ -217,6 +218,7 @@ describe('the report', () => {
       outcomes: expect.stringMatching(/^root [\da-f]{64};/),
     });
     expect((await report(honest.receipt)).summary).toContain('each with its own outcome');
+    expect((await report(honest.receipt, { require: ['success'] })).code).toBe('AUDIT_NO_SUCCESS');
     const failed = await textsOf(honest.failed);
     expect([failed.entry, failed.outcomes]).toEqual([entry, undefined]);
     expect((await textsOf(honest.stepped)).entry).toBeUndefined();
