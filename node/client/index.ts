@@ -94,7 +94,7 @@ export type { OutcomeProof } from './tables/outcome-proof.ts';
 export type { OwnerSettings } from './tables/owners.ts';
 export type { RangeOptions, RowRange } from './tables/range.ts';
 export type { TableRefusal, TableVersion } from './tables/read.ts';
-export type { TransactionReply } from './tables/result.ts';
+export type { AppliedPiece, TransactionReply } from './tables/result.ts';
 export type { TableEntry } from './tables/session.ts';
 export type { RowStatement } from './tables/statements.ts';
 export {

@@ -24,6 +24,7 @@ import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { otherBank } from '../support/tables/other-bank.ts';
+import { buildTableProgram } from '../support/tables/transactions.ts';
 import { until } from '../support/until.ts';
 
 const directory = temporaryFolder('ids');
@@ -115,6 +116,32 @@ test('concurrent and later repeats get one outcome, and other messages are an er
   expect(await errorOf(other)).toEqual(['TABLE_ID_REUSED', false]);
   await tables.apply('bank', { id: 'two', messages: request.messages });
   expect(await cents('once')).toBe(2);
+});
+
+test('without large orders, a long batch with an id is refused before the table is read', async () => {
+  for (const count of [33, 9_000])
+    await expect(
+      tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
+    ).rejects.toMatchObject({
+      code: 'TABLE_NOT_SMALL',
+      message: expect.stringContaining('at most 32 messages'),
+      mayBeApplied: false,
+    });
+});
+
+test('a bulk batch reports a missing program with the code of the node', async () => {
+  const getBlob: Client['getBlob'] = (cid, how) =>
+    node.getBlob(cid.with(-1, cid.at(-1)! ^ 1) as typeof cid, how);
+  const applied = (await replacing({ getBlob })).apply('bank', { each: { kind: 'interest' } });
+  expect(await errorOf(applied)).toEqual(['API_BLOB_UNKNOWN', false]);
+});
+
+test('a network with rules 5 names the template to use instead of transact', async () => {
+  const program = await buildTableProgram('export function transact() {}');
+  await expect(tables.create('new', { program })).rejects.toMatchObject({
+    code: 'TABLE_TRANSACT_UNSUPPORTED',
+    message: expect.stringContaining('--for-table-step'),
+  });
 });
 
 test('only a failure that the messages caused uses up the id', async () => {

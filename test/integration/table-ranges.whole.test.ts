@@ -136,32 +136,47 @@ test('`table get --range` saves a proof that is verified, but not attested or ru
 
 test('one outcome is proved from the receipt of its order, even once the state has dropped it', async () => {
   const messages = ['new/1', 'ama/100', 'new/2'].map((key) => ({ key, message: 3 }));
-  const { receipt } = await tables.apply('diplomas', { messages });
-  const applied = await tables.proveOutcome('diplomas', receipt, 3);
+  const { receipt, replies, number } = await tables.apply('diplomas', { messages });
+  const applied = await tables.proveOutcome('diplomas', receipt, { position: 3 });
   expect(applied).toMatchObject({ version: 2, key: 'new/2', reply: { count: 2 }, refusal: null });
   const orderOutcomes: TableEndpoints['orderOutcomes'] = (table, writer) =>
     session.ask.orderOutcomes(table, writer, '0');
-  expect(await answering({ orderOutcomes }).proveOutcome('diplomas', receipt, 3)).toEqual(applied);
+  expect(
+    await answering({ orderOutcomes }).proveOutcome('diplomas', receipt, { position: 3 }),
+  ).toEqual(applied);
   const lying = answering({ orderOutcomes, batch: async () => receipt });
-  await expect(lying.proveOutcome('diplomas', receipt, 3)).rejects.toMatchObject({
+  await expect(lying.proveOutcome('diplomas', receipt, { position: 3 })).rejects.toMatchObject({
     code: 'TABLE_ANSWER_WRONG',
   });
-  for (const [table, bytes, line] of [
+  for (const [table, bytes, position] of [
     ['diplomas', receipt, 4],
     ['plain', receipt, 1],
     ['diplomas', (await tables.receipt('diplomas', 0)).receipt, 1],
   ] as const)
-    await expect(tables.proveOutcome(table, bytes, line)).rejects.toMatchObject({
+    await expect(tables.proveOutcome(table, bytes, { position })).rejects.toMatchObject({
       code: 'TABLE_NO_OUTCOME',
     });
+  for (const fromFile of [replies![0], replies![0]!.line])
+    await expect(tables.proveOutcome('diplomas', receipt, fromFile as never)).rejects.toThrow(
+      'not the lines of a file',
+    );
 
   writeFileSync(join(directory, 'order'), receipt);
-  expect(await done('table log diplomas --order order --line 2 --proof no.proof')).toBe(
-    'line 2 in version 2: ["ama/100",3]\nno effect (refused): "already issued"\n',
+  writeFileSync(join(directory, 'group'), (await tables.receipt('diplomas', number)).receipt);
+  const clean = await tables.apply('diplomas', { messages: [{ key: 'new/3', message: 3 }] });
+  writeFileSync(join(directory, 'clean'), clean.receipt);
+  await done('verify clean --trust dev --require success');
+  for (const file of ['order', 'group'])
+    expect(await anwansi(`verify ${file} --trust dev --require success`)).toMatchObject({
+      exitCode: 5,
+      out: expect.stringContaining('1 of 3 messages had no effect'),
+    });
+  expect(await done('table log diplomas --order order --position 2 --proof no.proof')).toBe(
+    'position 2 in version 2: ["ama/100",3]\nno effect (refused): "already issued"\n',
   );
   expect(await done('verify no.proof --trust dev --reexecute 1')).toMatch(
     /was run again.*VERIFIED: failed transaction without effect in version 2/s,
   );
   expect(await codeOf('attest no.proof --abi string,uint64')).toBe('ATTEST_KIND');
-  expect(await codeOf('table log diplomas --line 2')).toBe('USAGE');
+  expect(await codeOf('table log diplomas --position 2')).toBe('USAGE');
 });

@@ -1,13 +1,14 @@
 // Goal: the library and the commands send transactions, and report only the outcomes that are proved.
 // Method: four nodes with rules 6 in this process, over HTTP. Changes are recorded as they are submitted.
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
+import { attemptTag } from '../../node/client/tables/ids.ts';
 import {
   openSession,
   openTables,
@@ -16,7 +17,10 @@ import {
 } from '../../node/client/tables/tables.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
-import { utf8 } from '../../protocol/bytes.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
+import { stateKeys } from '../../protocol/ledger/state.ts';
+import { orderKeys } from '../../protocol/ledger/tables/order-store.ts';
+import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../protocol/table/change.ts';
 import { orderOutcomesCodec } from '../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
@@ -148,6 +152,39 @@ test('a large batch with an id stays in doubt if its table has been replaced by 
   });
 });
 
+test('proofs from before a conversion do not show that a large batch with an id had no effect', async () => {
+  const request = { id: 'late', messages: new Array(40).fill(add('a')) };
+  const inDoubt = { code: 'TABLE_NOT_SMALL', mayBeApplied: true };
+  await tables.create('late', { program: programs.step });
+  const table = tables.address('late');
+  const { proof } = await tables.get('late', '-');
+  const earlier = new Map<string, Uint8Array>();
+  for (const key of [
+    stateKeys.epoch(),
+    orderKeys.order(table, { writer: tables.account, tag: attemptTag('late', 0) }),
+    orderKeys.kept(table, tables.account),
+    tableKeys.head(table),
+  ])
+    earlier.set(hex(key), await node.stateProof(key));
+  await tables.convert('late');
+  const withOldHead = async (parts: Partial<Client>) => {
+    const session = await openSession({
+      node: { ...createClient({ url: api.address }), ...parts },
+    });
+    return tableAccountOf({ ...session, ask: { ...session.ask, rowProof: async () => proof } });
+  };
+  // The transaction of an earlier call could still be on its way.
+  await expect((await withOldHead({})).apply('late', request)).rejects.toMatchObject(inDoubt);
+  const tickets = new Map<string, BatchTicket>();
+  await tables.apply('late', { ...request, tickets });
+  const deceived = await withOldHead({ stateProof: async (key) => earlier.get(hex(key))! });
+  await expect(deceived.apply('late', request)).rejects.toMatchObject(inDoubt);
+  const status = async () => ({ ...(await node.status()), rules: 5 });
+  const older = await openSession({ node: { ...node, status } });
+  const upgraded = tableAccountOf({ ...older, genesis: { ...older.genesis, version: 5 } });
+  await expect(upgraded.apply('late', { ...request, tickets })).rejects.toMatchObject(inDoubt);
+});
+
 test('outcomes that a node has altered are reported as missing', async () => {
   let lies = 2;
   const lying = createClient({
@@ -277,12 +314,36 @@ test('an interrupted batch in pieces says how far it came, and its rerun applies
     code: 'TABLE_BATCH_UNFINISHED',
     mayBeApplied: true,
   });
-  const rest = await tables.apply('sums', request);
-  expect(rest.pieces).toEqual({ count: 2, firstLine: 5 });
+  const [name, ticket] = request.tickets.entries().next().value!;
+  await expect(tables.outcome(ticket)).rejects.toMatchObject({ code: 'TABLE_FATE_UNKNOWN' });
+  // The second piece was applied, and the other ticket is of one that was never ordered.
+  for (const unsent of [{}, { tag: '1', latestMs: 0 }]) {
+    const tickets = new Map<string, BatchTicket>([
+      [name, { ...ticket, ...unsent, piece: undefined }],
+    ]);
+    await expect(tables.apply('sums', { ...request, tickets })).rejects.toMatchObject({
+      code: 'TABLE_FATE_UNKNOWN',
+      mayBeApplied: true,
+    });
+  }
+  const rest = await tables.apply('sums', { ...request, fuel: 2n ** 27n });
+  expect(rest.pieces).toEqual({ count: 2, firstLine: 5, unlisted: [] });
   expect(rest.replies!.map(({ line, reply }) => [line, reply])).toEqual(
     [5, 6, 7, 8, 9, 10].map((line) => [line, { sum: line }]),
   );
   expect(await rowOf('sums', 'p')).toBe(10);
+});
+
+test('no piece is sent if the store of tickets drops the field that names it', async () => {
+  const stored = new Map<string, BatchTicket>();
+  const tickets = {
+    get: (name: string) => stored.get(name),
+    set: (name: string, { piece: _, ...ticket }: BatchTicket) => stored.set(name, ticket),
+  };
+  await expect(
+    tables.apply('sums', { messages: longBatch('q'), inPieces: true, tickets }),
+  ).rejects.toMatchObject({ code: 'TABLE_MALFORMED', mayBeApplied: false });
+  expect(changes).toEqual([]);
 });
 
 test('a dry run tries a program that is not installed, and a writer follows it once it is', async () => {
@@ -358,10 +419,13 @@ test('a command that stops between pieces says which lines were applied, and con
   ]);
   const lines = longBatch('g').map((one, at) => ({
     ...one,
-    message: { ...one.message, mark: marks.get(at) },
+    message: { ...one.message, mark: marks.get(at), fail: at % 4 === 1 ? 'refuse' : null },
   }));
   writeLines('stopped.jsonl', lines);
-  const line = 'apply sums stopped.jsonl --in-pieces';
+  const line = 'apply sums stopped.jsonl --in-pieces --refusals refused.jsonl';
+  writeLines('refused.jsonl', [{ line: 1, reason: 'of another batch' }]);
+  const refusedLines = () =>
+    readFileSync(join(directory, 'refused.jsonl'), 'utf8').match(/(?<="line":)\d+/g);
   /** Keeps the seats from running the piece with a mark, until `act` has ended. */
   const atPiece = (mark: string, act: () => Promise<unknown>): void => {
     let acted: Promise<unknown> | undefined;
@@ -378,13 +442,19 @@ test('a command that stops between pieces says which lines were applied, and con
   const first = command(line, (give) => {
     interrupt = () => give('SIGINT');
   });
+  let savedAtKill: unknown;
   atPiece('interrupt', () => {
+    savedAtKill = refusedLines();
     interrupt();
     return first;
   });
   expect((await first).err).toContain(
     'up to 4 were applied, the following lines up to 8 may have been applied',
   );
+  expect(savedAtKill).toEqual(['2']);
+  expect((await command('apply sums stopped.jsonl')).err).toContain('Keep its ticket');
+  // A run can also be killed after it has saved a piece, or while it saves one.
+  appendFileSync(join(directory, 'refused.jsonl'), '{"line":6}\n{"li');
 
   atPiece('cancel', async () => {
     const folder = join(directory, 'table-batches');
@@ -400,5 +470,6 @@ test('a command that stops between pieces says which lines were applied, and con
 
   spy.mockRestore();
   expect((await command(line)).out).toContain('1 piece from line 9');
-  expect(await rowOf('sums', 'g')).toBe(10);
+  expect(await rowOf('sums', 'g')).toBe(7);
+  expect(refusedLines()).toEqual(['2', '6', '10']);
 });

@@ -65,7 +65,7 @@ export function appliedLines(
     ...(refusals ?? []).slice(0, shownCountMax).map(refusalLine),
     ...(more > 0 && refusals !== null
       ? [
-          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `all are in ${file}`}`,
+          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `${pieces?.unlisted.length ? 'those that could be fetched' : 'all'} are in ${file}`}`,
         ]
       : []),
   ];

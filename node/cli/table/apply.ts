@@ -1,13 +1,11 @@
 /** The command `table apply`. */
 
-import { utf8 } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { plainText, shellWord, withoutControls } from '../../base/text.ts';
+import { plainText, shellWord } from '../../base/text.ts';
 import type { PiecesDone } from '../../client/tables/follow.ts';
-import type { TableRefusal } from '../../client/tables/read.ts';
 import { piecesText } from '../../client/tables/text.ts';
 import { timeoutMsMax } from '../../client/tables/write-deadline.ts';
 import { parseFuel } from '../../program/fuel.ts';
@@ -36,6 +34,7 @@ import {
 } from './open.ts';
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
+import { pieceSaver, writeRefusals } from './refusals-file.ts';
 import type { TicketFolder } from './tickets.ts';
 
 function parseEach(text: string | undefined): unknown {
@@ -47,15 +46,6 @@ function parseEach(text: string | undefined): unknown {
       `Put it in single quotes: '{"kind":"interest"}'.`,
     );
   }
-}
-
-async function writeRefusals(
-  file: string | undefined,
-  refusals: readonly TableRefusal[],
-): Promise<void> {
-  if (file === undefined) return;
-  const lines = refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
-  await writeTarget(file, utf8(lines.join('')));
 }
 
 /** An edit with one of these codes has been counted as an approval, which is its outcome. */
@@ -92,7 +82,9 @@ function superviseTicket(tickets: TicketFolder, { output, onExit, afterReport }:
 
 /** Adds the path of the ticket that is in the way. */
 function blockedError(error: TableError, path = 'its ticket'): Error {
-  const hint = `To finish the interrupted write, run its command again unchanged. To send this request as a further write, first delete ${shellWord(path)}`;
+  const hint = error.detail.ticket?.piece
+    ? 'To finish the interrupted write, run its command again; only --program, --fuel and --rounds may differ. Keep its ticket, or lines would be applied twice.'
+    : `To finish the interrupted write, run its command again unchanged. To send this request as a further write, first delete ${shellWord(path)}`;
   return withFateOf(error, catalogued(error.code, error.message, hint));
 }
 
@@ -293,7 +285,6 @@ export const tableApply = defineCommand({
         if (detail?.pieces !== undefined) {
           const { applied, ...done } = detail.pieces;
           const { receipt: _, ...outcome } = applied ?? {};
-          if (applied?.refusals) await writeRefusals(refusalsFile, applied.refusals);
           if (output.json || applied)
             printResult(
               context,
@@ -315,6 +306,7 @@ export const tableApply = defineCommand({
           program,
           tickets,
           messages: messages ?? undefined,
+          onPiece: pieceSaver(refusalsFile, output.warn),
           onProgress: (progress) => {
             if (progress.stage === 'piece') pieces = progress;
             display.report(progress);
@@ -334,7 +326,7 @@ export const tableApply = defineCommand({
         output.warn(
           `the batch was applied, but its ${outcome.replies === null ? 'replies and ' : ''}refused messages could not be fetched`,
         );
-      else await writeRefusals(refusalsFile, outcome.refusals);
+      else if (outcome.pieces === undefined) await writeRefusals(refusalsFile, outcome.refusals);
       await saveReceipt(receipt);
       printResult(context, outcome, [
         ...appliedLines(applied, refusalsFile),

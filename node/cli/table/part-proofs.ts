@@ -26,7 +26,11 @@ export const outcomeOptions = {
     placeholder: 'RECEIPT',
     describe: 'Show one transaction of this order, and its outcome. Verified.',
   },
-  line: countOption('N', 'Place of that transaction in the order, counted from 1.', 1),
+  position: countOption(
+    'N',
+    'Position of that transaction in the order, from 1. Not its line in a file.',
+    1,
+  ),
   proof: proofOption,
 } as const;
 
@@ -62,14 +66,17 @@ export async function printRange(
 export async function printOutcome(
   context: Context,
   { tables, table }: OpenedTable,
-  { order, line, proof: file }: OptionValues<typeof outcomeOptions>,
+  { order, position, proof: file }: OptionValues<typeof outcomeOptions>,
 ): Promise<void> {
-  if (line === undefined) throw usageError('--order shows one transaction', 'Add --line N.');
+  if (position === undefined)
+    throw usageError('--order shows one transaction', 'Add --position N.');
   if (file !== undefined) await checkTarget(file);
-  const { proof, ...shown } = await tables.proveOutcome(table, await readProof(order!), line);
+  const { proof, ...shown } = await tables.proveOutcome(table, await readProof(order!), {
+    position,
+  });
   if (file !== undefined) await saveProof(file, proof, context.output);
   printResult(context, shown, [
-    `line ${line} in version ${shown.version}: ${JSON.stringify([shown.key, shown.message])}`,
+    `position ${position} in version ${shown.version}: ${JSON.stringify([shown.key, shown.message])}`,
     shown.cause === null
       ? `applied, with the reply ${JSON.stringify(shown.reply)}`
       : `no effect (${shown.cause}): ${JSON.stringify(shown.refusal)}`,

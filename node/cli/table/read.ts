@@ -254,7 +254,7 @@ const log = defineCommand({
     ['anwansi table log bank --at 7', 'Its messages, and its rows before and after.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
     [
-      'anwansi table log bank --order day1.receipt --line 2 --proof reply.proof',
+      'anwansi table log bank --order day1.receipt --position 2 --proof reply.proof',
       'One transaction.',
     ],
   ],
@@ -279,7 +279,7 @@ const log = defineCommand({
         refuseOptions(values, ['at', 'number', 'receipt'], 'does not work with --order');
         return printOutcome(context, { tables, table }, values);
       }
-      refuseOptions(values, ['line', 'proof'], 'needs --order');
+      refuseOptions(values, ['position', 'proof'], 'needs --order');
       if (values.at !== undefined) {
         if ((values.number ?? values.receipt) !== undefined)
           throw usageError(

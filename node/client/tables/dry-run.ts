@@ -199,7 +199,7 @@ async function tryTransactions(
       log.map((text) => ({ key: textAt(lines[at]!), line: lineOf(at + 1), text })),
     ),
     changed: await firstChanges(patchedRows(before, end.patch ?? null, blobs)),
-    ...(inPieces && { pieces: { count: pieces.length, firstLine: lineOf(1) } }),
+    ...(inPieces && { pieces: { count: pieces.length, firstLine: lineOf(1), unlisted: [] } }),
   };
 }
 

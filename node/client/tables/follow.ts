@@ -99,7 +99,13 @@ export async function followBatch(
   ticket: BatchTicket,
   onProgress?: (progress: TransitionProgress) => void,
 ): Promise<ProvedRecord | null> {
-  const { tag, since, network } = ticket;
+  const { tag, since, network, piece } = ticket;
+  // The outcome of one piece must never pass for that of its batch.
+  if (piece !== undefined)
+    throw new TableError(
+      'TABLE_FATE_UNKNOWN',
+      `the batch was sent in pieces, and at least its first ${piece.from} messages were applied; apply it in pieces again to finish it`,
+    );
   if (network !== undefined && network !== hex(session.network))
     throw new TableError('TABLE_FATE_UNKNOWN', 'the batch was signed for another network');
   if (ticket.earliestMs !== undefined) return followOrder(session, ticket, onProgress);

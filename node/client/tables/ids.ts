@@ -13,6 +13,7 @@ import { assert, mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { keptOutcomes } from '../../../protocol/ledger/tables/order-outcomes.ts';
+import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
@@ -27,7 +28,7 @@ import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
-import { findOrder, followOrder } from './follow.ts';
+import { findOrder, followOrder, provedAfter } from './follow.ts';
 import { declaredFuel } from './large-size.ts';
 import {
   failureCodeOf,
@@ -37,8 +38,9 @@ import {
   resendCountMax,
   type SentOrder,
   sendOrder,
+  takesLargeOrders,
 } from './order.ts';
-import { provedRow } from './read.ts';
+import { type ProvedRecord, provedHead } from './read.ts';
 import type { TableSession } from './session.ts';
 
 const idBytesMax = 200;
@@ -126,7 +128,6 @@ export function checkIdFits(id: unknown, batch: TableBatch | null): void {
       'TABLE_MALFORMED',
       'an edit, or a message for each row, cannot have an id',
     );
-  if (!fitsOrder(batch, true)) throw tooLongForId(largeOrderLimits);
 }
 
 function tooLongForId({
@@ -144,24 +145,42 @@ function tooLongForId({
  * @see spec/protocol/orders.md Z74
  */
 async function checkFitsFormat(session: TableSession, request: IdRequest): Promise<void> {
-  const { table, id, batch, firstSentMs = Infinity, ticketMs = Infinity } = request;
+  const { table, batch } = request;
   if (fitsOrder(batch, false)) return;
-  const { head, blockTimeMs, staleWarning } = await provedRow(session, table, '-');
-  if (formatOf(head) === 2) return;
-  // The table may have had format 2 before it was deleted and created again, or may have it by now.
+  const beganMs = Date.now();
+  const hasLarge = await takesLargeOrders(session, table);
+  const fitsLarge = hasLarge && fitsOrder(batch, true);
+  if (fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
+  // A ticket shows that an earlier call has sent this batch, whatever the node says now.
+  const hasTicket = request.ticketMs !== undefined;
+  if (!hasTicket && (!fitsLarge || (await isUnsent(session, request, beganMs)))) request.settled();
+  const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
+  throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
+}
+
+/**
+ * The table may have had format 2 before it was deleted and created again, and a node can serve a head from
+ * before a conversion. So both the absence of the order and the format are proved after the call's start.
+ */
+async function isUnsent(
+  session: TableSession,
+  { table, id, batch, firstSentMs = Infinity }: IdRequest,
+  beganMs: number,
+): Promise<boolean> {
   const earlier = await followOrder(session, {
     table: hex(table),
     tag: `${attemptTag(id, 0)}`,
     since: 0,
-    earliestMs: Math.min(firstSentMs, ticketMs, Date.now() - idWindowMs) - startMarginMs,
-    latestMs: blockTimeMs - 1,
+    earliestMs: Math.min(firstSentMs, beganMs - idWindowMs) - startMarginMs,
+    latestMs: beganMs,
   });
-  const isUnsent = earlier ? !namesBatch(earlier, batch) : staleWarning === null;
-  if (isUnsent) request.settled();
-  throw tooLongForId({ messages: orderMessageCountMax, bytes: orderBytesMax });
+  if (earlier !== null) return !namesBatch(earlier, batch);
+  const state = await provedAfter(session, beganMs, [tableKeys.head(table)]);
+  const head = state === 'open' ? null : tableStore(state.cursor).head(table).get();
+  return head !== null && formatOf(head) === 1;
 }
 
-function namesBatch({ record }: SentOrder['proved'], { bytes }: TableBatch): boolean {
+export function namesBatch({ record }: ProvedRecord, { bytes }: TableBatch): boolean {
   assert(record.batch !== null, 'the record of an order names its lines');
   return sameBytes(record.batch.cid, blobCid(bytes));
 }

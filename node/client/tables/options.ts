@@ -70,6 +70,7 @@ const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
   each: true,
   entry: true,
   inPieces: true,
+  onPiece: true,
   isEdit: true,
   expected: true,
   fuel: true,

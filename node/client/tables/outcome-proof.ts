@@ -18,7 +18,8 @@ import type { TableSession } from './session.ts';
 export type OutcomeProof = {
   /** The version of the table that its order is part of. */
   readonly version: number;
-  readonly line: number;
+  /** Counts the messages of the order from 1. The `line` of a reply counts the lines of a file instead. */
+  readonly position: number;
   readonly key: string;
   readonly message: unknown;
   /** Null if the message had no effect. */
@@ -57,7 +58,7 @@ export async function proveOutcome(
   session: TableSession,
   table: Uint8Array,
   receipt: Uint8Array,
-  line: number,
+  position: number,
 ): Promise<OutcomeProof> {
   if (!(receipt instanceof Uint8Array)) throw noOutcome('expected the bytes of a receipt');
   const ended = auditedProof(session, receipt);
@@ -66,14 +67,16 @@ export async function proveOutcome(
     throw noOutcome('the file is not the receipt of an order of transactions');
   const { record, order } = ended;
   if (order.outcomes === null) throw noOutcome('the order failed, so no message had an effect');
-  if (!Number.isInteger(line) || line < 1 || line > record.messages)
-    throw noOutcome(`the order has the lines 1 to ${record.messages}, and no line ${line}`);
+  if (!Number.isInteger(position) || position < 1 || position > record.messages)
+    throw noOutcome(
+      `expected a position from 1 to ${record.messages}, which counts the messages of the order, and not the lines of a file`,
+    );
   const outcomes = await outcomesOf(session, table, { record, order, receipt });
-  const proof = issueOutcomeProof(stateProofIn(receipt), outcomes, line);
+  const proof = issueOutcomeProof(stateProofIn(receipt), outcomes, position);
   const proved = audited(session, table, proof);
   assert(proved.kind === 'outcome', 'a proof is of the kind that was issued');
   const { key, refusal, cause } = proved;
   const message = parseJson(proved.message);
   const reply = parseJson(proved.reply ?? 'null');
-  return { version: record.version + 1, line, key, message, reply, refusal, cause, proof };
+  return { version: record.version + 1, position, key, message, reply, refusal, cause, proof };
 }

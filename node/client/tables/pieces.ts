@@ -13,7 +13,7 @@ import { TableError } from '../../verifier/tables/error.ts';
 import type { BatchCost } from './batch-cost.ts';
 import type { BatchTicket, PiecesDone } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
-import type { AppliedBatch } from './result.ts';
+import type { AppliedBatch, AppliedPiece } from './result.ts';
 import type { TableSession } from './session.ts';
 import { piecesText } from './text.ts';
 import { explainTimeout } from './write-deadline.ts';
@@ -48,7 +48,7 @@ export function pieceCutter({ bytes, count, lineOf }: TableBatch): PieceCutter {
   };
 }
 
-type PiecesRequest = Pick<TransitionOptions, 'onProgress'> & {
+type PiecesRequest = Pick<TransitionOptions, 'onProgress' | 'onPiece'> & {
   readonly batch: TableBatch;
   /** The ticket of an interrupted call. */
   readonly earlier: BatchTicket | undefined;
@@ -65,13 +65,12 @@ type PiecesRequest = Pick<TransitionOptions, 'onProgress'> & {
 /** @throws TableError TABLE_PARTLY_APPLIED, or the error of a first piece that had no effect */
 export async function applyInPieces(
   session: Pick<TableSession, 'node'>,
-  { batch, earlier, fate, send, onProgress }: PiecesRequest,
+  { batch, earlier, fate, send, onProgress, onPiece }: PiecesRequest,
 ): Promise<AppliedBatch> {
   const cut = pieceCutter(batch);
-  const parts: AppliedBatch[] = [];
+  const parts: AppliedPiece[] = [];
   let piece = cut(earlier?.piece?.from ?? 0, earlier?.piece?.count);
   let countMax: number | undefined;
-  const firstLine = piece.lineOf(1);
   fate.isInDoubt = true;
   for (let ticket = earlier; ; ticket = undefined) {
     const own = { isInDoubt: ticket !== undefined };
@@ -79,7 +78,10 @@ export async function applyInPieces(
     const openThrough = piece.lineOf(piece.count);
     try {
       onProgress?.({ stage: 'piece', appliedThrough, openThrough });
-      parts.push(await send(piece, ticket, own));
+      const lines = { first: piece.lineOf(1), last: openThrough };
+      const part = { ...(await send(piece, ticket, own)), from: piece.from, lines };
+      await onPiece?.(part);
+      parts.push(part);
     } catch (error) {
       const isTooHeavy =
         !own.isInDoubt && error instanceof TableError && error.code === notSmallCode;
@@ -91,7 +93,7 @@ export async function applyInPieces(
       fate.isInDoubt = own.isInDoubt || appliedThrough !== null;
       if (!fate.isInDoubt) throw error;
       const done = { appliedThrough, openThrough: own.isInDoubt ? openThrough : null };
-      const applied = parts.length === 0 ? null : joined(parts, firstLine);
+      const applied = parts.length === 0 ? null : joined(parts);
       const cause = await explainTimeout(session.node, error);
       const message = `${piecesText(done)}. The batch stopped because of this error: ${cause instanceof Error ? cause.message : cause}`;
       throw new TableError(
@@ -102,24 +104,24 @@ export async function applyInPieces(
       );
     }
     const next = piece.from + piece.count;
-    if (next === batch.count) return joined(parts, firstLine);
+    if (next === batch.count) return joined(parts);
     piece = cut(next, countMax);
   }
 }
 
-function joined(parts: readonly AppliedBatch[], firstLine: number): AppliedBatch {
-  const { order: _, ...last } = parts.at(-1)!;
+function joined(parts: readonly AppliedPiece[]): AppliedBatch {
+  const { order: _order, from: _from, lines: _lines, ...last } = parts.at(-1)!;
   const sum = (field: 'messages' | 'refused'): number =>
     parts.reduce((all, part) => all + part[field], 0);
   const paid = (field: keyof BatchCost): string =>
     `${total(parts.map(({ cost }) => BigInt(cost![field])))}`;
-  const hasOutcomes = parts.every(({ refusals }) => refusals !== null);
+  const unlisted = parts.filter(({ refusals }) => refusals === null).map(({ lines }) => lines);
   return {
     ...last,
     messages: sum('messages'),
     refused: sum('refused'),
-    refusals: hasOutcomes ? parts.flatMap(({ refusals }) => refusals!) : null,
-    replies: hasOutcomes ? parts.flatMap(({ replies }) => replies!) : null,
+    refusals: parts.flatMap(({ refusals }) => refusals ?? []),
+    replies: parts.flatMap(({ replies }) => replies ?? []),
     cost: parts.some(({ cost }) => cost === null)
       ? null
       : {
@@ -129,6 +131,6 @@ function joined(parts: readonly AppliedBatch[], firstLine: number): AppliedBatch
           jobs: paid('jobs'),
           deposit: paid('deposit'),
         },
-    pieces: { count: parts.length, firstLine },
+    pieces: { count: parts.length, firstLine: parts[0]!.lines.first, unlisted },
   };
 }

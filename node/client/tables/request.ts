@@ -13,6 +13,7 @@ import { checkedValue, type TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { type TableEntry, tableEntries } from './entry.ts';
 import type { ApplyProgress } from './follow.ts';
+import type { AppliedPiece } from './result.ts';
 import type { TableSession } from './session.ts';
 import type { TicketKeeper } from './tickets.ts';
 import { checkDeadline, type WriteDeadline } from './write-deadline.ts';
@@ -31,6 +32,8 @@ export type TransitionOptions = WriteDeadline & {
    * `tickets`, from which a rerun continues after TABLE_PARTLY_APPLIED.
    */
   readonly inPieces?: boolean | undefined;
+  /** Awaited after each piece, before the next is sent. A rerun can repeat the last call, and no earlier one. */
+  readonly onPiece?: ((piece: AppliedPiece) => unknown) | undefined;
   /** The messages are the new row values, and null deletes a row. Only the owner may edit. */
   readonly isEdit?: boolean | undefined;
   /** Fails unless the table has this version when the transition begins. */

@@ -56,8 +56,20 @@ export type AppliedBatch = NonNullable<TransitionView['after']> &
      * Set if transactions were applied with `inPieces`. The version and the receipt are those of the last
      * piece. Counts, outcomes and cost cover the lines from `firstLine`; an earlier call has applied the others.
      */
-    readonly pieces?: { readonly count: number; readonly firstLine: number };
+    readonly pieces?: {
+      readonly count: number;
+      readonly firstLine: number;
+      /** The pieces that `replies` and `refusals` lack, because no holder provided their outcomes. */
+      readonly unlisted: readonly AppliedPiece['lines'][];
+    };
   };
+
+/** One order of a batch that is applied with `inPieces`, and the lines that it has covered. */
+export type AppliedPiece = AppliedBatch & {
+  /** The number of messages before the piece. */
+  readonly from: number;
+  readonly lines: { readonly first: number; readonly last: number };
+};
 
 /** An order or a bulk batch that has ended, and the price of its transaction if that is known. */
 export type BatchAttempt = { readonly proved: ProvedRecord; readonly price: bigint | null };

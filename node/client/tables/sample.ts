@@ -13,6 +13,7 @@ import {
 import { linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { ApiError } from '../http/error.ts';
 import { programOf } from './entry.ts';
 import type { TableSession } from './session.ts';
 import { openRows } from './version.ts';
@@ -103,7 +104,10 @@ export async function forecastOf(
 
 async function openProgram(session: TableSession, cid: Uint8Array) {
   const { signal } = session;
-  const { bytes } = await programOf(session, cid);
+  const { bytes } = await programOf(session, cid).catch((error: unknown) => {
+    // A write reports a missing program with the node's code, API_BLOB_UNKNOWN.
+    throw error instanceof TableError && error.cause instanceof ApiError ? error.cause : error;
+  });
   const executor = await session.executor();
   const path = await executor.files.write(bytes);
   const call = async (input: Uint8Array, fuel: bigint) => {

@@ -116,7 +116,10 @@ export async function checkNoOtherRequest(
   for (const ticket of equal) {
     // Writes with different ids are independent, and those with the same id have one outcome.
     if (ticket === undefined || (hasId && ticket.terms?.id != null)) continue;
-    const found = differences({ id: null, ...ticket.terms }, terms);
+    // A batch in pieces can be stuck without another program or limit, which then applies to the rest.
+    const { program, fuel, rounds } = terms;
+    const changeable = ticket.piece && { program, fuel, rounds };
+    const found = differences({ id: null, ...ticket.terms, ...changeable }, terms);
     const isOwn = found.length === 0 && ticket.tag === own?.tag;
     if (isOwn) continue;
     const { text, isApplied } = await fateOf(session, ticket);
@@ -149,11 +152,6 @@ function provedFate(proved: ProvedRecord | null): EarlierFate {
 }
 
 async function fateOf(session: TableSession, ticket: BatchTicket): Promise<EarlierFate> {
-  if (ticket.piece !== undefined)
-    return {
-      text: `was sent in pieces, and has applied at least its first ${ticket.piece.from} messages`,
-      isApplied: null,
-    };
   try {
     return provedFate(await followBatch(session, ticket));
   } catch (error) {

@@ -62,3 +62,17 @@ test.each([1, 2, 3, 4])('seed %i: reruns after every kind of failure', async (se
   expect(applied).toEqual(allLines);
   expect(codes).toContain('TABLE_PARTLY_APPLIED');
 });
+
+test('a piece without outcomes does not hide those of the others', async () => {
+  const batch = (await oneBatch(new Array(12).fill({ key: 'a', message: 'x'.repeat(12_000) })))!;
+  const send: Parameters<typeof applyInPieces>[1]['send'] = async ({ from }) => {
+    const outcomes = from === 4 ? null : [{ line: from + 1 }];
+    return { refusals: outcomes, replies: outcomes, cost: null } as unknown as AppliedBatch;
+  };
+  const request = { batch, earlier: undefined, fate: { isInDoubt: false }, send };
+  expect(await applyInPieces({ node: null as never }, request)).toMatchObject({
+    refusals: [{ line: 1 }, { line: 9 }],
+    replies: [{ line: 1 }, { line: 9 }],
+    pieces: { count: 3, unlisted: [{ first: 5, last: 8 }] },
+  });
+});
