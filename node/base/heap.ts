@@ -10,8 +10,8 @@ const flags: Readonly<Record<string, string>> = {
   'allocation-site-pretenuring': '--no-allocation-site-pretenuring',
 };
 
-/** From this size on, a node's heap may grow to only 2.5 times its live objects, instead of 4 times. */
-const largeHeap = { bytes: 384 * 1024 * 1024, flag: '--heap-growing-percent=150', checkMs: 1_000 };
+/** From this size on, a node's heap may grow to only 1.6 times its live objects, instead of 4 times. */
+const largeHeap = { bytes: 384 * 1024 * 1024, flag: '--heap-growing-percent=60', checkMs: 1_000 };
 
 const isSetByOperator = (name: string): boolean =>
   process.execArgv.some((given) => given.includes(name));
