@@ -48,7 +48,7 @@ const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
 const defaultRemedy = 'a program cannot have imports: define what it needs inside the module';
 
 /**
- * The index of the import's type, if an import section has only the function that reads rows.
+ * The index of its type, if an import section has only the function that reads rows.
  * @throws {@link ProgramError} when its entry cannot be read.
  */
 export function readImportType(section: Reader): number | null {

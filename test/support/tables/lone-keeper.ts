@@ -42,7 +42,7 @@ export class TableHistory {
 
   constructor(separator: string | null = null) {
     this.view = new TrieView(separator, null);
-    this.head = { ...created, ...trieSize(separator, null), separator };
+    this.head = { ...created, ...trieSize(separator, null), separator, createdMs: 0 };
   }
 
   #run<T>(work: TableWork<T>): T {
