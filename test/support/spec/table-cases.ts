@@ -22,6 +22,7 @@ import {
   type SteppedPart,
   steppedCodec,
 } from '../../../protocol/table/round-formats.ts';
+import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { steppedTrieCodec, triePartCodec } from '../../../protocol/table/trie/round-formats.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
@@ -290,6 +291,7 @@ export const trieTypes: readonly WireType[] = [
       1,
     ),
   ),
+  wireType(orderOutcomesCodec, (d) => ({ lines: d.bytes(d.below(40)), outcomes: d.bytes(8) })),
   wireType(queriesCodec, (d) =>
     d.many(
       3,
