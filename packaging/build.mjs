@@ -69,7 +69,7 @@ async function build() {
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isNeededAtRunTime = (path) =>
     path !== at('programs/runtime/python/pins.ts') &&
-    !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/'].some(
+    !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/', 'runtime/signatures/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );
   for (const path of data)

@@ -36,6 +36,7 @@ export const op = {
   i64Const: 0x42,
   f32Const: 0x43,
   f64Const: 0x44,
+  equal: 0x46,
   lessThan: 0x49,
   i64IsZero: 0x50,
   add: 0x6a,

@@ -18,7 +18,7 @@
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
-import { parseModule } from '../../../protocol/wasm/parse.ts';
+import { parseModule, type Signature } from '../../../protocol/wasm/parse.ts';
 import { op, stub, typeCodes, unsigned } from './instructions.ts';
 import { flatten } from './nesting.ts';
 import {
@@ -64,6 +64,8 @@ export type LinkableEngine = {
   readonly imported?: Pick<OwnFunction, 'name' | 'parameters' | 'results'> & {
     readonly module: string;
   };
+  /** Further functions, whose indexes follow those of the engine. */
+  readonly library?: readonly (Signature & { readonly body: Uint8Array })[];
 };
 
 /** @param stubs - Code that replaces each imported function. */
@@ -95,28 +97,31 @@ export type LinkOptions = {
  * so that all of the engine's indexes remain valid.
  */
 export function link(
-  { bytes, bodies, stubs, imported }: LinkableEngine,
+  { bytes, bodies, stubs, imported, library = [] }: LinkableEngine,
   { pages, exported = new Map(), own = [], data }: LinkOptions,
 ): Uint8Array {
   const module = parseModule(bytes, generous, 'any');
   const functions = new Map(exported);
-  for (const [at, { name }] of own.entries()) functions.set(name, module.functions.length + at);
+  const firstOwn = module.functions.length + library.length;
+  for (const [at, { name }] of own.entries()) functions.set(name, firstOwn + at);
   const exports = [...functions].map(
     ([name, at]): ExportEntry => [name, externalKinds.function, at],
   );
-  const types = [...module.functions, ...own.map((_, at) => module.types.length + at)];
-  const added = own.map(({ locals, code }) =>
-    locals === 0 ? stub(code) : Uint8Array.of(1, locals, typeCodes.i32, ...code, op.end),
-  );
+  const added = [...library, ...own.map((one) => ({ ...one, body: ownBody(one) }))];
+  const types = [...module.functions, ...added.map((_, at) => module.types.length + at)];
+  const code = [...stubs.map(stub), ...bodies, ...added.map(({ body }) => body)];
   const imports = imported === undefined ? [] : [imported];
   const importEntries = imports.map(({ module: from, name }) => [
     ...sized(utf8(from)),
     ...sized(utf8(name)),
     externalKinds.function,
-    ...unsigned(module.types.length + own.length),
+    ...unsigned(module.types.length + added.length),
   ]);
   return encodeModule({
-    type: encodeList([...own, ...imports].map(encodeType), sectionReader(module, sectionIds.type)),
+    type: encodeList(
+      [...added, ...imports].map(encodeType),
+      sectionReader(module, sectionIds.type),
+    ),
     import: imported && encodeList(importEntries),
     function: encodeList(types.slice(imports.length).map(unsigned)),
     table: sectionContent(module, sectionIds.table),
@@ -124,9 +129,13 @@ export function link(
     global: sectionContent(module, sectionIds.global),
     export: encodeList([memoryExport, ...exports].map(encodeExport)),
     element: sectionContent(module, sectionIds.element),
-    code: encodeList([...stubs.slice(imports.length).map(stub), ...bodies, ...added].map(sized)),
+    code: encodeList(code.slice(imports.length).map(sized)),
     data: data ? encodeList(data.map(encodeData)) : sectionContent(module, sectionIds.data),
   });
+}
+
+function ownBody({ locals, code }: OwnFunction): Uint8Array {
+  return locals === 0 ? stub(code) : Uint8Array.of(1, locals, typeCodes.i32, ...code, op.end);
 }
 
 /** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */

@@ -8,9 +8,12 @@
   const keyBytesMax = 200;
   const valueBytesMax = 16384;
   const numberMax = 2 ** 53 - 1;
+  const reasonLengthMax = 200;
   /** The host's limit is higher, because the message's own deletions can hide rows. */
   const rangeRowsMax = 1000;
   const logLengthMax = 4096;
+  /** Only `anwansi:requests` writes these rows, so that no other code can revive a used request. */
+  const markerPrefix = 'signed-request/';
 
   let transact;
   let separator;
@@ -20,6 +23,8 @@
   let ending = null;
   let refusal = null;
   let log = '';
+  /** The output of a message that `anwansi:requests` has ended, whatever the program does afterward. */
+  let finalOutput = null;
 
   /** `encodeURI` writes three characters for each byte outside ASCII. */
   const isLonger = (text, bytes) => {
@@ -40,6 +45,11 @@
     if (typeof key === 'string' && key !== '' && key.isWellFormed() && !isLonger(key, keyBytesMax))
       return key;
     throw new TypeError(`${what} must be a string of 1 to ${keyBytesMax} bytes, not ${shown(key)}`);
+  };
+
+  const writableKey = (key) => {
+    if (!checkedKey(key).startsWith(markerPrefix)) return key;
+    throw new TypeError(`keys that begin with ${markerPrefix} are reserved for signed requests`);
   };
 
   /** What JSON would silently change, or null. */
@@ -121,8 +131,8 @@
 
   const db = {
     get: (key) => parse(writes.get(key) ?? read(stringify(checkedKey(key)))),
-    set: (key, value) => void writes.set(checkedKey(key), textOf(value, 'a row')),
-    delete: (key) => void writes.set(checkedKey(key), 'null'),
+    set: (key, value) => void writes.set(writableKey(key), textOf(value, 'a row')),
+    delete: (key) => void writes.set(writableKey(key), 'null'),
     range,
   };
 
@@ -148,21 +158,76 @@
       ? describe({ name: thrown.name, message: thrown.message, stack: '' })
       : `the program threw ${shown(thrown)}`;
 
+  const hiddenReason = 'a catch hid the use of something that programs lack';
+
+  const successOf = (replyText) => {
+    let output = '';
+    writes.forEach((text, name) => {
+      output += '=[' + stringify(name) + ',' + text + ']\n';
+    });
+    return output + '<' + replyText + '\n';
+  };
+
+  const end = (replyText) => {
+    finalOutput = successOf(replyText);
+    throw 'a signed request has ended the message';
+  };
+
+  /** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
+  const attempt = (signer, handle) => {
+    const before = [...writes];
+    let failure = hiddenReason;
+    try {
+      const reply = handle() ?? null;
+      if (refusal === null && kit.hidden() === '') return textOf({ signer, reply }, 'a reply');
+    } catch (thrown) {
+      if (refusal === null) {
+        failure = reasonOf(thrown);
+        write(kit.explain(thrown));
+      }
+    }
+    const reason = (refusal ?? failure).slice(0, reasonLengthMax).toWellFormed();
+    const outcome = refusal === null ? { signer, failed: reason } : { signer, refused: reason };
+    refusal = null;
+    writes.clear();
+    for (const [key, text] of before) writes.set(key, text);
+    return stringify(outcome);
+  };
+
+  let hasRequest = false;
+  /** Gives `anwansi:requests` access to the markers. */
+  db[Symbol.for('anwansi:requests')] = () => {
+    if (refusal !== null) throw ending;
+    if (hasRequest) throw new Error('a message can have only one signed request');
+    if (separator !== '/')
+      throw new TypeError(
+        'signed requests need a table with the separator /: create it again with --separator /, or begin a test with {"separator":"/"}',
+      );
+    hasRequest = true;
+    return {
+      remove: (marker) => writes.set(marker, 'null'),
+      end: (reply) => end(stringify(reply)),
+      run: (marker, signer, handle) => {
+        const text = attempt(signer, handle);
+        writes.set(marker, text);
+        end(text);
+      },
+    };
+  };
+
   const run = (input) => {
     const { table, key, writer, owners, timeMs, createdMs, message, ...more } = parse(input);
     separator = more.separator;
     const context = { table, key, from: { writer }, owners, timeMs, createdMs, refuse };
     try {
       const reply = transact(message, db, context);
-      if (refusal === null) {
-        if (kit.hidden() !== '') return '?"a catch hid the use of something that programs lack"\n';
-        let output = '';
-        writes.forEach((text, name) => {
-          output += '=[' + stringify(name) + ',' + text + ']\n';
-        });
-        return output + '<' + textOf(reply ?? null, 'a reply') + '\n';
-      }
+      if (finalOutput !== null) return finalOutput;
+      if (refusal === null)
+        return kit.hidden() === ''
+          ? successOf(textOf(reply ?? null, 'a reply'))
+          : `?${stringify(hiddenReason)}\n`;
     } catch (thrown) {
+      if (finalOutput !== null) return finalOutput;
       ending ??= thrown;
       if (refusal === null) return `?${stringify(reasonOf(thrown))}\n`;
     }
@@ -186,7 +251,9 @@
         throw new TypeError(`the export transact is not a function, but ${shown(module.transact)}`);
       transact = module.transact;
       log = '';
-      kit.connect({ map: notAJob, combine: notAJob, step: module.step });
+      const step = (row, message, context) =>
+        context.key.startsWith(markerPrefix) ? row : module.step(row, message, context);
+      kit.connect({ map: notAJob, combine: notAJob, step });
     },
   };
 };

@@ -78,8 +78,26 @@ export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle 
 }
 
 export function isOfPackage(path: string): boolean {
-  return /(^|[\\/])node_modules[\\/]/.test(path);
+  return /(^|[\\/])node_modules[\\/]|^anwansi:/.test(path);
 }
+
+export const cryptoModule = 'anwansi:crypto';
+
+/** Resolves the modules that come with Anwansi. Their paths stay out of the program. */
+const providedModules: Plugin = {
+  name: 'provided modules',
+  setup: (bundler) => {
+    bundler.onResolve({ filter: /^anwansi:(crypto|requests)$/ }, ({ path }) => ({
+      namespace: 'anwansi',
+      path: path.slice('anwansi:'.length),
+      sideEffects: false,
+    }));
+    bundler.onLoad({ filter: /./, namespace: 'anwansi' }, async ({ path }) => ({
+      contents: await readFile(new URL(`${path}.js`, providedFolder), 'utf8'),
+    }));
+  },
+};
+const providedFolder = new URL('../../../../programs/runtime/signatures/', import.meta.url);
 
 /**
  * Prevents `sideEffects` and `type` in a package.json above the author's files from changing the
@@ -151,9 +169,9 @@ export async function rebundle(
       // A tsconfig in a parent folder would change the program. An empty one stops esbuild from
       // searching.
       tsconfigRaw: {},
-      plugins: [ownFiles()],
       logLevel: 'silent',
       ...more,
+      plugins: [providedModules, ...(more.plugins ?? [ownFiles()])],
       define: { 'process.env.NODE_ENV': '"production"', ...more.define },
     });
     const map = outputFiles.find(({ path }) => path.endsWith('.map'));
@@ -181,17 +199,24 @@ export async function rebundle(
 
 /** Formats an esbuild message with its location. Rewords it if it suggests options that authors lack. */
 function messageText({ text, location }: Message, folder: string): string {
-  const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
-  const isInstallable = /^[@\w]/.test(missing);
-  const explanation = text.startsWith('Top-level await')
-    ? 'programs are synchronous: remove await'
-    : isBuiltin(missing)
-      ? `there is no ${missing}: a program has no files, no network and no clock`
-      : `${text}${isInstallable ? `: run npm install ${packageOf(missing)} in the folder of the program` : ''}`;
+  const explanation = reworded(text);
   if (location === null) return explanation;
   const file = relative(folder, resolve(folder, location.file));
   const mark = `${' '.repeat(location.column)}^`;
   return `${file}:${location.line}: ${explanation}\n  ${location.lineText}\n  ${mark}`;
+}
+
+function reworded(text: string): string {
+  if (text.startsWith('Top-level await')) return 'programs are synchronous: remove await';
+  const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
+  if (missing.startsWith('anwansi:'))
+    return `there is no ${missing}, only anwansi:crypto and anwansi:requests`;
+  if (isBuiltin(missing))
+    return `there is no ${missing}: a program has no files, no network and no clock`;
+  const isInstallable = /^[@\w]/.test(missing);
+  return isInstallable
+    ? `${text}: run npm install ${packageOf(missing)} in the folder of the program`
+    : text;
 }
 
 /** The package part of a module specifier, such as `@a/b` for `@a/b/c.js`. */

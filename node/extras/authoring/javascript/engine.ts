@@ -8,9 +8,10 @@ import { parseModule } from '../../../../protocol/wasm/parse.ts';
 import { Reader } from '../../../../protocol/wasm/reader.ts';
 import { type LinkableEngine, prepareEngine } from '../../../program/linker/link.ts';
 import { importNames, openModule } from '../../../program/linker/module.ts';
-import { sectionIds, word } from '../../../program/linker/sections.ts';
+import { type DataPiece, sectionIds, word } from '../../../program/linker/sections.ts';
 import { generous } from '../../../program/linker/tree.ts';
 import { type Exports, engine as host } from '../../../sandbox/executor/engine.ts';
+import { openCrypto, withCrypto } from './crypto.ts';
 import { withReadImport } from './read-rows.ts';
 
 /** QuickJS as WebAssembly, with the C functions through which quickjs-emscripten calls it. */
@@ -24,6 +25,7 @@ const publishedStackBytes = 5 * 2 ** 20;
 const defaultStackBytes = 2 ** 19;
 /** Each transaction starts from a copy of the whole memory, which is faster if that fits the processor's cache. */
 const transactionStackBytes = 2 ** 18;
+const stackAlignment = 16;
 
 /** The engine, ready to be linked to a program. */
 export type OpenedEngine = {
@@ -33,6 +35,14 @@ export type OpenedEngine = {
   /** Where its stack ends and its heap begins. */
   readonly heapAt: number;
   readonly stackBytes: number;
+  /** The constants of the compiled signature checks, which lie below the stack; null if they are not linked. */
+  readonly cryptoData: DataPiece | null;
+};
+
+export type EngineFeatures = {
+  /** Makes the engine's host function call the import of transactions. */
+  readonly readsRows: boolean;
+  readonly hasCrypto: boolean;
 };
 
 /** Stubs that replace imports. */
@@ -54,18 +64,16 @@ const grow = [
 
 type Loaded = Readonly<Record<string, (...values: (number | string)[]) => number>>;
 
-const opened = new Map<boolean, Promise<OpenedEngine>>();
+const opened = new Map<string, Promise<OpenedEngine>>();
 
-/**
- * @param readsRows - Makes the engine's host function call the import of transactions.
- * @throws Error if the package is missing or is not the expected version.
- */
-export function openEngine(readsRows = false): Promise<OpenedEngine> {
-  if (!opened.has(readsRows)) opened.set(readsRows, readEngine(readsRows));
-  return opened.get(readsRows)!;
+/** @throws Error if the package is missing or is not the expected version. */
+export function openEngine(features: EngineFeatures): Promise<OpenedEngine> {
+  const key = `${features.readsRows} ${features.hasCrypto}`;
+  if (!opened.has(key)) opened.set(key, readEngine(features));
+  return opened.get(key)!;
 }
 
-async function readEngine(readsRows: boolean): Promise<OpenedEngine> {
+async function readEngine({ readsRows, hasCrypto }: EngineFeatures): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
@@ -113,11 +121,16 @@ async function readEngine(readsRows: boolean): Promise<OpenedEngine> {
   ]);
   assert(stubs.size === 4 && !stubs.has(undefined), 'the engine is the version that is expected');
   const stackBytes = readsRows ? transactionStackBytes : defaultStackBytes;
-  const { smaller, heapAt } = shrinkStack(bytes, stackBytes);
+  const crypto = hasCrypto ? await openCrypto() : null;
+  const dataBytes = stackAlignment * Math.ceil((crypto?.data.length ?? 0) / stackAlignment);
+  const { smaller, heapAt } = shrinkStack(bytes, dataBytes + stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
   const plain = prepareEngine(smaller, code);
-  const linkable = readsRows ? withReadImport(plain, functions) : plain;
-  return { linkable, functions, heapAt, stackBytes };
+  const reading = readsRows ? withReadImport(plain, functions) : plain;
+  const dataAt = heapAt - stackBytes - dataBytes;
+  const linkable = crypto === null ? reading : withCrypto(reading, functions, crypto, dataAt);
+  const cryptoData = crypto && { at: dataAt, bytes: crypto.data };
+  return { linkable, functions, heapAt, stackBytes, cryptoData };
 }
 
 /** Returns a function that evaluates a script in the engine, as started by its own loader. */

@@ -8,7 +8,8 @@ import { link, pageBytes } from '../../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../../sandbox/executor/engine.ts';
 import { programImports } from '../../../sandbox/executor/read-import.ts';
 import { buildFailed } from '../languages/compiler.ts';
-import type { Bundle } from './bundle.ts';
+import { type Bundle, cryptoModule } from './bundle.ts';
+import { cryptoReference } from './crypto.ts';
 import type { OpenedEngine } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
 
@@ -134,7 +135,7 @@ export async function evaluate(
   }: ScriptSetting,
 ): Promise<Evaluated> {
   const { c, memory, refuel, isOutOfFuel, keepText, withText, readText } = instantiate(engine);
-  const { heapAt, stackBytes } = engine;
+  const { heapAt, stackBytes, cryptoData } = engine;
   const runtime = c.QTS_NewRuntime!();
   c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
   const context = c.QTS_NewContext!(runtime, intrinsics);
@@ -169,10 +170,16 @@ export async function evaluate(
     call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], ...given)[0];
   const extension = steps ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
   const inner = extension === null ? plainKit : await extended(extension, plainKit);
-  const hostFunction = () => withText('read', (at) => c.QTS_NewFunction!(context, at, 1, 0, 1));
+  const hostFunction = (name: string, reference: number): number =>
+    withText(name, (at) => c.QTS_NewFunction!(context, at, 1, 0, reference));
   const kit = transacts
-    ? await extended('../transactions/transact.js', inner, hostFunction())
+    ? await extended('../transactions/transact.js', inner, hostFunction('read', 1))
     : inner;
+  if (cryptoData !== null) {
+    new Uint8Array(memory.buffer).set(cryptoData.bytes, cryptoData.at);
+    const provide = `(compiled) => { globalThis[Symbol.for('${cryptoModule}')] = compiled; }`;
+    call(run('crypto.js', provide, false)[0], hostFunction('compiled', cryptoReference));
+  }
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));

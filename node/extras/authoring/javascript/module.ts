@@ -4,7 +4,7 @@ import { programBytesMax } from '../../../../protocol/params.ts';
 import { dataPieces, link, pageBytes } from '../../../program/linker/link.ts';
 import { reusedPageCountMax } from '../../../sandbox/executor/instance-reset.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
-import { type Bundle, rebundle, valueBundle } from './bundle.ts';
+import { type Bundle, cryptoModule, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
 import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
 import { glue } from './glue.ts';
@@ -25,7 +25,8 @@ export async function scriptModule(
   { signal, warn = () => {} }: BuildOptions,
 ): Promise<Uint8Array> {
   const transacts = isTable && bundled.exports.includes('transact');
-  const engine = await openEngine(transacts);
+  const hasCrypto = bundled.files.includes(cryptoModule);
+  const engine = await openEngine({ readsRows: transacts, hasCrypto });
   const used = await usedNames(bundled);
   const setting = {
     entry,

@@ -28,6 +28,14 @@ const { i32 } = typeCodes;
 /** The type of `qts_host_call_function`, which the engine calls for a function from `QTS_NewFunction`. */
 const hostFunctionType = `${[i32, i32, i32, i32, i32]}>${i32}`;
 
+/** The index of that function, which is one of the engine's imports. */
+export function hostFunctionIndex({ bytes, stubs }: LinkableEngine): number {
+  const { types, functions } = openModule(bytes);
+  const found = [...stubs.keys()].filter((at) => types[functions[at]!]!.key === hostFunctionType);
+  assert(found.length === 1, 'the engine is the version that is expected');
+  return found[0]!;
+}
+
 /** The body of that function. It takes the request as a string, and returns the answer as one. */
 function hostFunction(functions: ReadonlyMap<string, number>): Instructions {
   // A stub has no locals, so it reuses the parameters that it does not need.
@@ -69,11 +77,8 @@ export function withReadImport(
   functions: ReadonlyMap<string, number>,
 ): LinkableEngine {
   const module = openModule(engine.bytes);
-  const typeAt = (index: number): string => module.types[module.functions[index]!]!.key;
-  const isExpected =
-    engine.stubs[0]!.join() === unreachable.join() &&
-    engine.stubs.filter((_, index) => typeAt(index) === hostFunctionType).length === 1;
-  assert(isExpected && module.escaping[0] === 0, 'the engine is the version that is expected');
+  const isExpected = engine.stubs[0]!.join() === unreachable.join() && module.escaping[0] === 0;
+  assert(isExpected, 'the engine is the version that is expected');
   const bodies = engine.bodies.map((body, at) => {
     if (!Buffer.from(body.buffer, body.byteOffset, body.length).includes(Buffer.from(call(0))))
       return body;
@@ -86,9 +91,7 @@ export function withReadImport(
   return {
     bytes: engine.bytes,
     bodies,
-    stubs: engine.stubs.map((code, index) =>
-      typeAt(index) === hostFunctionType ? hostFunction(functions) : code,
-    ),
+    stubs: engine.stubs.with(hostFunctionIndex(engine), hostFunction(functions)),
     imported: { ...readImport, parameters: [i32, i32, i32, i32], results: [i32] },
   };
 }
