@@ -6,6 +6,7 @@
  * - `http/` is the HTTP client of a node. All other folders use it.
  * - `jobs/` runs programs, queries, commands and scripts: `run`, `sql`, `exec`, `python`.
  * - `tables/` creates tables, applies batches and reads rows with proofs.
+ * - `requests/` lets end users sign requests to a table with their own keys, and verify the outcomes.
  * - `feed/` follows a table, and verifies each version by running it again.
  * - `machines/` creates machines and sends them messages.
  * - `accounts/` signs and follows transactions.
@@ -80,6 +81,26 @@ export {
 export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
 export type { JobFile } from './jobs/open-files.ts';
 export { type MachineAccount, openAccount } from './machines/machines.ts';
+export type { OutcomeOptions, RequestOutcome } from './requests/outcome.ts';
+export { parseRequest } from './requests/parse.ts';
+export {
+  createPasskey,
+  findPasskey,
+  type PasskeyOptions,
+  type PasskeySigner,
+  passkeyOf,
+  type SavedPasskey,
+} from './requests/passkeys.ts';
+export type { RequestSigner, SignedRequest } from './requests/request.ts';
+export { openRequests, type RequestsOptions, type RequestTable } from './requests/requests.ts';
+export {
+  createSigner,
+  type KeySigner,
+  SignerError,
+  type SignerKeys,
+  signerOf,
+  type UserSigner,
+} from './requests/signers.ts';
 export type {
   AppliedBatch,
   ApplyProgress,
@@ -93,7 +114,7 @@ export type { ManyRows } from './tables/many-rows.ts';
 export type { OutcomeProof } from './tables/outcome-proof.ts';
 export type { OwnerSettings } from './tables/owners.ts';
 export type { RangeOptions, RowRange } from './tables/range.ts';
-export type { TableRefusal, TableVersion } from './tables/read.ts';
+export type { TableRefusal, TableVersion, VerifiedRow } from './tables/read.ts';
 export type { AppliedPiece, TransactionReply } from './tables/result.ts';
 export type { TableEntry } from './tables/session.ts';
 export type { RowStatement } from './tables/statements.ts';

@@ -29,6 +29,7 @@ export type RequestScope = {
   readonly createdMs: number;
 };
 
+/** A user's key. Implement this type for a key that is held elsewhere, such as in a hardware module. */
 export type RequestSigner = {
   readonly kind: SignerKind;
   /** 32 bytes for Ed25519, and otherwise an uncompressed point of 65 bytes. */
@@ -109,7 +110,7 @@ export function markerKeyOf(scope: RequestScope, { key, message }: SignedRequest
   return `${markerPrefix}${deadline}-${hex(sha256(signedText(scope, key, message.signed)))}`;
 }
 
-function signedText(
+export function signedText(
   { table, createdMs }: RequestScope,
   key: string,
   { kind, publicKey, deadlineMs, nonce, body }: RequestFields,

@@ -28,7 +28,7 @@ import {
   provedRecord,
   wrongAnswer,
 } from './read.ts';
-import type { TableSession } from './session.ts';
+import type { ReadSession, TableSession } from './session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {
@@ -225,7 +225,7 @@ async function followTable<T>(
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
 export async function provedAfter(
-  { node, trust, suite, signal, network }: TableSession,
+  { node, trust, suite, signal, network }: ReadSession,
   latestMs: number,
   keys: readonly Uint8Array[],
 ): Promise<{ readonly cursor: StateCursor; readonly proofs: readonly Uint8Array[] } | 'open'> {

@@ -14,7 +14,7 @@ import { checkedKey, type TableRow } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../verifier/tables/pages.ts';
 import { nullIfUnavailable, provedRecord, provedRoot, wrongAnswer } from './read.ts';
-import type { TableSession } from './session.ts';
+import type { ReadSession, TableSession } from './session.ts';
 import { openRows, type VersionName, type VersionPages, type VersionRows } from './version.ts';
 
 /** Rows in the order of their keys, with null for one that does not exist. `proof` is for `anwansi verify`. */
@@ -62,7 +62,7 @@ export async function provableVersion<Reader>(
  * current. Null if the state no longer has that record.
  */
 async function originProof(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   version: number,
 ): Promise<Uint8Array | null> {
@@ -77,7 +77,7 @@ async function originProof(
  * @returns Null if the state no longer has the records.
  */
 export async function freshStates(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   version: number,
 ): Promise<ProvableVersion['states'] | null> {

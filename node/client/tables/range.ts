@@ -17,7 +17,7 @@ import { quoted, TableError } from '../../verifier/tables/error.ts';
 import type { TableEndpoints } from './endpoints.ts';
 import { stateProofIn } from './many-rows.ts';
 import { audited, provedRow } from './read.ts';
-import type { TableSession } from './session.ts';
+import type { ReadSession } from './session.ts';
 import { remoteTrie } from './trie-version.ts';
 
 /** Selects a part of the rows with a prefix. Default: all of them. */
@@ -63,7 +63,7 @@ function tooLarge({ prefix, limit }: KeyRange, bound: string): TableError {
 
 /** @throws TableError TABLE_NO_SEPARATOR, TABLE_RANGE, TABLE_RANGE_TOO_LARGE */
 export async function provedRange<Value>(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   prefix: string,
   options: RangeOptions = {},

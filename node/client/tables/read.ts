@@ -1,6 +1,7 @@
 /** Reads the rows, versions and records of a table, and accepts only what is proved. */
 
-import { sameBytes } from '../../../protocol/bytes.ts';
+import { sameBytes, unhex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import {
   type TableHead,
   type TransitionRecord,
@@ -17,15 +18,17 @@ import {
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
+import { tableAddress } from '../../../protocol/table/change.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../protocol/table/transact/message.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
+import { cidView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import { ApiError } from '../http/error.ts';
 import { latestOf } from '../http/latest.ts';
-import { ofKnownTable, type TableSession } from './session.ts';
+import { ofKnownTable, type ReadSession, type TableSession } from './session.ts';
 import { openVersion, type TableVersion } from './version.ts';
 
 export { openVersion, type TableVersion, wrongAnswer };
@@ -36,17 +39,30 @@ export function nullIfUnavailable(error: unknown): null {
   throw error;
 }
 
+/** The address of a table, by any of its names. A name without an owner needs an account. */
+export function namedTable(
+  { network, account }: { readonly network: Uint8Array; readonly account?: Uint8Array },
+  table: string,
+): Uint8Array {
+  if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
+  const [, given, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
+  const owner = given === undefined ? account : unhex(given.toLowerCase())!;
+  if (owner === undefined)
+    throw new TableError('USAGE', 'expected the table as its address, or as OWNER/NAME');
+  return tableAddress(network, owner, name);
+}
+
 type AuditedProof = ProvedOfTable & { readonly blockTimeMs: number };
 
 /** Audits a proof that a node has sent about this table. */
-export function audited(session: TableSession, table: Uint8Array, bytes: Uint8Array): AuditedProof {
+export function audited(session: ReadSession, table: Uint8Array, bytes: Uint8Array): AuditedProof {
   const proved = auditedProof(session, bytes);
   if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
   return proved;
 }
 
 export function auditedProof(
-  { trust, suite, network }: TableSession,
+  { trust, suite, network }: ReadSession,
   bytes: Uint8Array,
 ): AuditedProof {
   const { proved, code, findings, state } = auditTableProof(bytes, trust, {
@@ -59,7 +75,7 @@ export function auditedProof(
   return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }
 
-export async function provedRow(session: TableSession, table: Uint8Array, key: string) {
+export async function provedRow(session: ReadSession, table: Uint8Array, key: string) {
   checkedKey(key, null);
   const read = session.ask.rowProof(table, key).then((proof) => {
     const proved = audited(session, table, proof);
@@ -67,6 +83,27 @@ export async function provedRow(session: TableSession, table: Uint8Array, key: s
     return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
   });
   return ofKnownTable(latestOf(session.node).proved(read, session));
+}
+
+/** A verified row. `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
+export type VerifiedRow<Value = unknown> = Freshness & {
+  value: Value | null;
+  version: number;
+  root: string;
+  loss: string;
+  proof: Uint8Array;
+};
+
+export async function latestRow<Value>(
+  session: ReadSession,
+  table: Uint8Array,
+  key: string,
+): Promise<VerifiedRow<Value>> {
+  const { head, text, proof, ...freshness } = await provedRow(session, table, key);
+  const root = cidView(head.root);
+  const loss = `1e-${head.lossExponent}`;
+  const value = parseJson(text ?? 'null') as Value | null;
+  return { value, version: head.version, root, loss, proof, ...freshness };
 }
 
 /** Uses the proof of an arbitrary row, so that the reader's policy is applied to the table's terms. */
@@ -109,7 +146,7 @@ export function provedOutcome(
 }
 
 export async function provedRecord(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   number: number,
 ): Promise<ProvedRecord> {
@@ -173,7 +210,7 @@ export async function provedVersion(
 
 /** Needs no page of an earlier version, whose root is proved by a transition from it. */
 export async function provedRoot(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   requested?: number | 'before',
 ): Promise<Pick<TableHead, 'version' | 'root'> & RootProof> {

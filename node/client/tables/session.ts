@@ -40,6 +40,12 @@ export type KnownProgram = { readonly bytes: Uint8Array; readonly entries: reado
 /** Runs a search for source lines, or skips it. See `sources.ts`. */
 export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
 
+/** What verified reads need. It has no account. */
+export type ReadSession = Pick<
+  TableSession,
+  'node' | 'ask' | 'network' | 'trust' | 'suite' | 'signal'
+>;
+
 export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
   readonly node: Client;
   readonly ask: TableEndpoints;
@@ -66,7 +72,10 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
 };
 
 /** The session of a call that has its own signal. */
-export function withSignal(session: TableSession, own: AbortSignal): TableSession {
+export function withSignal<Session extends ReadSession & { readonly parent?: Session | undefined }>(
+  session: Session,
+  own: AbortSignal,
+): Session {
   const signal = AbortSignal.any([session.signal, own]);
   const ask = tableEndpoints(session.node, { signal });
   return { ...session, signal, ask, parent: session.parent ?? session };

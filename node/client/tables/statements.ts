@@ -36,7 +36,7 @@ import { download } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
 import { freshStates, type ProvableVersion } from './many-rows.ts';
 import { wrongAnswer } from './read.ts';
-import type { TableSession } from './session.ts';
+import type { ReadSession } from './session.ts';
 
 /** A change of validators, or a busy one, needs a few seconds. */
 const attempts = { count: 5, pauseMs: 1_000 };
@@ -60,7 +60,7 @@ type PageSigner = (proved: ProvedPage) => Promise<readonly RowStatement[]>;
  * Signs pages of one version. The proofs of a mirror name old blocks, which a validator lacks if it has
  * started from a later snapshot. If too few sign, the version is therefore proved again.
  */
-function pageSigner(session: TableSession): PageSigner {
+function pageSigner(session: ReadSession): PageSigner {
   const sign = signerOfGivenProofs(session);
   let fresh: ProvedPage['states'] | null = null;
   return async (proved) => {
@@ -76,7 +76,7 @@ function pageSigner(session: TableSession): PageSigner {
   };
 }
 
-function signerOfGivenProofs(session: TableSession): PageSigner {
+function signerOfGivenProofs(session: ReadSession): PageSigner {
   const { node, trust, suite, signal } = session;
   let seats: StatementFile['seats'] | undefined;
   return async ({ table, version, states, rows }) => {
@@ -160,7 +160,7 @@ function signerOfGivenProofs(session: TableSession): PageSigner {
 
 /** The audit of the finished statement verifies this. */
 async function currentSeats(
-  { node, signal }: TableSession,
+  { node, signal }: ReadSession,
   table: Uint8Array,
 ): Promise<StatementFile['seats']> {
   const { version, genesis, final, votes, handovers } = stateProofCodec.decode(
@@ -178,7 +178,7 @@ function explained(error: unknown): never {
 }
 
 function noQuorum(
-  { trust }: TableSession,
+  { trust }: ReadSession,
   answers: StatementAnswers,
   count: number,
   needed: number,
@@ -200,7 +200,7 @@ function noQuorum(
 
 /** @param proof - A verified proof of one row, in either format. */
 export async function statementOfProof(
-  session: TableSession,
+  session: ReadSession,
   table: Uint8Array,
   version: number,
   proof: Uint8Array,
@@ -229,7 +229,7 @@ function provedPageOf(proof: Uint8Array): Omit<ProvedPage, 'table' | 'version'> 
 
 /** Returns a function that makes the statements of all rows of a page, with one request. */
 export function statementsByPage(
-  session: TableSession,
+  session: ReadSession,
   { table, version, states, pages, trie }: ProvableVersion,
 ): (index: number, lines: Uint8Array) => Promise<readonly RowStatement[]> {
   const sign = pageSigner(session);

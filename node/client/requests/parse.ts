@@ -1,0 +1,36 @@
+/** Reads a signed request that a stranger has sent. */
+import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { SignedRequest } from './request.ts';
+
+const keyFields = {
+  kind: /^(ed25519|p256|passkey)$/,
+  publicKey: /^([0-9a-f]{64}|04[0-9a-f]{128})$/,
+  nonce: /^[\w-]{1,64}$/,
+  body: /^[^\n]+$/,
+  signature: /^[0-9a-f]{128}$/,
+};
+const passkeyFields = { ...keyFields, authenticatorData: /^[0-9a-f]{74,}$/, clientData: /^\{/ };
+
+/**
+ * Copies the fields of a signed request from parsed JSON, and no others. It does not check the signature.
+ * A back end must call it, or a stranger could send an unsigned message with the back end's rights.
+ * @throws TableError REQUEST_INVALID; TABLE_BATCH for a key or a size that no message can have
+ */
+export function parseRequest(json: unknown): SignedRequest {
+  const { key, message } = Object(json);
+  const given = Object(Object(message).signed);
+  const fields = Object.entries(given.kind === 'passkey' ? passkeyFields : keyFields);
+  const [wrong] =
+    fields.find(([name, form]) => typeof given[name] !== 'string' || !form.test(given[name])) ?? [];
+  const { deadlineMs } = given;
+  if (wrong !== undefined || !Number.isSafeInteger(deadlineMs) || deadlineMs < 0)
+    throw new TableError(
+      'REQUEST_INVALID',
+      `expected a signed request, but message.signed.${wrong ?? 'deadlineMs'} is missing or malformed`,
+    );
+  const signed = { ...Object.fromEntries(fields.map(([name]) => [name, given[name]])), deadlineMs };
+  checkedKey(key, null);
+  checkedValue({ signed }, key, null);
+  return { key, message: { signed } } as SignedRequest;
+}
