@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { limitHeapGrowth, tuneHeap, tuneHeapForStreaming } from './base/heap.ts';
+import { tuneHeap, tuneHeapForStreaming } from './base/heap.ts';
 import { resolveImportsDirectly } from './base/module-paths.ts';
 import { commandsFor, usesCache } from './cli/commands.ts';
 import { runProcess } from './cli/frame/frame.ts';
@@ -16,7 +16,6 @@ if (usesCache(words)) await (await import('./base/cache/cache.ts')).enableMemo()
 const commands = await commandsFor(words);
 tuneHeap();
 if (process.argv.includes('sql')) tuneHeapForStreaming();
-if (process.argv.includes('start')) limitHeapGrowth();
 await runProcess(
   { version, summary: 'A peer-to-peer network for verifiable computing.', commands },
   root,

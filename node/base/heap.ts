@@ -26,9 +26,12 @@ export function tuneHeap(): void {
     if (!isSetByOperator(name)) setFlagsFromString(flag);
 }
 
-/** For a node, where garbage would otherwise take most of a gigabyte while it writes a large table. */
+/**
+ * For a node, where garbage would otherwise take most of a gigabyte while it writes a large table. Does
+ * nothing unless `tuneHeap` has run.
+ */
 export function limitHeapGrowth(): void {
-  if (isSetByOperator('heap-growing-percent')) return;
+  if (!isTuned || isSetByOperator('heap-growing-percent')) return;
   const timer = setInterval(() => {
     if (getHeapStatistics().total_heap_size < largeHeap.bytes) return;
     setFlagsFromString(largeHeap.flag);

@@ -9,6 +9,7 @@ import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules, featuresOf, latestRules, sealedRules } from '../../../protocol/versions.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
+import { limitHeapGrowth } from '../../base/heap.ts';
 import { shellWord } from '../../base/text.ts';
 import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import type { DevLayout } from '../../validator/operator/dev-network.ts';
@@ -96,6 +97,7 @@ export const dev = defineCommand({
   isServer: true,
   run: async (context, values) => {
     const { output, signal, onExit } = context;
+    limitHeapGrowth();
     if (values.upgrade && values.dataDir === undefined)
       throw usageError(
         '--upgrade needs --data-dir',

@@ -3,6 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { fired } from '../../base/async.ts';
 import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
+import { limitHeapGrowth } from '../../base/heap.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { shellWord } from '../../base/text.ts';
 import { settleConfig } from '../../validator/operator/config.ts';
@@ -114,6 +115,7 @@ async function runNode(
   mode: Pick<ValidatorOptions, 'role' | 'restore'>,
 ): Promise<void> {
   const { output, signal, environment } = context;
+  limitHeapGrowth();
   const { openLog } = await import('../../validator/operator/log.ts');
   const { runValidator } = await import('../../validator/operator/run.ts');
   const { servers } = await import('../../validator/operator/servers.ts');
