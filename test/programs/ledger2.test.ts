@@ -41,7 +41,9 @@ const rejected = (reason: string) => ({ state: 'rejected', reason });
 const settled = { state: 'settled' };
 const held = { state: 'held' };
 const applied = { state: 'applied' };
-const [commit, cancel, retire] = ['commit', 'void', 'retire'].map((kind) => ({ kind }));
+const commit = { kind: 'commit' };
+const cancel = { kind: 'void' };
+const retire = { kind: 'retire' };
 
 function openBooks(ledger: Ledger) {
   const books = {
@@ -354,7 +356,8 @@ test('the largest hold fits into a row and the default fuel', async () => {
   const books = openBooks(built);
   const currency = 'C'.repeat(12);
   const legs = Array.from({ length: 32 }, (_, at) => {
-    const [from, to] = ['f', 't'].map((letter) => `${at}`.padEnd(64, letter));
+    const from = `${at}`.padEnd(64, 'f');
+    const to = `${at}`.padEnd(64, 't');
     books.rows[`account/${from}`] = account(1e15, one, { currency });
     books.rows[`account/${to}`] = account(0, two, { currency });
     return { from, to, amount: 1e15, currency };
@@ -481,7 +484,8 @@ test.each(seeds(2))(
   async (seed) => {
     const { below } = chance(seed, 'switch');
     const pick = <T>(all: readonly T[]): T => all[below(all.length)]!;
-    const [old, switched] = [openBooks(first), openBooks(built)];
+    const old = openBooks(first);
+    const switched = openBooks(built);
     Object.assign(old.rows, {
       'account/d': account(0, one, { overdraft: 500, iban: 'DE02' }),
       'account/full': account(1e15 - 20, two, { overdraft: null }),

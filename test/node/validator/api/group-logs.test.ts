@@ -16,7 +16,8 @@ test('reads count until they end, even if their requests are gone', async () => 
     request.abort(new Error('gone'));
     await expect(log).rejects.toThrow('gone');
   }
-  const [shared, further] = [read(0), read(16)];
+  const shared = read(0);
+  const further = read(16);
   gate.resolve(new Uint8Array(0));
   await expect(further).rejects.toMatchObject({ code: 'API_BUSY' });
   expect([await shared, input.mock.calls.length]).toEqual([null, 16]);
