@@ -12,14 +12,15 @@
  */
 import { randomBytes } from 'node:crypto';
 import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
-import { defaultSeatCount } from '../base/defaults.ts';
+import { defaultHost, defaultSeatCount } from '../base/defaults.ts';
 import { checkNodeVersion } from '../base/node-version.ts';
 import { warnIfUnreleased } from '../base/unreleased-rules.ts';
 import type { Client } from '../client/http/http.ts';
 import { folderFiles } from '../program/files.ts';
 import type { FiledExecutor } from '../sandbox/executor/thread.ts';
+import { originsSchema } from '../validator/api/origins.ts';
 import { startEmbedded } from '../validator/runtime/dev-network.ts';
-import { localNode } from './local-node.ts';
+import { localApi, localNode } from './local-node.ts';
 
 /** A running network. Spread it into the options of `run`, `sql` or `exec`. */
 export type EmbeddedNetwork = {
@@ -39,17 +40,22 @@ export type EmbeddedNetwork = {
 export async function startNetwork({
   seats = defaultSeatCount,
   rules = defaultRules,
+  origins = [],
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
   /** Version of the network's rules, 1 to 5 (default: 5), or 6, which is not released and may change. */
   readonly rules?: number;
+  /** Web origins whose pages may read. With any, the API listens on loopback, at `node.url`. */
+  readonly origins?: readonly string[];
 } = {}): Promise<EmbeddedNetwork> {
   checkNodeVersion('anwansi/embedded');
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
   if (!isKnownVersion(rules))
     throw new RangeError(`rules: expected 1 to ${latestRules()}, not ${rules}`);
+  const listed = originsSchema.safeParse(origins);
+  if (!listed.success) throw new RangeError(`origins: ${listed.error.issues[0]!.message}`);
   warnIfUnreleased(rules, (text) => process.emitWarning(text));
   const nonce = randomBytes(32);
   const network = await startEmbedded({
@@ -63,5 +69,22 @@ export async function startNetwork({
   });
   const { node, failed: signal } = localNode(network);
   const files = folderFiles(network.scratch);
-  return { node, executor: { ...network.executor, files }, signal, stop: network.stop };
+  const started = { node, executor: { ...network.executor, files }, signal, stop: network.stop };
+  if (origins.length === 0) return started;
+  try {
+    const { startApi } = await import('../validator/api/server.ts');
+    const app = localApi(network, listed.data);
+    const api = await startApi({
+      app,
+      host: defaultHost,
+      port: 0,
+      allowRemote: false,
+      log: () => undefined,
+    });
+    const stop = (): Promise<void> => api.stop().then(network.stop);
+    return { ...started, node: { ...node, url: api.address }, stop };
+  } catch (error) {
+    await network.stop();
+    throw error;
+  }
 }

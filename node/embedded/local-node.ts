@@ -3,7 +3,7 @@ import { type Hex, hex, unhex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type Client, createClient } from '../client/http/http.ts';
 import { ClientError } from '../program/error.ts';
-import { createApi } from '../validator/api/app.ts';
+import { type App, createApi } from '../validator/api/app.ts';
 import type { ApiParts } from '../validator/api/dependencies.ts';
 import type { Embedded } from '../validator/runtime/dev-network.ts';
 
@@ -13,25 +13,22 @@ export type LocalNode = {
   readonly failed: AbortSignal;
 };
 
-/** A client of the first node of an embedded network. */
-export function localNode({
-  nodes,
-  executor,
-  scratch,
-}: Pick<Embedded, 'nodes'> & Pick<ApiParts, 'executor' | 'scratch'>): LocalNode {
+type LocalNetwork = Pick<Embedded, 'nodes'> & Pick<ApiParts, 'executor' | 'scratch'>;
+
+/** The API of the first node of an embedded network. It needs no token. */
+export function localApi(
+  { nodes, executor, scratch }: LocalNetwork,
+  origins: readonly string[] = [],
+): App {
   const node = nodes[0]!;
-  const failure = new AbortController();
-  node.watch((event) => {
-    if (event.kind !== 'failed' || !event.fatal) return;
-    failure.abort(new ClientError({ code: 'NODE_FAILED', reason: String(event.reason) }));
-  });
-  const app = createApi({
+  return createApi({
     node,
     executor,
     scratch,
     software: 'anwansi embedded',
     token: null,
     allowedHosts: [],
+    origins,
     peers: () => [],
     addresses: () => [],
     findings: async () => [],
@@ -39,6 +36,17 @@ export function localNode({
     duties: node.duties,
     stateProof: node.stateProof,
   });
+}
+
+/** A client of the first node of an embedded network. */
+export function localNode(network: LocalNetwork): LocalNode {
+  const { nodes } = network;
+  const failure = new AbortController();
+  nodes[0]!.watch((event) => {
+    if (event.kind !== 'failed' || !event.fatal) return;
+    failure.abort(new ClientError({ code: 'NODE_FAILED', reason: String(event.reason) }));
+  });
+  const app = localApi(network);
   const fetch = async (url: string, init: RequestInit) => app.request(url, uncopied(init));
   const client = createClient({ url: 'http://localhost', fetch });
   // The seats are in this process, so their outputs need not pass through a connection.

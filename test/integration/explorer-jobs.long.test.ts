@@ -60,7 +60,10 @@ afterAll(async () => {
 describe('the route', () => {
   test('serves the page to browsers, and API errors to other clients', async () => {
     const answer = await ask(guarded, '/', { headers: html });
-    expect([answer.status, answer.headers.get('vary')]).toEqual([200, 'accept, accept-encoding']);
+    expect([answer.status, answer.headers.get('vary')]).toEqual([
+      200,
+      'accept, accept-encoding, origin',
+    ]);
     const policy = answer.headers.get('content-security-policy')!;
     expect(policy).toMatch(/default-src 'none'; connect-src 'self'; .*; frame-ancestors 'none'$/);
     expect(policy).not.toMatch(/unsafe-(inline|eval')(?<!wasm-unsafe-eval')/);

@@ -3,6 +3,7 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
@@ -13,6 +14,7 @@ import { founders, newConsortium } from '../support/nodes/consortium.ts';
 import { until } from '../support/until.ts';
 
 const nginx = '/usr/sbin/nginx';
+const wallet = 'https://wallet.example';
 
 // It needs Debian's nginx-light and openssl.
 describe.skipIf(!existsSync(nginx))('behind nginx', () => {
@@ -34,7 +36,7 @@ describe.skipIf(!existsSync(nginx))('behind nginx', () => {
 
   beforeAll(async () => {
     await found('--closed');
-    await Promise.all(founders.map((name) => start(name)));
+    await Promise.all(founders.map((name) => start(name, { api: { origins: [wallet] } })));
     await advances(...founders);
     const { out } = await cli('a', 'node token app --scope submit');
     writeFileSync(path('app.token'), out, { mode: 0o600 });
@@ -76,6 +78,25 @@ describe.skipIf(!existsSync(nginx))('behind nginx', () => {
     await run('table create bank --from accounts.csv --key id');
     writeFileSync(path('sum.sql'), "select sum(cents) from 'accounts.csv'");
     expect(await run('sql --file sum.sql')).toContain('3000000');
+  });
+
+  test('a listed origin gets its preflight and a readable refusal, and needs the token', async () => {
+    const ask = (method: string, headers: Record<string, string>) =>
+      new Promise((resolve, reject) => {
+        const options = { method, headers, ca: readFileSync(path('fullchain.pem')), agent: false };
+        request(`${url()}/v1/status`, options, (response) =>
+          resolve([response.resume().statusCode, response.headers['access-control-allow-origin']]),
+        )
+          .on('error', reject)
+          .end();
+      });
+    const authorization = `Bearer ${readFileSync(path('app.token'), 'utf8').trim()}`;
+    const preflight = { origin: wallet, 'access-control-request-method': 'GET' };
+    expect(await ask('OPTIONS', preflight)).toEqual([204, wallet]);
+    expect(await ask('GET', { origin: wallet })).toEqual([401, wallet]);
+    expect(await ask('GET', { origin: wallet, authorization })).toEqual([200, wallet]);
+    const other = { origin: 'https://other.example', authorization };
+    expect(await ask('GET', other)).toEqual([403, undefined]);
   });
 
   test('the default limit of nginx is explained', async () => {

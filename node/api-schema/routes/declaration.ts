@@ -23,7 +23,7 @@ export type RouteDeclaration = {
   readonly problems: readonly number[];
   /** Returns inputs or output files, which a token with the scope `read` may not get. */
   readonly servesFiles?: boolean;
-  /** Allows a token with the scope `read`, although the request has a body. */
+  /** Makes a POST count as a read: for `read` tokens, listed origins and `api.open_to_read`. */
   readonly changesNothing?: boolean;
   /** For a static page: anyone who reaches the node may open it, without a token. */
   readonly isPublic?: boolean;

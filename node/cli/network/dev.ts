@@ -75,6 +75,11 @@ export const dev = defineCommand({
       placeholder: 'FILE',
       describe: 'TOML file with the [[stores]] from which the validators may read items.',
     },
+    origin: {
+      kind: 'texts',
+      placeholder: 'URL',
+      describe: 'Web origins whose pages may read from the API, such as http://localhost:5173.',
+    },
     seed: { kind: 'text', placeholder: 'S', describe: 'Create the same new network each time.' },
     apiPort: {
       kind: 'integer',
@@ -117,6 +122,7 @@ export const dev = defineCommand({
       nonce,
       apiPort: values.apiPort,
       storesFile: values.stores,
+      origins: values.origin,
       ...(values.rules === undefined ? {} : { rules: values.rules }),
       ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),
     });

@@ -3,8 +3,8 @@
  *
  * `createApi` returns an application that handles requests without a socket; `server.ts` listens.
  *
- * 1. The *guard* (`request-guard.ts`) rejects unknown host names, cross-origin requests, and requests without
- *    a needed token.
+ * 1. The *guard* (`request-guard.ts`) rejects unknown host names, pages of origins that are not listed
+ *    (`origins.ts`), and requests without a needed token.
  * 2. A *route* (`route.ts`) joins a declaration from `../../api-schema/routes/` with a handler. The handlers
  *    are in `status.ts`, `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts`, `tables.ts` and so on.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
@@ -31,9 +31,10 @@ import { ApiServerError } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
 import { machineRoutes } from './machines.ts';
+import { preflightResponse, shareResponse } from './origins.ts';
 import { outputRoutes } from './outputs.ts';
 import { pageRoutes } from './pages.ts';
-import { type GuardOptions, guard } from './request-guard.ts';
+import { type GuardOptions, guard, type RequestAccess } from './request-guard.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
 import { searchRoute } from './search.ts';
 import { statusRoutes } from './status.ts';
@@ -88,6 +89,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
 /** An application with these routes, protected by the guard. */
 export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly Route[]): App {
   const app: App = new OpenAPIHono<ApiEnv>();
+  const { origins = [] } = options;
   const admit = guard(options, (request) => {
     const { pathname } = new URL(request.url);
     return routes.some(
@@ -95,9 +97,7 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
     );
   });
   // Load balancers and container runtimes have no token, and name the node by any address.
-  const admitOrProbe = (
-    request: Request,
-  ): { scope: ApiEnv['Variables']['scope']; isRevoked?: () => boolean } => {
+  const admitOrProbe = (request: Request): RequestAccess => {
     try {
       return admit(request);
     } catch (error) {
@@ -112,8 +112,11 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
     context.set('route', 'other');
     context.set('code', '');
     await next();
+    shareResponse(origins, context.req.raw, context.res.headers);
     finish(context, performance.now() - startedAt, log);
   });
+  // A preflight never has a token, so it is answered before the guard.
+  app.use(async (context, next) => preflightResponse(origins, context.req.raw) ?? next());
   app.use(async (context, next) => {
     const { scope, isRevoked } = admitOrProbe(context.req.raw);
     context.set('scope', scope);

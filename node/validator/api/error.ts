@@ -6,7 +6,7 @@ const messages = {
   API_HOST_REFUSED: (detail: { host: string }) =>
     `this node does not accept the host name "${shown(detail.host)}"`,
   API_ORIGIN_REFUSED: (detail: { origin: string }) =>
-    `requests from the origin "${shown(detail.origin)}" are not allowed`,
+    `requests from the origin "${shown(detail.origin)}" are not allowed; see the setting api.origins`,
   API_PROXY_REFUSED: () =>
     'this node has no API token, so it rejects requests forwarded by a proxy',
   API_UNAUTHORIZED: () =>

@@ -3,9 +3,13 @@
 import { hash, timingSafeEqual } from 'node:crypto';
 import { ApiServerError } from './error.ts';
 import { scopeOfToken, type TokenScope } from './named-tokens.ts';
+import { listedOrigin } from './origins.ts';
 
-// The guard accepts only known host names, rejects cross-origin requests, and requires the token if one
-// is configured. Without a token, it rejects requests that come through a proxy.
+// The guard accepts only known host names, rejects pages of origins that are not listed, and requires the
+// token if one is configured. Without a token, it rejects requests that come through a proxy.
+//
+// Any program can send the header Origin, so a listed origin never gets more than the same request
+// would get without that header.
 
 const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
@@ -19,14 +23,22 @@ export type GuardOptions = {
   readonly tokenFolder?: string;
   /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */
   readonly allowedHosts: readonly string[];
+  /** Origins whose pages may call the API, as browsers send them. Without a token they can only read. */
+  readonly origins?: readonly string[];
   /** Whether anyone who reaches the API may read. Only writes then need the token. */
   readonly openToRead?: boolean;
   /** Whether only requests that a proxy has forwarded need the token. */
   readonly openToLocal?: boolean;
 };
 
-/** What a request may do. */
-export type RequestAccess = { readonly scope: TokenScope; readonly isRevoked?: () => boolean };
+/**
+ * What a request may do; `route.ts` compares it with the route's declaration. Two scopes belong to no
+ * token: `open` allows all reads, including files, and `probe` is for liveness and readiness probes.
+ */
+export type RequestAccess = {
+  readonly scope: TokenScope | 'open' | 'probe';
+  readonly isRevoked?: () => boolean;
+};
 
 const fullAccess: RequestAccess = { scope: 'submit' };
 
@@ -44,13 +56,14 @@ const proxyHeaders = [
  * Checks each request before anything else. @throws ApiServerError
  *
  * The host check stops DNS rebinding, and the origin checks stop cross-site requests. There are no
- * cookies and no CORS headers, so other sites have no other way in. Static pages (`isPublic`) only need
- * a known host, because other sites may link to them.
+ * cookies, and CORS headers only for listed origins, so other sites have no other way in. Static pages
+ * (`isPublic`) only need a known host, because other sites may link to them.
  */
 export function guard(
-  { token, tokenFolder, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
+  options: GuardOptions,
   isPublic: (request: Request) => boolean,
 ): (request: Request) => RequestAccess {
+  const { token, tokenFolder, allowedHosts, origins = [], openToRead, openToLocal } = options;
   const allowed = new Set(allowedHosts.map((host) => host.toLowerCase()));
   const isMain = (given: string): boolean => {
     const secret = typeof token === 'function' ? token() : token;
@@ -66,14 +79,18 @@ export function guard(
     // The request line may contain another host; both must be known.
     if (!known(host) || !known(asked)) throw new ApiServerError({ code: 'API_HOST_REFUSED', host });
     if (isPublic(request)) return fullAccess;
+    const isListed = listedOrigin(origins, request) !== null;
     // A proxy may replace the public name in Host by the node's address.
-    refuseForeignPages(headers, (one) => one === host || (token !== null && isAllowed(one)));
+    if (!isListed)
+      refuseForeignPages(headers, (one) => one === host || (token !== null && isAllowed(one)));
     const isForwarded = proxyHeaders.some((name) => headers.has(name));
-    if (!isForwarded && (token === null || openToLocal)) return fullAccess;
-    if (token === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
-    const isRead = request.method === 'GET' || request.method === 'HEAD';
+    if (isForwarded && token === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
+    const isLocal = !isForwarded && (token === null || openToLocal);
+    // A page runs in a local browser, but its code comes from someone else.
+    if (isLocal && !isListed) return fullAccess;
     // A wrong token is rejected even for reads, so that its owner finds out that it is wrong.
-    if (openToRead && isRead && !headers.has('authorization')) return fullAccess;
+    if ((isLocal || openToRead) && !headers.has('authorization'))
+      return { scope: isListed ? 'read' : 'open' };
     const given = /^Bearer ([!-~]{1,512})$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
     const scopeNow = (): TokenScope | null =>
       isMain(given)

@@ -9,13 +9,12 @@ import { type Problem, problemSchema } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
-import type { TokenScope } from './named-tokens.ts';
+import type { RequestAccess } from './request-guard.ts';
 
 /** What the server provides in addition to the request; nothing in tests without a socket. */
 export type ApiEnv = {
   Bindings: { readonly outgoing?: Pick<Writable, 'destroy' | 'destroyed' | 'once'> };
-  /** `probe`: a liveness or readiness probe without the token. */
-  Variables: { scope: TokenScope | 'probe'; route: string; code: string };
+  Variables: { scope: RequestAccess['scope']; route: string; code: string };
 };
 
 /** A request with validated path and query parameters. */
@@ -57,7 +56,6 @@ const nothing = z.strictObject({});
 /** Makes a route from its declaration in `../../api-schema/routes/` and its handler. */
 export function route<R extends RouteDeclaration>(declaration: R, handle: RouteHandler<R>): Route {
   const { method, path, params, query, body } = declaration;
-  const needsSubmit = (method !== 'get' && !declaration.changesNothing) || declaration.servesFiles;
   return {
     method,
     path,
@@ -66,8 +64,7 @@ export function route<R extends RouteDeclaration>(declaration: R, handle: RouteH
     document: documentOf(declaration),
     answer: async (context) => {
       context.set('route', path);
-      if (needsSubmit && context.get('scope') !== 'submit')
-        throw new ApiServerError({ code: 'API_SCOPE_REFUSED' });
+      checkScope(declaration, context.get('scope'));
       const request = context.req.raw;
       checkContent(request, body);
       // The deadline starts once the request has arrived. A body has deadlines of its own.
@@ -93,6 +90,14 @@ export function route<R extends RouteDeclaration>(declaration: R, handle: RouteH
       return new Response(null, response);
     },
   };
+}
+
+/** A route counts as a write unless it is a GET, or declares that it changes nothing. */
+function checkScope(declaration: RouteDeclaration, scope: RequestAccess['scope']): void {
+  if (scope === 'submit') return;
+  const isRead = declaration.method === 'get' || declaration.changesNothing;
+  if (isRead && (scope === 'open' || !declaration.servesFiles)) return;
+  throw new ApiServerError({ code: scope === 'open' ? 'API_UNAUTHORIZED' : 'API_SCOPE_REFUSED' });
 }
 
 function queryOf(context: Context<ApiEnv>): Record<string, string> {

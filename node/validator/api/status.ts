@@ -19,9 +19,8 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
     return { ...statusOf(node, host), backlogMs: backlog.ms() };
   };
   return [
-    route(routes.status, ({ request }) => {
-      // The guard has checked the token, if there is one.
-      const readOnly = parts.token !== null && !request.headers.has('authorization');
+    route(routes.status, ({ request, context }) => {
+      const readOnly = context.get('scope') !== 'submit' && !request.headers.has('authorization');
       return json(readOnly ? { ...status(), readOnly } : status());
     }),
     route(routes.measureUplink, async ({ query: { bytes } }) => {

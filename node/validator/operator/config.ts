@@ -22,6 +22,7 @@ import type { OperatorPaths } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { nearestWord } from '../../base/text.ts';
 import { type StoreSettings, seatStoresSchema } from '../../object-store/allowed.ts';
+import { originsSchema } from '../api/origins.ts';
 import { OperatorError } from './error.ts';
 
 /** A port; 0 selects a free one. */
@@ -151,6 +152,11 @@ export const configSchema = z.strictObject({
       .boolean()
       .default(false)
       .describe('Allow reading without a token, for a public explorer. This includes job results.'),
+    origins: originsSchema
+      .default([])
+      .describe(
+        'Web origins whose pages may call the API, such as https://wallet.example.com. Without a token they can only read, and only if reads need no token.',
+      ),
   }),
   metrics: z.strictObject({
     port: port.default(defaultPorts.metrics).describe('Port of the metrics, on loopback.'),

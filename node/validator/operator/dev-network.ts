@@ -28,6 +28,7 @@ import { defaultSeatCount } from '../../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../../base/files.ts';
 import { type OperatorPaths, operatorPaths } from '../../base/paths.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../../object-store/allowed.ts';
+import { originsSchema } from '../api/origins.ts';
 import { attestPlugin } from '../attest/attester.ts';
 import { peerIdOf } from '../network/dial-peers.ts';
 import { withRelays } from '../network/relay.ts';
@@ -101,7 +102,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
     const first = seats[0]!;
     const config = configSchema.parse({
       network: {},
-      api: { port: first.ports.api },
+      api: { port: first.ports.api, origins: layout.origins },
       metrics: { port: first.ports.metrics },
       collections: {},
       blobs: {},
@@ -262,6 +263,8 @@ export type DevLayout = {
   readonly seats: readonly DevSeat[];
   /** The stores that all seats allow. */
   readonly stores: readonly StoreSettings[];
+  /** The setting `api.origins` of all seats. */
+  readonly origins: readonly string[];
 };
 
 export type DevSeat = {
@@ -291,6 +294,8 @@ export type DevOptions = {
   readonly epochMs?: number;
   /** A file with the `[[stores]]` tables for all seats. */
   readonly storesFile?: string | undefined;
+  /** Web origins whose pages may read from the seats. */
+  readonly origins?: readonly string[];
 };
 
 const portStep = 10;
@@ -302,6 +307,7 @@ const portStep = 10;
 export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
   const { root } = options;
   const given = options.storesFile === undefined ? [] : await readStores(options.storesFile);
+  const origins = checkedOrigins(options.origins ?? []);
   await makeFolder(root);
   const genesisFile = join(root, 'genesis.cbor');
   const trustFile = join(root, 'trust.json');
@@ -323,8 +329,15 @@ export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
   }
   const submitters = genesis.accounts.map(({ key }) => hex(key));
   const stores = given.map((store) => ({ submitters, ...store }));
-  for (const one of seats) await writeSeat(one, seats, stores);
-  return { root, genesis, genesisFile, trustFile, seats, stores };
+  for (const one of seats) await writeSeat(one, { seats, stores, origins });
+  return { root, genesis, genesisFile, trustFile, seats, stores, origins };
+}
+
+function checkedOrigins(given: readonly string[]): readonly string[] {
+  const read = originsSchema.safeParse(given);
+  if (read.success) return read.data;
+  const reason = read.error.issues[0]!.message;
+  throw new OperatorError({ code: 'CONFIG_VALUE', key: 'api.origins', origin: '--origin', reason });
 }
 
 /**
@@ -413,15 +426,14 @@ export async function freePort(): Promise<number> {
  */
 async function writeSeat(
   { seat, paths, ports }: DevSeat,
-  all: readonly DevSeat[],
-  stores: DevLayout['stores'],
+  { seats, stores, origins }: Pick<DevLayout, 'seats' | 'stores' | 'origins'>,
 ): Promise<void> {
   await makeFolder(paths.data);
   await makeFolder(paths.keys);
   await writeSecretOnce(paths.seatKey, `${hex(devSeatSeed(seat))}\n`);
   await markUnused(paths, devSeatSeed(seat));
   await writeSecretOnce(paths.peerKey, `${hex(devPeerSeed(seat))}\n`);
-  const peers = all.filter((other) => other.seat !== seat).map(({ address }) => address);
+  const peers = seats.filter((other) => other.seat !== seat).map(({ address }) => address);
   const lines = [
     '# Written by anwansi dev at each start.',
     '[network]',
@@ -429,6 +441,7 @@ async function writeSeat(
     `peers = ${JSON.stringify(peers)}`,
     '[api]',
     `port = ${ports.api}`,
+    ...(origins.length === 0 ? [] : [`origins = ${JSON.stringify(origins)}`]),
     '[metrics]',
     `port = ${ports.metrics}`,
     ...(stores.length === 0 ? [] : [stringify({ stores })]),

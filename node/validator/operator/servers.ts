@@ -77,6 +77,7 @@ const apiServer: ServerStart = async (parts) => {
     stateProof: node.stateProof,
     token,
     tokenFolder: paths.tokens,
+    origins: config.api.origins,
     openToRead: config.api.open_to_read,
     allowedHosts: isLoopback(host) ? allowedNames : [host, ...allowedNames],
     log: (event) => {

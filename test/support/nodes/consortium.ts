@@ -29,6 +29,7 @@ export type Start = {
   flags?: string[];
   peers?: string[];
   network?: object;
+  api?: object;
   blobs?: object;
   nodeOptions?: string[];
   /** The command line of another release. */
@@ -86,6 +87,7 @@ export function newConsortium() {
       flags = [],
       peers = founders,
       network,
+      api,
       blobs = {},
       nodeOptions = [],
       script = currentScript,
@@ -96,7 +98,7 @@ export function newConsortium() {
     const addresses = peers.filter((one) => one !== name).map((one) => firms[one]!.address);
     const settings = {
       network: { listen: [firm.address], peers: addresses, ...network },
-      api: { port: firm.apiPort },
+      api: { port: firm.apiPort, ...api },
       metrics: { port: firm.metricsPort },
       blobs,
     };

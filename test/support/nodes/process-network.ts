@@ -80,6 +80,8 @@ export type FleetSetup = {
   readonly started?: readonly number[];
   /** The API token that the clients send. */
   readonly token?: string;
+  /** Web origins whose pages may read from the genesis machines. */
+  readonly origins?: readonly string[];
   /** Options for Node in every process. */
   readonly nodeOptions?: readonly string[];
   /** Gets every line of every log, whereas `log` keeps only the end. */
@@ -115,6 +117,7 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
     apiPort: 0,
     parameters,
     rules,
+    origins: options.origins ?? [],
     ...(epochMs === undefined ? {} : { epochMs }),
   });
   const network = networkId(layout.genesis);

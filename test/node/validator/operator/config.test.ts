@@ -60,6 +60,7 @@ test('all settings have their defaults without a source, and an explicit file mu
     allow_remote: false,
     allowed_hosts: [],
     open_to_read: false,
+    origins: [],
   });
   expect(config.network.listen).toEqual(['/ip4/0.0.0.0/tcp/26920']);
   expect([...origins.keys()].sort()).toEqual(settings.map(({ key }) => key).sort());
