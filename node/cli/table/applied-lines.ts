@@ -1,6 +1,7 @@
 /** The text that reports a batch. It has the program's words, so print it with `printResult`. */
 import { total } from '../../../protocol/machine/value.ts';
 import { cutText } from '../../base/text.ts';
+import { handledRequestOf } from '../../client/requests/reply.ts';
 import type { BatchCost } from '../../client/tables/batch-cost.ts';
 import type { DryRunResult } from '../../client/tables/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
@@ -36,6 +37,17 @@ function firstLines<T>(all: readonly T[], countMax: number, lineOf: (one: T) => 
   ];
 }
 
+/** Separates the signed requests that were refused or have failed, which the table counts as replies. */
+function sortedReplies({ replies }: AppliedBatch | DryRunResult) {
+  const read = (replies ?? []).map((one) => ({ ...one, ...handledRequestOf(one.reply) }));
+  return {
+    replies: read.filter(({ reply, outcome }) => reply !== null && !outcome?.cause),
+    usedUp: read.flatMap(({ key, line, outcome }): TableRefusal[] =>
+      outcome?.cause ? [{ key, line, ...outcome }] : [],
+    ),
+  };
+}
+
 /** @param file - The file with all refusals. */
 export function appliedLines(
   applied: AppliedBatch | DryRunResult,
@@ -43,12 +55,15 @@ export function appliedLines(
 ): readonly string[] {
   const { refusals, rounds: round, order, pieces } = applied;
   const logs = ('logs' in applied && applied.logs) || [];
-  const replies = (applied.replies ?? []).filter(({ reply }) => reply !== null);
+  const { replies, usedUp } = sortedReplies(applied);
   const replyLengthMax = replies.length === 1 ? Infinity : shownReplyLengthMax;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
-  const failedCount = refusals?.filter(({ cause = 'refused' }) => cause !== 'refused').length;
+  const refused = applied.refused + usedUp.length;
+  const failedCount = [...(refusals ?? []), ...usedUp].filter(
+    ({ cause = 'refused' }) => cause !== 'refused',
+  ).length;
   return [
-    `${versionText(applied)}: ${tallyText({ ...applied, round }, failedCount)}`,
+    `${versionText(applied)}: ${tallyText({ ...applied, round, refused }, failedCount)}`,
     `root ${applied.root}`,
     ...(order ? [`order ${order.place + 1} of ${order.count} in this version`] : []),
     ...(pieces
@@ -61,6 +76,11 @@ export function appliedLines(
       replies,
       shownCountMax,
       (one) => `reply ${placeText(one)}: ${cutText(JSON.stringify(one.reply), replyLengthMax)}`,
+    ),
+    ...firstLines(
+      usedUp,
+      shownCountMax,
+      (one) => `${refusalLine(one)} (the signed request is used up)`,
     ),
     ...(refusals ?? []).slice(0, shownCountMax).map(refusalLine),
     ...(more > 0 && refusals !== null
