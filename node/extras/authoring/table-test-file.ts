@@ -16,6 +16,10 @@ import type { ProgramExports } from '../../../protocol/wasm/abi.ts';
 import { transactionFuel } from '../../base/defaults.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { AuthoringError } from '../../program/error.ts';
+import { type SignerIds, signerIdsOf, signerName, withIds } from './test-signers.ts';
+
+/** The time for which a signed request is valid, unless its line has a deadline. */
+const requestLifetimeMs = 3_600_000;
 
 /** What a line of settings changes for the lines after it. */
 type TestSettings = {
@@ -29,6 +33,13 @@ type TestSettings = {
   readonly fuel: bigint;
 };
 
+/** How a message is signed. */
+export type TestRequest = {
+  readonly signer: string;
+  readonly nonce: string;
+  readonly deadlineMs: number;
+};
+
 /** A batch of a test. Each message to `transact` is a batch of its own. */
 export type TestBatch = TestSettings & {
   readonly isEdit: boolean;
@@ -37,6 +48,8 @@ export type TestBatch = TestSettings & {
   each: string | null;
   /** As `[key, message]`, each with its line of the file. */
   readonly messages: { readonly text: string; readonly line: number }[];
+  /** Present if the message is the body of a signed request. */
+  readonly request?: TestRequest;
 };
 
 const present = z.unknown().refine((value) => value !== undefined);
@@ -60,27 +73,40 @@ const settingsLine = z.strictObject({
   createdMs: time.exactOptional(),
   fuel: z.int().min(1).max(Number(messageFuelMax)).transform(BigInt).exactOptional(),
 });
+const signedLine = z.strictObject({
+  key: present,
+  message: present,
+  signer: signerName,
+  nonce: z.int().min(0).exactOptional(),
+  deadlineMs: time.exactOptional(),
+});
 const batchLine = z.union([
   z.strictObject({ key: present, value: present }),
   z.strictObject({ key: present, message: present }),
   z.strictObject({ each: present }),
 ]);
+const repeated = z.literal(true).exactOptional();
 const expectedLine = z.union([
   z.strictObject({ key: present, value: present }),
-  z.strictObject({ key: z.string(), reply: present }),
-  z.strictObject({ key: z.string(), refused: z.string() }),
-  z.strictObject({ key: z.string().nullable().default(null), failed: z.string() }),
+  z.strictObject({ key: z.string(), reply: present, repeated }),
+  z.strictObject({ key: z.string(), refused: z.string(), repeated }),
+  z.strictObject({ key: z.string().nullable().default(null), failed: z.string(), repeated }),
 ]);
 
 /**
- * Passes each non-comment line to `take`, and an empty line as undefined.
+ * Passes each non-comment line to `take`, with ids for placeholders, and an empty line as undefined.
  * @throws AuthoringError PROGRAM_TEST_FILE
  */
-function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: number) => void) {
+function readLines(
+  file: string,
+  bytes: Uint8Array,
+  ids: SignerIds,
+  take: (data: unknown, line: number) => void,
+) {
   const wrong = (reason: string) => new AuthoringError({ code: 'PROGRAM_TEST_FILE', file, reason });
   const lines = savedText(bytes)?.split('\n');
   if (lines === undefined) throw wrong('it is not UTF-8 or UTF-16: save it as UTF-8');
-  for (const [at, text] of lines.map((line) => line.trim()).entries())
+  for (const [at, text] of lines.map((line) => withIds(line.trim(), ids)).entries())
     try {
       if (!text.startsWith('#')) take(text === '' ? undefined : parseJsonText(text), at + 1);
     } catch (error) {
@@ -99,6 +125,30 @@ function parseSettings(data: unknown): Partial<TestSettings> {
       ? `"${String(path[0])}": ${message}`
       : `expected {"key","value"}, {"key","message"}, {"each"}, or a line with only settings: ${names.join(', ')}`,
   );
+}
+
+/**
+ * Returns null if the line has no `signer`.
+ * @throws InvalidRow
+ */
+function parseSigned(data: unknown): z.infer<typeof signedLine> | null {
+  if (!('signer' in Object(data))) return null;
+  const { data: signed, error } = signedLine.safeParse(data);
+  if (signed !== undefined) return signed;
+  const [{ path, message }] = error.issues as [z.core.$ZodIssue];
+  throw new InvalidRow(
+    `${path.length > 0 ? `"${String(path[0])}"` : 'a signed request'}: ${message}`,
+  );
+}
+
+/** @throws AuthoringError PROGRAM_TEST_FILE */
+export function readSignerIds(file: string, bytes: Uint8Array): SignerIds {
+  const signers: string[] = [];
+  readLines(file, bytes, new Map(), (data) => {
+    const signed = parseSigned(data);
+    if (signed !== null) signers.push(signed.signer);
+  });
+  return signerIdsOf(signers, savedText(bytes)!);
 }
 
 export const zeroAddress = new Uint8Array(32);
@@ -123,8 +173,18 @@ export function readBatches(
     fuel: transactionFuel,
   };
   let open: TestBatch | null = null;
-  readLines(file, bytes, (data = {}, line) => {
-    const given = batchLine.safeParse(data).data;
+  // A replay has the deadline of the first request with its nonce, even if the time has changed.
+  const deadlines = new Map<string, number>();
+  const requestOf = (signed: z.infer<typeof signedLine>, line: number): TestRequest => {
+    const nonce = `${signed.signer}_${signed.nonce ?? `line-${line}`}`;
+    const deadlineMs =
+      signed.deadlineMs ?? deadlines.get(nonce) ?? settings.timeMs + requestLifetimeMs;
+    if (!deadlines.has(nonce)) deadlines.set(nonce, deadlineMs);
+    return { signer: signed.signer, nonce, deadlineMs };
+  };
+  readLines(file, bytes, readSignerIds(file, bytes), (data = {}, line) => {
+    const signed = parseSigned(data);
+    const given = signed ?? batchLine.safeParse(data).data;
     if (given === undefined) {
       const changes = parseSettings(data);
       if (changes.separator !== undefined && batches.length > 0)
@@ -137,8 +197,11 @@ export function readBatches(
     const entry = 'message' in given ? settings.entry : 'step';
     if (!isEdit && !(entry === 'step' ? exports.render : exports.transact))
       throw new InvalidRow(`this message goes to ${entry}, which the program does not export`);
+    if (signed !== null && entry === 'step')
+      throw new InvalidRow('a signed request must go to transact, and not to step');
     if (open?.isEdit !== isEdit || [entry, open.entry].includes('transact')) {
-      open = { ...settings, entry, isEdit, first: line, each: null, messages: [] };
+      const request = signed && { request: requestOf(signed, line) };
+      open = { ...settings, entry, isEdit, first: line, each: null, messages: [], ...request };
       batches.push(open);
     }
     if ('key' in given) {
@@ -159,14 +222,14 @@ export function readBatches(
 
 export const rowLine = (key: string, value: string): string => `{"key":${key},"value":${value}}`;
 
-export const replyLine = (key: string, reply: unknown): string =>
-  `{"key":${keyText(key)},"reply":${valueText(reply)}}`;
+export const replyLine = (key: string, reply: unknown, isRepeat = false): string =>
+  `{"key":${keyText(key)},"reply":${valueText(reply)}${isRepeat ? ',"repeated":true' : ''}}`;
 
 /** Reads expected results in the order of a run's output: outcomes of messages, then rows by key. */
-export function readExpected(file: string, bytes: Uint8Array): readonly string[] {
+export function readExpected(file: string, bytes: Uint8Array, ids: SignerIds): readonly string[] {
   const events: string[] = [];
   const rows: { key: string; text: string }[] = [];
-  readLines(file, bytes, (data) => {
+  readLines(file, bytes, ids, (data) => {
     if (data === undefined) return;
     const given = expectedLine.safeParse(data).data;
     if (given === undefined)
@@ -175,7 +238,12 @@ export function readExpected(file: string, bytes: Uint8Array): readonly string[]
       );
     if ('value' in given)
       rows.push({ key: `${given.key}`, text: rowLine(keyText(given.key), valueText(given.value)) });
-    else events.push('reply' in given ? replyLine(given.key, given.reply) : JSON.stringify(given));
+    else
+      events.push(
+        'reply' in given
+          ? replyLine(given.key, given.reply, given.repeated)
+          : JSON.stringify(given),
+      );
   });
   return [...events, ...rows.sort((a, b) => compareKeys(a.key, b.key)).map(({ text }) => text)];
 }

@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { hex } from '../../../protocol/bytes.ts';
 import { textEnd } from '../../../protocol/json.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
@@ -18,8 +19,10 @@ import {
 import { messageFuelMax, roundCountMax } from '../../../protocol/table/round-formats.ts';
 import {
   bytesOfLines,
+  canonicalText,
   compareKeys,
   linesOfBytes,
+  parseTuple,
   textAt,
   valueText,
 } from '../../../protocol/table/row.ts';
@@ -29,6 +32,8 @@ import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { openTrie } from '../../../protocol/table/trie/patch.ts';
 import { grains, spanQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import type { MessageNote } from '../../base/interfaces.ts';
+import { handledRequestOf } from '../../client/requests/reply.ts';
+import { markerPrefix, signRequest } from '../../client/requests/request.ts';
 import { AuthoringError } from '../../program/error.ts';
 import {
   driveTable,
@@ -43,16 +48,21 @@ import type { Case } from './project.ts';
 import {
   readBatches,
   readExpected,
+  readSignerIds,
   replyLine,
   rowLine,
   type TestBatch,
   zeroAddress,
 } from './table-test-file.ts';
 import type { TestedCase } from './test-case.ts';
+import { testSigner, withPlaceholders } from './test-signers.ts';
 
 export type TestedTransaction = MessageNote & {
   readonly key: string;
+  /** For a signed request that has reached its handler, the outcome of the handler. */
   readonly outcome: MessageOutcome;
+  /** Whether it is a signed request that was already used up. */
+  readonly isRepeat?: boolean;
   /** The fuel of an order with only this message, which also pays for rows and for the outcome. */
   readonly orderFuel: bigint;
 };
@@ -83,9 +93,10 @@ function* storedLines(root: Uint8Array): TableWork<readonly string[]> {
   return (yield* openTrie(root, [query])).pieces(query).map(({ line }) => line!);
 }
 
-function* allRows(root: Uint8Array): TableWork<readonly string[]> {
+function* allRows(root: Uint8Array, hidesMarkers: boolean): TableWork<readonly string[]> {
   return (yield* storedLines(root))
     .map((line) => ({ key: textAt(line), end: textEnd(line, 1), line }))
+    .filter(({ key }) => !(hidesMarkers && key.startsWith(markerPrefix)))
     .sort((a, b) => compareKeys(a.key, b.key))
     .map(({ line, end }) => rowLine(line.slice(1, end), line.slice(end + 1, -1)));
 }
@@ -129,13 +140,25 @@ async function runBulkBatch(
   return { root: result.root, failure: null, refusals, messages: isEdit ? 0 : result.messages };
 }
 
+/** The line that a writer sends for a transaction. */
+async function orderLine({ messages, request, createdMs }: TestBatch): Promise<string> {
+  const { text } = messages[0]!;
+  if (request === undefined) return text;
+  const [key, body] = parseTuple(text, 2) as [string, unknown];
+  const { signer, ...terms } = request;
+  const scope = { table: hex(zeroAddress), createdMs };
+  const { message } = await signRequest(testSigner(signer), scope, { key, body, ...terms });
+  return canonicalText([key, message]);
+}
+
 /** Runs one message as a group of one order, on a network without prices. */
 async function runTransaction(
   host: TestHost,
   root: Uint8Array,
-  { messages, writer, fuel, timeMs, owners, createdMs }: TestBatch,
+  batch: TestBatch,
 ): Promise<BatchEnd> {
-  const { text } = messages[0]!;
+  const { writer, fuel, timeMs, owners, createdMs, request } = batch;
+  const text = await orderLine(batch);
   const log: GroupLog = {
     terms: {
       table: zeroAddress,
@@ -176,9 +199,10 @@ async function runTransaction(
   const { failure, fuel: orderFuel } = group.results[0]!;
   const key = textAt(text);
   const end = { root: group.root, refusals: [], messages: 0 };
-  return failure === null
-    ? { ...end, failure, transaction: { ...ran!, key, orderFuel } }
-    : { ...end, failure: { ...failure, key } };
+  if (failure !== null) return { ...end, failure: { ...failure, key } };
+  const { outcome } = ran!;
+  const handled = request && outcome.cause === null ? handledRequestOf(outcome.reply) : null;
+  return { ...end, failure, transaction: { ...ran!, ...handled, key, orderFuel } };
 }
 
 /**
@@ -194,12 +218,13 @@ export async function runBatches(
   const emptyTrie = new TrieView(batches[0]?.separator ?? null, null);
   host.tries.add(emptyTrie);
   let root = batches.some(isTransaction) ? emptyTrie.root : emptyTableList.cid;
+  const hasRequests = batches.some(({ request }) => request !== undefined);
   const tested: TestedBatch[] = [];
   for (const batch of batches) {
     const run = isTransaction(batch) ? runTransaction : runBulkBatch;
     const { root: after, ...end } = await run(host, root, batch, variation);
     root = after;
-    tested.push({ ...end, rows: () => driveTable(allRows(after), host) });
+    tested.push({ ...end, rows: () => driveTable(allRows(after, hasRequests), host) });
   }
   return tested;
 }
@@ -210,18 +235,19 @@ export const isTransaction = ({ entry }: TestBatch): boolean => entry === 'trans
 export function outcomeLines({ failure, refusals, transaction }: TestedBatch): readonly string[] {
   if (failure !== null) return [JSON.stringify({ key: failure.key, failed: failure.code })];
   if (transaction === undefined) return refusals;
-  const { key, outcome } = transaction;
-  if (outcome.cause === null) return [replyLine(key, outcome.reply)];
+  const { key, outcome, isRepeat } = transaction;
+  if (outcome.cause === null) return [replyLine(key, outcome.reply, isRepeat)];
   const { cause, reason } = outcome;
-  return [JSON.stringify(cause === 'refused' ? { key, refused: reason } : { key, failed: cause })];
+  const end = cause === 'refused' ? { refused: reason } : { failed: cause };
+  return [JSON.stringify({ key, ...end, ...(isRepeat && { repeated: true }) })];
 }
 
 /** `line 4, "a": refused: why, in transact (program.ts:7)`. */
 export function transactionText(
   { first }: TestBatch,
-  { key, outcome, source }: TestedTransaction,
+  { key, outcome, source, isRepeat }: TestedTransaction,
 ): string {
-  const start = `line ${first}, ${JSON.stringify(key)}`;
+  const start = `line ${first}, ${JSON.stringify(key)}${isRepeat ? ', repeated' : ''}`;
   if (outcome.cause === null) return `${start}: reply ${valueText(outcome.reply)}`;
   const { cause, reason } = outcome;
   const why = cause === reason ? '' : `: ${reason}`;
@@ -280,8 +306,11 @@ export async function testTable(
     return failed(`a table test needs both tests/${name}.input and tests/${name}.expected`);
   try {
     const input = await readFile(inputPath);
-    const batches = readBatches(`tests/${basename(inputPath)}`, input, sandbox.program.exports);
-    const wanted = expected && readExpected(`tests/${name}.expected`, expected);
+    const file = `tests/${basename(inputPath)}`;
+    const batches = readBatches(file, input, sandbox.program.exports);
+    const ids = readSignerIds(file, input);
+    const readable = (line: string): string => withPlaceholders(line, ids);
+    const wanted = expected && readExpected(`tests/${name}.expected`, expected, ids);
     const tested = await runBatches(sandbox, batches);
     const runs = batches.map((batch, at) => [batch, tested[at]!] as const);
     const found = [...tested.flatMap(outcomeLines), ...((await tested.at(-1)?.rows()) ?? [])];
@@ -295,13 +324,16 @@ export async function testTable(
         ...failed(
           `tests/${name}.expected is missing: if the results below are right, save their JSON lines in that file`,
         ),
-        details: [...details, ...found],
+        details: [...details, ...found].map(readable),
       };
-    const shown = details.length > 0 && { details };
+    const shown = details.length > 0 && { details: details.map(readable) };
     const fault = faultOf(wanted, found, runs);
     if (fault === null) return { ...passed, ...shown };
-    const differing = { expected: bytesOfLines(wanted), found: bytesOfLines(found) };
-    return { ...failed(fault), ...shown, differing };
+    const differing = {
+      expected: bytesOfLines(wanted.map(readable)),
+      found: bytesOfLines(found.map(readable)),
+    };
+    return { ...failed(readable(fault)), ...shown, differing };
   } catch (error) {
     if (error instanceof AuthoringError) return failed(error.message);
     if (error instanceof TableHostError) return { ...failed(error.message), state: 'unrun' };

@@ -204,6 +204,9 @@ test.each([
   [[{ owners: ['dev0'] }], '"owners": expected 64 hexadecimal digits'],
   [[{ key: 'a', message: 1, timeMs: 5 }], 'or a line with only settings'],
   [[null], 'or a line with only settings'],
+  [[{ key: 'a', message: 1, signer: '<ama>' }], '"signer": expected a name such as "ama"'],
+  [[{ key: 'a', message: 1, signer: 'ama', nonce: 'x' }], '"nonce": '],
+  [[{ key: 'a', value: 1, signer: 'ama' }], '"message": '],
   [[{ each: 1 }], 'goes to step, which the program does not export'],
 ])('explains the mistake in the test input %j', (lines, said) => {
   const exports = { transact: true, render: false } as const;
@@ -233,4 +236,91 @@ test('a project of a job is told that it cannot have transact', async () => {
     JSON.stringify({ ...settings, input: undefined, table: true }),
   );
   expect((await program('build snake')).err).toContain('which only jobs can use');
+});
+
+describe('a program with signed requests', () => {
+  const page = readFileSync(join(packageRoot, 'docs/reference/signed-requests.md'), 'utf8');
+  const source = `import { isSigned, runSigned } from 'anwansi:requests';
+import { bytesToHex, hexToBytes } from 'anwansi:crypto';
+export function transact(message: unknown, db: Db, context: Transaction) {
+  if (!isSigned(message)) return message;
+  return runSigned<{ to: string } | null>(message, db, context, ({ body, signer }) => {
+    const to = bytesToHex(hexToBytes(body!.to));
+    if (to === signer) return context.refuse('not to ' + to);
+    db.set('gift/' + to, { [signer]: 1, [to]: 0 });
+    return { signer };
+  });
+}`;
+  beforeAll(() => build('gifts', source));
+  const gift = { key: 'k/<ama>', signer: 'ama', message: { to: '<jonas>' } };
+  const given = { key: gift.key, reply: { signer: '<ama>' } };
+  const row = { key: 'gift/<jonas>', value: { '<ama>': 1, '<jonas>': 0 } };
+
+  test('in the manual has the right types and passes its test', async () => {
+    await build('votes', /```ts\n(.*?)```/s.exec(page)![1]!);
+    for (const [, name, text] of page.matchAll(/```jsonl example\.(\w+)\n(.*?)```/gs))
+      writeFileSync(at(`votes/tests/paying.${name}`), text!);
+    expect((await program('test votes')).out).toContain('1 passed, 0 failed');
+    expect(typeErrors('votes')).toBe('');
+  });
+
+  test('has types for both modules, which find a mistake', () => {
+    expect(typeErrors('gifts')).toBe('');
+    writeFileSync(
+      at('votes/source/more.ts'),
+      "import { sha256 } from 'anwansi:crypto'; sha256('text');",
+    );
+    expect(typeErrors('votes')).toContain("'string' is not assignable to parameter of type 'Uint8");
+  });
+
+  test('shows the outcomes of its handler, repeats and placeholders, and no markers', async () => {
+    const selfish = { ...gift, message: { to: '<ama>' }, nonce: 2 };
+    const faulty = { ...gift, message: null, nonce: 3 };
+    const outcomes = [
+      given,
+      { key: gift.key, refused: 'not to <ama>' },
+      { key: gift.key, failed: 'threw' },
+    ];
+    writeCase(
+      'gifts',
+      [
+        { separator: '/', createdMs: 7 },
+        ...[gift, gift, { ...gift, nonce: 1 }, selfish, faulty],
+        { timeMs: 5_000 },
+        ...[{ ...gift, nonce: 1 }, selfish, faulty, { ...gift, deadlineMs: 4_999 }],
+      ],
+      [
+        ...[given, given, ...outcomes, ...outcomes.map((one) => ({ ...one, repeated: true }))],
+        { key: gift.key, refused: 'the request has expired' },
+        row,
+      ],
+    );
+    const { out, exitCode } = await program('test gifts');
+    expect(exitCode, out).toBe(0);
+    expect(out).toContain('line 9, "k/<ama>", repeated: refused: not to <ama>');
+    expect(out).toMatch(/line 6, "k\/<ama>": threw: TypeError.*\n +log: .*program.ts:6/);
+    expect(out).not.toMatch(/[\da-f]{64}/);
+    const { transactions } = (await program('check gifts --json')).document.data.files[0];
+    // An Ed25519 check alone takes more than this.
+    expect(Number(transactions.fuel)).toBeGreaterThan(1_000_000);
+  });
+
+  test.each([
+    ['a repeat as a first outcome', [given, given, row], 'line 3 has another outcome'],
+    ['another signer', [{ ...given, reply: { signer: '<jonas>' } }], '{"signer":"<ama>"}'],
+  ])('fails a test that expects %s', async (_, expected, said) => {
+    const once = { ...gift, nonce: 1 };
+    writeCase('gifts', [{ separator: '/' }, once, once], expected);
+    const { out, exitCode } = await program('test gifts');
+    expect([exitCode, out]).toEqual([4, expect.stringContaining(said)]);
+  });
+
+  test('leaves a test without a signer as it is', async () => {
+    const marker = { key: 'signed-request/1', value: '<ama>' };
+    const reply = { signer: 'a'.repeat(64), refused: 'no' };
+    writeCase('gifts', [marker, { key: 'a', message: reply }], [{ key: 'a', reply }, marker]);
+    expect((await program('test gifts')).out).toContain('1 passed');
+    const [batch] = readBatches('', utf8(jsonLines([marker])));
+    expect(batch!.messages[0]!.text).toContain('<ama>');
+  });
 });
