@@ -1,7 +1,7 @@
 // Goal: a JavaScript step behaves as step.d.ts specifies, and the authoring commands find its errors.
 // Method: run seeded batches in the real sandbox and compare with an interpreter in this file that calls
 // the same step. Run `program test` and `program check` on projects with one error each.
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ed25519 } from '@noble/curves/ed25519.js';
@@ -271,8 +271,7 @@ test('job, machine and table programs cannot be used in place of one another', a
 
 test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
   const page = readFileSync(join(packageRoot, 'docs/reference/tables.md'), 'utf8');
-  symlinkSync(join(packageRoot, 'node_modules'), resolvePath('node_modules'));
-  await project('signed', /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
+  await project('signed', /```ts\n(import \{ hexToBytes.*?)```/s.exec(page)![1]!);
   const [own, other] = [1, 2].map((fill) => new Uint8Array(32).fill(fill));
   const key = hex(ed25519.getPublicKey(own!));
   const order = (count: number, secret = own!, table = '0'.repeat(64)) => {
@@ -294,5 +293,5 @@ test('the step in the manual accepts a signed order once and refuses forged ones
   writeFileSync(resolvePath('orders'), text);
   const { document } = await anwansi('program check signed --input orders --json');
   const [, millions] = /A signed transfer uses about (\d+) million units/.exec(page)!;
-  expect(document.data.files[0].fuel / 1e6).toBeCloseTo(Number(millions), -1);
+  expect(document.data.files[0].fuel / 1e6).toBeCloseTo(Number(millions), 0);
 });
