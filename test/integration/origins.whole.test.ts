@@ -97,6 +97,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     token = (await createToken(tokens, { name: 'page', scope: 'submit' }))!;
     const tables = await library.openTables({ node: library.createClient({ url }) });
     await tables.create('stock', { rows: [{ key: 'bolt', value: 40 }] });
+    await tables.create('shelves', { separator: '/', rows: [{ key: 'top/bolt', value: 7 }] });
   });
   afterAll(async () => {
     await browser?.close();
@@ -117,14 +118,16 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
       }
     }, access);
 
-  test('a listed page verifies rows and gets a statement, without a token', async () => {
+  test('a listed page verifies a row and a range, and gets a statement, without a token', async () => {
     const values = await listed.evaluate(async (url) => {
       const tables = await anwansi.openTables({ node: anwansi.createClient({ url }) });
       const row = await tables.get('stock', 'bolt');
       const stated = await tables.statement('stock', 'bolt');
-      return [row.value, stated.value];
+      // A range in table format 2 comes from a POST.
+      const { rows } = await tables.range('shelves', 'top/');
+      return [row.value, stated.value, rows[0]!.value];
     }, url);
-    expect(values).toEqual([40, 40]);
+    expect(values).toEqual([40, 40, 7]);
   });
 
   test('a listed page writes only with a token, and reads the code of a refusal', async () => {
