@@ -21,6 +21,8 @@ const runOnce = Symbol.for('anwansi:requests');
 
 const keyBytesByKind = { __proto__: null, ed25519: 32, p256: 65, passkey: 65 };
 const signatureBytes = 64;
+/** As in protocol/table/row.ts. */
+const depthMax = 32;
 /** Authenticator data begins with the hash of the relying party, the flags and a counter. */
 const authenticator = { flagsAt: 32, bytesMin: 37, userPresent: 1 };
 
@@ -33,9 +35,29 @@ function bytesOf(text) {
   }
 }
 
-function parsed(text) {
+/** Parsing deeper JSON could trap, and the writer would pay the message's whole fuel limit. */
+function isShallow(text) {
+  const countOf = (bracket) => text.split(bracket, depthMax + 2).length - 1;
+  if (countOf('[') + countOf('{') <= depthMax) return true;
+  let depth = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length && depth <= depthMax; at++) {
+    const letter = text[at];
+    if (letter === '"') isInString = !isInString;
+    else if (isInString) at += letter === '\\' ? 1 : 0;
+    else if (letter === '[' || letter === '{') depth++;
+    else if (letter === ']' || letter === '}') depth--;
+  }
+  return depth <= depthMax;
+}
+
+/** The value of a JSON text, or undefined unless a message could have that value. */
+function parsed(text, runtime) {
+  if (typeof text !== 'string' || !isShallow(text)) return undefined;
   try {
-    return typeof text === 'string' ? JSON.parse(text) : undefined;
+    const value = JSON.parse(text);
+    runtime.check(value);
+    return value;
   } catch {
     return undefined;
   }
@@ -54,13 +76,17 @@ function base64Url(bytes) {
 }
 
 /** Checks an assertion as in section 7.2 of WebAuthn, and returns the bytes that the passkey has signed. */
-function assertedBytes({ authenticatorData, clientData }, challenge, passkeys, refuse) {
+function assertedBytes(
+  { authenticatorData, clientData },
+  challenge,
+  { passkeys, refuse, runtime },
+) {
   if (passkeys === undefined) refuse('this program does not accept passkeys');
   const { relyingParty, origins } = passkeys;
   if (typeof relyingParty !== 'string' || !Array.isArray(origins))
     throw new TypeError('the option passkeys needs a relyingParty and a list of origins');
   const data = bytesOf(authenticatorData);
-  const client = parsed(clientData);
+  const client = parsed(clientData, runtime);
   if (data === null || data.length < authenticator.bytesMin || client?.type !== 'webauthn.get')
     refuse('expected the authenticatorData and clientData of an assertion');
   if (client.challenge !== base64Url(challenge)) refuse(otherRequest);
@@ -77,11 +103,11 @@ const otherRequest =
   'the signature is wrong: the request was altered, or signed for another table or before this one was created';
 
 /** Refuses the message unless it is a request for this table with a valid signature. */
-function authenticate(signed, { table, createdMs, key, refuse }, passkeys) {
+function authenticate(signed, { table, createdMs, key, refuse }, passkeys, runtime) {
   const { kind, publicKey, deadlineMs, nonce, body: bodyText } = signed ?? {};
   const keyBytes = bytesOf(publicKey);
   const signature = bytesOf(signed?.signature);
-  const body = parsed(bodyText);
+  const body = parsed(bodyText, runtime);
   const isWellFormed =
     typeof kind === 'string' &&
     keyBytes !== null &&
@@ -98,7 +124,8 @@ function authenticate(signed, { table, createdMs, key, refuse }, passkeys) {
   const fields = [table, createdMs, kind, publicKey, deadlineMs, nonce, bodyText, key];
   const text = utf8ToBytes(`anwansi request 1\n${fields.join('\n')}`);
   const digest = sha256(text);
-  const covered = kind === 'passkey' ? assertedBytes(signed, digest, passkeys, refuse) : text;
+  const covered =
+    kind === 'passkey' ? assertedBytes(signed, digest, { passkeys, refuse, runtime }) : text;
   const verify = kind === 'ed25519' ? verifyEd25519 : verifyP256;
   if (!verify(signature, covered, keyBytes)) refuse(otherRequest);
   const signer = hashOfText(`anwansi signer 1\n${kind}\n${publicKey}`);
@@ -117,16 +144,16 @@ export function runSigned(message, db, context, handle, { passkeys, ...unknown }
   if (typeof handle !== 'function' || db?.[runOnce] === undefined)
     throw new TypeError('runSigned needs the three arguments of transact, and then a function');
   const { timeMs, refuse } = context;
-  const markers = db[runOnce]();
-  const { id, request } = authenticate(message?.signed, context, passkeys);
+  const runtime = db[runOnce]();
+  const { id, request } = authenticate(message?.signed, context, passkeys, runtime);
   const marker = `${markerStart(request.deadlineMs)}-${id}`;
   const earlier = db.get(marker);
-  if (earlier !== null) markers.end({ ...earlier, repeated: true });
+  if (earlier !== null) runtime.repeat(earlier);
   if (request.deadlineMs < timeMs) refuse('the request has expired');
   if (request.deadlineMs > timeMs + lifetimeMsMax)
     refuse("the request's deadline is more than 24 hours ahead of the chain's time");
   const firstKept = markerStart(Math.max(0, timeMs - markerKeptMs));
   for (const { key } of db.range(markerPrefix, { limit: removedCountMax }))
-    if (key < firstKept) markers.remove(key);
-  markers.run(marker, request.signer, () => handle(request));
+    if (key < firstKept) runtime.remove(key);
+  runtime.run(marker, request.signer, () => handle(request));
 }

@@ -14,6 +14,9 @@
   const logLengthMax = 4096;
   /** Only `anwansi:requests` writes these rows, so that no other code can revive a used request. */
   const markerPrefix = 'signed-request/';
+  const reservedReason = `keys that begin with ${markerPrefix} are reserved for signed requests`;
+  /** Every request reads the two oldest markers, so a large one would make others pay. */
+  const signedReplyBytesMax = 1024;
 
   let transact;
   let separator;
@@ -49,7 +52,7 @@
 
   const writableKey = (key) => {
     if (!checkedKey(key).startsWith(markerPrefix)) return key;
-    throw new TypeError(`keys that begin with ${markerPrefix} are reserved for signed requests`);
+    throw new TypeError(reservedReason);
   };
 
   /** What JSON would silently change, or null. */
@@ -81,17 +84,19 @@
     return true;
   };
 
-  const textOf = (value, what) => {
+  const textOf = (value, what, bytesMax = valueBytesMax) => {
     function check(name, part) {
-      const flaw = flawOf(part, name !== '' && !isArray(this));
+      const flaw = flawOf(name) ?? flawOf(part, name !== '' && !isArray(this));
       if (flaw === null) return part;
       const advice = flaw === 'a Promise' ? ': a transaction cannot wait, so remove async' : '';
       throw new TypeError(`${what} cannot have ${flaw}${name && ` in "${name}"`}${advice}`);
     }
     const needsCheck = typeof value !== 'object' || (value !== null && !isSimple(value, 8));
     const text = needsCheck ? stringify(value, check) : stringify(value);
-    if (isLonger(text, valueBytesMax))
-      throw new RangeError(`${what} can have at most ${valueBytesMax} bytes`);
+    // JSON escapes half a character.
+    if (!needsCheck && text.includes('\\ud')) stringify(value, check);
+    if (isLonger(text, bytesMax))
+      throw new RangeError(`${what} can have at most ${bytesMax} bytes`);
     return text;
   };
 
@@ -173,18 +178,25 @@
     throw 'a signed request has ended the message';
   };
 
+  const loggedReasonOf = (thrown) => {
+    try {
+      write(kit.explain(thrown));
+      return reasonOf(thrown);
+    } catch {
+      return 'the program threw something that cannot be described';
+    }
+  };
+
   /** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
   const attempt = (signer, handle) => {
     const before = [...writes];
     let failure = hiddenReason;
     try {
       const reply = handle() ?? null;
-      if (refusal === null && kit.hidden() === '') return textOf({ signer, reply }, 'a reply');
+      if (refusal === null && kit.hidden() === '')
+        return `{"signer":"${signer}","reply":${textOf(reply, 'a reply', signedReplyBytesMax)}}`;
     } catch (thrown) {
-      if (refusal === null) {
-        failure = reasonOf(thrown);
-        write(kit.explain(thrown));
-      }
+      if (refusal === null) failure = loggedReasonOf(thrown);
     }
     const reason = (refusal ?? failure).slice(0, reasonLengthMax).toWellFormed();
     const outcome = refusal === null ? { signer, failed: reason } : { signer, refused: reason };
@@ -206,7 +218,11 @@
     hasRequest = true;
     return {
       remove: (marker) => writes.set(marker, 'null'),
-      end: (reply) => end(stringify(reply)),
+      check: (body) => textOf(body, 'a body'),
+      repeat: (outcome) => {
+        writes.clear();
+        end(stringify({ ...outcome, repeated: true }));
+      },
       run: (marker, signer, handle) => {
         const text = attempt(signer, handle);
         writes.set(marker, text);
@@ -251,8 +267,11 @@
         throw new TypeError(`the export transact is not a function, but ${shown(module.transact)}`);
       transact = module.transact;
       log = '';
-      const step = (row, message, context) =>
-        context.key.startsWith(markerPrefix) ? row : module.step(row, message, context);
+      // A batch for each row passes over markers. What another row sends must not vanish.
+      const step = (row, message, context) => {
+        if (!context.key.startsWith(markerPrefix)) return module.step(row, message, context);
+        return context.round === 1 ? row : context.refuse(reservedReason);
+      };
       kit.connect({ map: notAJob, combine: notAJob, step });
     },
   };

@@ -185,6 +185,7 @@ const bodies = (...all: readonly string[]) => all.map((body) => ['k', body]);
 const evaluate = async (rows: AnyRows, body: string, setting?: Setting) =>
   (await run(rows, [orderOf(bodies(body), { fuel: 2n ** 30n })], setting)).outcomes[0];
 const none = new Map();
+const tooDeep = `db.set('b', ${'['.repeat(33)}${']'.repeat(33)})`;
 /** A function with this many variables fills the engine's stack before it reaches the limit on depth. */
 const manyNames = Array.from({ length: 400 }, (_, at) => `v${at}`).join();
 
@@ -265,7 +266,8 @@ describe('a message', () => {
     ['db.set("b")', 'threw', /cannot have undefined/],
     ['db.set("b", { a: new Map() })', 'threw', /a Map in "a"/],
     ['db.set("b", "x".repeat(16383))', 'threw', /at most 16384 bytes/],
-    ['db.set("b", ["\\ud800"])', 'invalid', /a table cannot store/],
+    ['db.set("b", ["\\ud800"])', 'threw', /half a character/],
+    [tooDeep, 'invalid', /a table cannot store/],
     ['return Promise.resolve(1)', 'threw', /cannot wait/],
     ['db.get(5)', 'threw', /a key must be a string/],
     ['db.get("é".repeat(101))', 'threw', /a key must be a string/],
@@ -292,9 +294,9 @@ describe('a message', () => {
   });
 
   test('is explained with what exactly was invalid', async () => {
-    const orders = [orderOf(bodies('db.set("b", ["\\ud800"])'))];
+    const orders = [orderOf(bodies(tooDeep))];
     const { notes } = await run(none, orders, { explains: true, inChild: true });
-    expect(notes[0]!.source).toBe('a text has half a character');
+    expect(notes[0]!.source).toBe('a value is at most 32 deep');
   });
 
   test('can write several of the longest rows with the default fuel, whatever their characters', async () => {

@@ -38,7 +38,7 @@ export async function memoryTable(
         tag: 0n,
         lines: linesOf(lines.map(({ key, message }) => [key, message])),
         fuel: 2n ** 28n,
-        rounds: 1,
+        rounds: 2,
         program: blobCid(program.subarray(0, 0)),
         expected: null,
         budget: 0n,

@@ -9,6 +9,7 @@ import { buildCrypto } from '../../../../programs/runtime/signatures/build.ts';
 const folder = process.env.CRYPTO_SOURCES;
 const committed = new URL('../../../../programs/runtime/signatures/crypto.wasm', import.meta.url);
 
+// It needs the archives of both libraries.
 test.skipIf(!folder)('with CRYPTO_SOURCES, the build gives the committed bytes', async () => {
   expect(readFileSync(committed).equals(await buildCrypto(folder!))).toBe(true);
 });

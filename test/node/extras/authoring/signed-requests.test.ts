@@ -31,19 +31,22 @@ export function transact(message, db, context) {
     if (body === 'throw') db.get('missing').cents;
     if (body === 'random') try { Math.random(); } catch {}
     if (body === 'catch') try { refuse('caught'); } catch {}
-    if (body === 'long') return 'x'.repeat(16380);
+    if (body === 'long') return 'x'.repeat(1023);
+    if (body === 'half') db.set('half', { text: '\\u{1f600}'.slice(0, 1) });
+    if (body === 'half a name') db.set('half', { ['\\u{1f600}'.slice(0, 1)]: 1 });
+    if (body === 'odd') throw Object.assign(new Error(), { message: { toString: 1 } });
     if (body === 'nested') runSigned(message, db, context, handle);
     if (body === 'pay' && db.get('cents') === null) refuse('no money');
     return [signer, key, body];
   };
-  if (key === 'fee') db.set('fee', 1);
+  if (key === 'fee') db.set('fee', (db.get('fee') ?? 0) + 1);
   try {
     return runSigned(message, db, context, handle, key === 'no passkeys' ? {} : { passkeys });
   } finally {
     if (key === 'meddle') refuse('afterward');
   }
 }
-export const step = () => null;`;
+export const step = (row, to, { send }) => (to === null ? null : (send(to, null), row));`;
 
 let program: Uint8Array;
 beforeAll(async () => {
@@ -222,7 +225,10 @@ test('a refused request cannot be submitted again once the money has arrived', a
 test.each([
   ['throw', 'failed', 'TypeError'],
   ['random', 'failed', 'a catch hid'],
-  ['long', 'failed', 'at most 16384 bytes'],
+  ['long', 'failed', 'at most 1024 bytes'],
+  ['half', 'failed', 'half a character'],
+  ['half a name', 'failed', 'half a character'],
+  ['odd', 'failed', 'cannot be described'],
   ['nested', 'failed', 'only one signed request'],
   ['catch', 'refused', 'caught'],
 ])('the request "%s" is used up, and only its handler is undone', async (body, field, reason) => {
@@ -230,6 +236,7 @@ test.each([
   const request = await table.sign(body, { key: 'fee' });
   const outcome = { signer: signerId(ama), [field]: expect.stringContaining(reason) };
   expect(await table.send(request)).toEqual(['done', outcome]);
+  expect(await table.send(request)).toEqual(['done', { ...outcome, repeated: true }]);
   expect(await table.markers()).toEqual([markerKeyOf(table.scope, request)]);
   expect([await table.row('fee'), await table.row('count')]).toEqual([1, null]);
 });
@@ -254,6 +261,29 @@ test('no other code of the program can remove or forge a marker', async () => {
   );
   expect(await table.markers()).toEqual([marker]);
   expect(await table.row('cents')).toBeNull();
+});
+
+test('what a step sends to a marker does not vanish', async () => {
+  const table = await open();
+  const sendTo = (to: string) => table.run([{ key: 'k', message: to }], 'step');
+  await sendTo('other');
+  await expect(sendTo(`${markerPrefix}x`)).rejects.toThrow('TABLE_SENT_REFUSED');
+});
+
+test('a body has the limits of a message, and a deep one is cheap to refuse', async () => {
+  const table = await open();
+  const request = await table.sign();
+  const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
+  const reasonFor = async (body: string) => {
+    const [result] = await table.run([edited(request, { body })]);
+    expect(result!.fuel).toBeLessThan(8_000_000n);
+    return result!.outcome[1];
+  };
+  for (const body of ['['.repeat(2_000), nested(33), '1e999', '[1e16]', '{"a":"\\ud83d"}'])
+    expect(await reasonFor(body)).toBe('expected a signed request');
+  const wide = JSON.stringify([...Array(40).fill({}), `"${'['.repeat(40)}`]);
+  for (const body of [nested(32), wide, '[1e15]'])
+    expect(await reasonFor(body)).toContain('signature is wrong');
 });
 
 test('accepts deadlines from now to the cap', async () => {
