@@ -15,6 +15,12 @@ import { machineStore } from '../ledger/machines/store.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
+import {
+  joinExecution,
+  leaveExecution,
+  startExecution,
+  startWaitingExecutions,
+} from './executions.ts';
 import { followLane } from './lane-statements.ts';
 import { followLegacyLane } from './legacy-lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
@@ -61,6 +67,8 @@ type OpenDraw = {
   readonly drawId: Uint8Array;
   readonly fetchUntilMs: number;
   readonly seats: readonly number[];
+  /** The draws of earlier waves whose results also count in this one. */
+  readonly earlier: readonly Uint8Array[];
 };
 
 function* openLanes(chain: ChainState): Generator<LaneRef> {
@@ -86,7 +94,7 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
       );
       const seats = slots.map(({ seat }) => seat);
-      yield { ref, record, wave, base, drawId, fetchUntilMs: closeMs, seats };
+      yield { ref, record, wave, base, drawId, fetchUntilMs: closeMs, seats, earlier: [] };
       continue;
     }
     const lane = cursor.hidden(ref.job, ref.lane)!;
@@ -97,7 +105,8 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
       );
       const seats = slots.map(({ seat }) => seat);
-      yield { ref, record, wave, base, drawId, fetchUntilMs, seats };
+      const earlier = lane.waves.slice(0, wave).map((one) => one.drawId);
+      yield { ref, record, wave, base, drawId, fetchUntilMs, seats, earlier };
     }
   }
 }
@@ -157,9 +166,13 @@ export function startDuties(
         ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),
     };
-    state.duties.set(key, { duty, drawnHeight, outcome: null });
-    state.effects.push({ kind: 'execute', duty });
+    const earlier = draw.earlier.flatMap((id) => state.duties.get(dutyKey(id, job, lane)) ?? []);
+    const execution = joinExecution(duty, earlier);
+    state.duties.set(key, { duty, drawnHeight, execution });
+    // Under rules 1, a late result does not count, so no duty can afford to wait.
+    if (wave === 0 || !hidesClaims(record)) startExecution(state, execution);
   }
+  startWaitingExecutions(state);
 }
 
 function isTableStep(cursor: StateCursor, job: Uint8Array): boolean {
@@ -180,6 +193,7 @@ export function followDuties(state: ReplicaState, about: LaneRef | null = null):
     if (about !== null && !(about.lane === duty.lane && sameBytes(about.job, duty.job))) continue;
     if (!followDuty(state, held, cursor)) dropDuty(state, held);
   }
+  startWaitingExecutions(state);
 }
 
 /** Sends the statements that are due for a duty. Returns whether the duty continues. */
@@ -201,8 +215,8 @@ function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): 
   return followLegacyLane(state, held, record!, lane!, lane!.waves[at]!);
 }
 
-function dropDuty(state: ReplicaState, { duty: { key } }: DutyState): void {
+function dropDuty(state: ReplicaState, { duty: { key }, execution }: DutyState): void {
   state.duties.delete(key);
   for (const kind of statementKinds) state.said.delete(`${kind}/${key}`);
-  state.effects.push({ kind: 'forget', key });
+  leaveExecution(state, execution);
 }

@@ -26,14 +26,16 @@ export function followLane(
   record: JobRecord,
   lane: LaneState,
 ): boolean {
-  const { duty, outcome } = held;
+  const { duty } = held;
+  const { outcome } = held.execution;
   const slot = lane.slots.find(({ wave, seat }) => wave === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
   const isDrawnAgain = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
   if (outcome === null) return !(slot.commit === null && isDrawnAgain);
   if (slot.abstained !== null || slot.equivocated) return true;
   const isLate = slot.commit === null && lane.waves[duty.wave]!.commitClose !== null;
-  if (isLate) return false;
+  // The outcome is kept, because the lane may draw this seat again.
+  if (isLate) return true;
   const about = subject(held);
   if (outcome.kind === 'local') {
     if (slot.commit === null)

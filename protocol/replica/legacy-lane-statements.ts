@@ -32,7 +32,8 @@ export function followLegacyLane(
   lane: LegacyLane,
   wave: LegacyWave,
 ): boolean {
-  const { duty, outcome } = held;
+  const { duty } = held;
+  const { outcome } = held.execution;
   const slot = lane.slots.find(({ wave: w, seat }) => w === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
   const isDrawnAgain = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);

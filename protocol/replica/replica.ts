@@ -9,8 +9,8 @@
  *   peers (`block-requests.ts`, `sync.ts`).
  * - The consensus engine (`../consensus/engine.ts`) decides which block is final. `consensus-effects.ts`
  *   performs its effects, `propose.ts` proposes blocks, `finality.ts` moves the final chain.
- * - A *duty* is a lane that our seat was drawn for (`duty.ts`). The host executes it; the replica
- *   signs the statements and repeats them until a final block has ordered them.
+ * - A *duty* is a lane that our seat was drawn for (`duty.ts`). The host executes it (`executions.ts`);
+ *   the replica signs the statements and repeats them until a final block has ordered them.
  * - In a large network whose seats all support it (`presence.ts`), votes go to *collectors*
  *   (`collectors.ts`) and statements to the seats that need them (`statement-routing.ts`), along the
  *   routes of `routes.ts`. Gossip is the fallback for both.
@@ -37,6 +37,7 @@ import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
 import type { Effect } from './effect.ts';
 import { checkCommitter, checkProposer } from './evidence.ts';
+import { unfinishedExecutions } from './executions.ts';
 import { finalizeReady, learn } from './finality.ts';
 import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
@@ -127,11 +128,11 @@ function take(state: ReplicaState, input: Input): void {
       removeJob(state.pool, hex(input.job));
       return;
     case 'executed': {
-      const held = state.duties.get(input.key);
-      if (held === undefined || held.outcome !== null) return;
+      const execution = unfinishedExecutions(state).find(({ duty }) => duty.key === input.key);
+      if (execution === undefined) return;
       mark('R54');
-      held.outcome = input.outcome;
-      followDuties(state, held.duty);
+      execution.outcome = input.outcome;
+      followDuties(state, execution.duty);
       return;
     }
     default:

@@ -104,7 +104,17 @@ export type DutyState = {
   readonly duty: Duty;
   /** Height of the block that drew it. */
   readonly drawnHeight: number;
+  readonly execution: LaneExecution;
+};
+
+/** One run of a lane on the host. */
+export type LaneExecution = {
+  /** The duty that first needed it. The host knows the execution by that duty's key. */
+  readonly duty: Duty;
+  isStarted: boolean;
   outcome: LaneOutcome | null;
+  /** The number of duties that use its outcome. */
+  dutyCount: number;
 };
 
 /** Which seats of an epoch that has no final block yet are ready for other rules. */

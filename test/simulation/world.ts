@@ -8,7 +8,7 @@ import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { Effect } from '../../protocol/replica/effect.ts';
+import type { Duty, Effect } from '../../protocol/replica/effect.ts';
 import type { Input, Topic } from '../../protocol/replica/input.ts';
 import { isCollectorSize } from '../../protocol/replica/presence.ts';
 import { routeReviewMs } from '../../protocol/replica/routes.ts';
@@ -20,6 +20,7 @@ import { emptyDisk, type Forgets, keptOn, store } from './disk.ts';
 import { type Behaviour, type Lie, simulateLane } from './lane.ts';
 import { type Machine, realMachine, type SimNode } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
+import { Processor } from './processor.ts';
 import { type Chance, chance } from './random.ts';
 import { Routing, randomLinks } from './routing.ts';
 import type { TaskRunner } from './tasks.ts';
@@ -58,6 +59,11 @@ export type Plan = {
   readonly peers?: number;
   /** Runs the lanes of machines and tables. */
   readonly runTask?: TaskRunner;
+  /**
+   * The milliseconds of processor time that a lane takes. If it is set, each machine has one processor,
+   * which its lanes share.
+   */
+  readonly workMs?: (duty: Duty) => number;
 };
 
 /** How a seat with this role falsifies its lane results. */
@@ -79,6 +85,8 @@ export class World {
   readonly watchers: ((node: SimNode, effect: Effect) => void)[] = [];
   readonly behaviours = new Map<Hex, Behaviour>();
   readonly routing: Routing;
+  /** By machine. They are used only if the plan has `workMs`. */
+  readonly processors: readonly Processor[];
   readonly #queue = queue();
   readonly #transport: Transport;
   readonly #crashes: Chance;
@@ -120,6 +128,13 @@ export class World {
         wakeAt: Number.POSITIVE_INFINITY,
       };
     });
+    this.processors = this.nodes.map(
+      (node) =>
+        new Processor(
+          () => this.now,
+          (delay, act) => this.#during(node, delay, act),
+        ),
+    );
     this.#transport = transport({
       weather: plan.weather,
       partition: plan.partition ?? null,
@@ -241,6 +256,7 @@ export class World {
   #boot(node: SimNode): void {
     if (node.state !== null) return;
     node.life += 1;
+    this.processors[node.seat]!.clear();
     const { state, effects } = this.#machine.boot(
       {
         ledger: this.network.rules,
@@ -334,16 +350,22 @@ export class World {
       case 'execute': {
         const { key, job } = effect.duty;
         const behaviour = this.behaviours.get(hex(job)) ?? {};
-        this.#during(node, behaviour.runMs ?? executionMs, () => {
+        const finish = (): void => {
           const lie = lieOf(node.role);
           const outcome =
             effect.duty.task === undefined
               ? simulateLane(effect.duty, behaviour, lie)
               : this.#plan.runTask!(effect.duty, lie);
           this.#step(node, { kind: 'executed', now: this.#clock(node), key, outcome });
-        });
+        };
+        const workMs = this.#plan.workMs?.(effect.duty);
+        if (workMs === undefined) this.#during(node, behaviour.runMs ?? executionMs, finish);
+        else this.processors[node.seat]!.run(key, workMs, finish);
         return;
       }
+      case 'forget':
+        this.processors[node.seat]!.abort(effect.key);
+        return;
       case 'finalize':
         this.#finality += 1;
         this.checker.bounded(node.seat, node.state!);

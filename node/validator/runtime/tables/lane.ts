@@ -1,7 +1,7 @@
 /** Executes a lane of a table's gather, step or group, acting as the seat's host for `runTableLane`. */
 
 import { mark, unreachable } from '../../../../protocol/assert.ts';
-import { concatBytes, hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { laneSubtasks } from '../../../../protocol/job/split.ts';
 import { machineStore } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
@@ -11,19 +11,15 @@ import {
   type TableLaneTask,
 } from '../../../../protocol/ledger/tables/run-lane.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
 import { listBlobStretches } from '../../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../../protocol/merkle/cid.ts';
-import { mapGet } from '../../../../protocol/merkle/map.ts';
 import { inlineValueBytesMax } from '../../../../protocol/params.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest, TrieRequest } from '../../../../protocol/table/host.ts';
-import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
 import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
-import { abortable, boundedWork, immediate, runInSlices } from '../../../base/async.ts';
-import { nativeSha256 } from '../../../base/crypto.ts';
+import { boundedWork, immediate, runInSlices } from '../../../base/async.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';
 import type { Executor } from '../../../base/interfaces.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
@@ -53,20 +49,13 @@ export type TableLaneParts = {
   readonly tries: Pick<TrieKeeper, 'open' | 'offer'>;
   /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
-  readonly running: Map<string, RunningTableLane>;
+  readonly running: Set<RunningTableLane>;
 };
 
 /** How many parts of a round a seat has run, and how many it was drawn for. */
 export type PartCount = { done: number; readonly total: number };
 
-/** The work on one lane, and how many duties wait for it. */
-type RunningTableLane = {
-  readonly job: Uint8Array;
-  readonly progress: PartCount;
-  readonly outcome: Promise<LaneOutcome>;
-  readonly stop: AbortController;
-  duties: number;
-};
+type RunningTableLane = { readonly job: Uint8Array; readonly progress: PartCount };
 
 type TableHostParts = TableLaneParts & {
   readonly blobs: Blobs;
@@ -76,16 +65,13 @@ type TableHostParts = TableLaneParts & {
   readonly lie: boolean;
 };
 
-type SeatHostParts = TableHostParts & {
-  readonly programPath: string | null;
-  readonly progress: PartCount;
-};
+type SeatHostParts = TableHostParts & { readonly programPath: string | null };
 
 /** Our seat's progress in a round; null unless it is running parts of that job. */
 export function ownPartsOf(running: TableLaneParts['running'], job: Uint8Array): PartCount | null {
   let done = 0;
   let total = 0;
-  for (const lane of running.values()) {
+  for (const lane of running) {
     if (!sameBytes(lane.job, job)) continue;
     done += lane.progress.done;
     total += lane.progress.total;
@@ -100,9 +86,9 @@ export function tableTaskOf({ job, task: state }: Duty): TableLaneTask | null {
 }
 
 /**
- * A late seat can be drawn again. Its result does not depend on the draw, so it continues the work in
- * progress. Otherwise a long lane on a slow machine would restart with each wave and never finish.
+ * Returns a claim only after everything that the next job needs has been written.
  * @throws Abstention
+ * @see spec/protocol/storage.md B24
  */
 export async function runTableTask(
   duty: Duty,
@@ -110,58 +96,20 @@ export async function runTableTask(
   parts: TableHostParts,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
+  mark('B24');
   const hasProgram = task.kind === 'group' || (task.kind === 'step' && !task.input.isEdit);
   const programPath = hasProgram
     ? await bringProgram(task.job, parts, signal, hex(duty.job))
     : null;
-  // On two forks, one job can have two tasks.
-  const stored = mapGet(duty.task!.map, taskKeys.task(duty.job))!;
-  const encoded =
-    task.kind === 'group' ? concatBytes(stored, groupLogCodec.encode(task.log)) : stored;
-  const name = `${hex(nativeSha256(encoded))}/${duty.lane}/${duty.lanes}`;
-  let lane = parts.running.get(name);
-  if (lane === undefined) {
-    const stop = new AbortController();
-    const partCount = task.kind === 'step' ? task.parts.length : 0;
-    const progress = { done: 0, total: laneSubtasks(partCount, duty.lanes, duty.lane).length };
-    lane = {
-      job: duty.job,
-      progress,
-      stop,
-      duties: 0,
-      outcome: runOnce(duty, task, { ...parts, programPath, progress }, stop.signal),
-    };
-    parts.running.set(name, lane);
-  }
-  lane.duties += 1;
-  try {
-    return await abortable(lane.outcome, signal, () => new Abstention('killed'));
-  } finally {
-    if (--lane.duties === 0) {
-      parts.running.delete(name);
-      lane.stop.abort();
-      await lane.outcome.catch(() => {});
-    }
-  }
-}
-
-/**
- * Returns a claim only after everything that the next job needs has been written.
- * @throws Abstention
- * @see spec/protocol/storage.md B24
- */
-async function runOnce(
-  duty: Duty,
-  task: TableLaneTask,
-  parts: SeatHostParts,
-  signal: AbortSignal,
-): Promise<LaneOutcome> {
-  mark('B24');
-  const host = seatHost(duty, task, parts, signal);
+  const host = seatHost(duty, task, { ...parts, programPath }, signal);
+  const partCount = task.kind === 'step' ? task.parts.length : 0;
+  const progress = { done: 0, total: laneSubtasks(partCount, duty.lanes, duty.lane).length };
+  const lane = { job: duty.job, progress };
+  parts.running.add(lane);
   try {
     const { value, fuel } = parts.lie
       ? { value: Uint8Array.of(0), fuel: 0n }
-      : await compute(duty, task, host.answer, parts.progress, signal);
+      : await compute(duty, task, host.answer, progress, signal);
     if (task.kind === 'step') await host.answer({ kind: 'write', of: 'other', blobs: [value] });
     await host.written();
     if (task.kind === 'group') {
@@ -173,6 +121,7 @@ async function runOnce(
     const isInline = task.kind !== 'step' || value.length <= inlineValueBytesMax;
     return { ...taskOutcome(value, fuel), inlineValue: isInline ? value : null };
   } finally {
+    parts.running.delete(lane);
     await host.written().catch(() => {});
     parts.wrote(task.table);
   }

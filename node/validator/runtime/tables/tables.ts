@@ -193,7 +193,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     signal,
     fetchTimeoutMs: readTimeoutMs,
   });
-  const running: TableLaneParts['running'] = new Map();
+  const running: TableLaneParts['running'] = new Set();
 
   return {
     face: {
