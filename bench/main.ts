@@ -50,6 +50,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersRestart: async () => (await import('./large-tables.ts')).writersRestart,
   writersHuge: async () => (await import('./large-tables.ts')).writersHuge,
   writersSteady: async () => (await import('./table-soak.ts')).writersSteady,
+  issuance: async () => (await import('./issuance.ts')).issuance,
   mirror: async () => (await import('./mirror.ts')).mirror,
   mirrorMemory: async () => (await import('./mirror.ts')).mirrorMemory,
   statements: async () => (await import('./statements.ts')).statements,
