@@ -1,4 +1,5 @@
 /** Reads a signed request that a stranger has sent. */
+import { rowDepthMax } from '../../../protocol/table/row.ts';
 import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { SignedRequest } from './request.ts';
@@ -21,16 +22,33 @@ export function parseRequest(json: unknown): SignedRequest {
   const { key, message } = Object(json);
   const given = Object(Object(message).signed);
   const fields = Object.entries(given.kind === 'passkey' ? passkeyFields : keyFields);
-  const [wrong] =
-    fields.find(([name, form]) => typeof given[name] !== 'string' || !form.test(given[name])) ?? [];
+  for (const [name, form] of fields)
+    if (typeof given[name] !== 'string' || !form.test(given[name])) throw malformed(name);
   const { deadlineMs } = given;
-  if (wrong !== undefined || !Number.isSafeInteger(deadlineMs) || deadlineMs < 0)
-    throw new TableError(
-      'REQUEST_INVALID',
-      `expected a signed request, but message.signed.${wrong ?? 'deadlineMs'} is missing or malformed`,
-    );
+  if (!Number.isSafeInteger(deadlineMs) || deadlineMs < 0) throw malformed('deadlineMs');
   const signed = { ...Object.fromEntries(fields.map(([name]) => [name, given[name]])), deadlineMs };
   checkedKey(key, null);
   checkedValue({ signed }, key, null);
+  for (const name of ['body', 'clientData'])
+    if (name in signed && isTooDeep(given[name])) throw malformed(name);
   return { key, message: { signed } } as SignedRequest;
+}
+
+/**
+ * Deeply nested JSON traps the program that parses it, which costs the message's whole fuel. This reads the
+ * text, because a repeated name can hide a value from the result of parsing.
+ */
+function isTooDeep(json: string): boolean {
+  let depth = 0;
+  for (const [token] of json.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{}]/gs)) {
+    if (token === '[' || token === '{') depth += 1;
+    if (token === ']' || token === '}') depth -= 1;
+    if (depth > rowDepthMax) return true;
+  }
+  return false;
+}
+
+function malformed(field: string): TableError {
+  const message = `expected a signed request, but message.signed.${field} is missing or malformed`;
+  return new TableError('REQUEST_INVALID', message);
 }

@@ -76,7 +76,7 @@ export function openWriter(parts: WriterParts): TableWriter {
     if (isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
     checkCall('a line of a batch', given);
     checkCall('writer.send', options);
-    const { key, message } = given;
+    const { key, message } = Object(given);
     const line = bytesOfLines([`[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`]);
     const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
       options ?? {};
