@@ -1,7 +1,10 @@
 // Goal: users without accounts sign requests, any back end submits them, and the users verify the outcomes.
 // Method: one network of `dev`. The page calls it from a listed origin without a token, and the back end
 // gets each request as JSON.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { tableCommands } from '../../node/cli/table/table.ts';
 import {
   type Client,
   createClient,
@@ -23,6 +26,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { tableHeadCodec, tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { newPlace, type Started, startAnwansi } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 import { installAuthenticator } from '../support/tables/authenticator.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 import { until } from '../support/until.ts';
@@ -179,8 +183,13 @@ test('a request does not outlive its table', async () => {
   expect(await again.outcome(request)).toMatchObject({ status: 'unknown', cause: 'no-table' });
   await tables.create('again', { program, separator: '/' });
   const later = await again.sign(signer, 'k', { cents: 0 });
-  const { refusals } = await tables.apply('again', { messages: [request, later] });
-  expect(refusals).toMatchObject([{ line: 1, cause: 'refused' }]);
+  const { directory } = place;
+  const lines = [request, later].map((one) => `${JSON.stringify(one)}\n`);
+  writeFileSync(join(directory, 'requests.jsonl'), lines.join(''));
+  const words = `table apply again requests.jsonl --json --api ${node.url}`.split(' ');
+  const environment = { HOME: directory, XDG_DATA_HOME: directory };
+  const { out } = await runWords(tableCommands, words, { directory, environment });
+  expect(JSON.parse(out).data.refusals).toMatchObject([{ line: 1, cause: 'refused' }]);
   expect(await again.outcome(request)).toMatchObject({ status: 'unknown', cause: 'other-table' });
   expect(await again.outcome(later)).toMatchObject({ status: 'done' });
 });
@@ -190,7 +199,8 @@ test('a writer packs signed requests, and bad ones fail neither an order nor the
   const { value } = stateProofCodec.decode(await node.stateProof(tableKeys.head(address)));
   const scope = { table: hex(address), createdMs: tableHeadCodec.decode(value!).createdMs! };
   const content = { key: 'k', body: { cents: 0 }, deadlineMs: scope.createdMs + 3_600_000 };
-  const [key, passkey] = [await createSigner(), await createPasskey({ userName: 'jonas' })];
+  const key = await createSigner();
+  const passkey = await createPasskey({ userName: 'jonas' });
   const good = await Promise.all(
     Array.from({ length: 120 }, (_, at) => signRequest(at < 80 ? key : passkey, scope, content)),
   );

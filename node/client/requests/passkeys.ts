@@ -139,9 +139,8 @@ export function findPasskey({ relyingParty }: PasskeyOptions = {}): Promise<Pass
  * @throws SignerError SIGNER_INVALID
  */
 export function passkeyOf(saved: SavedPasskey): PasskeySigner {
-  const [credentialId, publicKey] = [saved?.credentialId, saved?.publicKey].map((text) =>
-    typeof text === 'string' ? unhex(text) : null,
-  );
+  const credentialId = unhex(`${saved?.credentialId}`);
+  const publicKey = unhex(`${saved?.publicKey}`);
   if (!credentialId?.length || publicKey?.length !== keyBytes.point)
     throw signerError('SIGNER_INVALID', 'expected the field `saved` of a passkey');
   return {
