@@ -1,5 +1,4 @@
 /** Reads a signed request that a stranger has sent. */
-import { rowDepthMax } from '../../../protocol/table/row.ts';
 import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { SignedRequest } from './request.ts';
@@ -29,23 +28,7 @@ export function parseRequest(json: unknown): SignedRequest {
   const signed = { ...Object.fromEntries(fields.map(([name]) => [name, given[name]])), deadlineMs };
   checkedKey(key, null);
   checkedValue({ signed }, key, null);
-  for (const name of ['body', 'clientData'])
-    if (name in signed && isTooDeep(given[name])) throw malformed(name);
   return { key, message: { signed } } as SignedRequest;
-}
-
-/**
- * Deeply nested JSON traps the program that parses it, which costs the message's whole fuel. This reads the
- * text, because a repeated name can hide a value from the result of parsing.
- */
-function isTooDeep(json: string): boolean {
-  let depth = 0;
-  for (const [token] of json.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{}]/gs)) {
-    if (token === '[' || token === '{') depth += 1;
-    if (token === ']' || token === '}') depth -= 1;
-    if (depth > rowDepthMax) return true;
-  }
-  return false;
 }
 
 function malformed(field: string): TableError {

@@ -113,7 +113,6 @@ test('explains why a passkey is not available', async () => {
 
 test('`parseRequest` keeps only the fields of a request, and rejects anything else', async () => {
   installAuthenticator();
-  const nested = `${'['.repeat(7_000)}${']'.repeat(7_000)}`;
   const body = JSON.parse(`${'['.repeat(32)}"\\n\\"[["${']'.repeat(32)}`);
   const scope = { table: 'a'.repeat(64), createdMs: 1 };
   for (const signer of [await createSigner(), await createPasskey({ userName: 'ama' })]) {
@@ -127,11 +126,6 @@ test('`parseRequest` keeps only the fields of a request, and rejects anything el
     });
     const malformed = [
       ...[null, 7, 'text', [], { key: 'k' }, { key: 'k', message: { mint: 1 } }],
-      ...['body', 'clientData']
-        .filter((name) => name in signed)
-        .flatMap((name) =>
-          [`{"a":${nested}}`, `{"a":${nested},"a":1}`].map((json) => changed({ [name]: json })),
-        ),
       ...Object.entries(signed).flatMap(([name, value]) =>
         [undefined, '', [value], -1].map((other) => changed({ [name]: other })),
       ),
