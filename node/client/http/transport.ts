@@ -376,7 +376,17 @@ function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?:
       { code: 'CLIENT_BROKEN_OFF', url, reason: `${otherwise} (${reason})` },
       { cause: error },
     );
-  return new ClientError({ code: 'CLIENT_UNREACHABLE', url, reason }, { cause: error });
+  return new ClientError(
+    { code: 'CLIENT_UNREACHABLE', url, reason: reason + originHint(url) },
+    { cause: error },
+  );
+}
+
+/** A browser hides a node's refusal of the page's origin, so it looks like a failed connection. */
+function originHint(url: string): string {
+  const origin = (globalThis as { location?: { origin?: string } }).location?.origin;
+  const isCrossOrigin = origin !== undefined && new URL(url).origin !== origin;
+  return isCrossOrigin ? `; if it is running, check that it lists the origin ${origin}` : '';
 }
 
 /** Whether the response was not HTTP, for example from a server of another protocol. */
