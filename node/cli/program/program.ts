@@ -51,6 +51,7 @@ export const programNew = defineCommand({
     ['anwansi program new shop --for-table-step', 'A step function, which sees one row at a time.'],
     ['anwansi program new payments --ledger2', 'Accounts, transfers and holds, as transactions.'],
     ['anwansi program new payments --ledger', 'A step function for accounts and transfers.'],
+    ['anwansi program new registry --certificates', 'Users who sign requests, with a web wallet.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
@@ -72,12 +73,17 @@ export const programNew = defineCommand({
     forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
     ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the example ledger.' },
     ledger2: { kind: 'flag', describe: 'Like --for-table, but copy the example ledger2.' },
+    certificates: {
+      kind: 'flag',
+      describe: 'Like --for-table, but copy the example certificates, with its gateway and wallet.',
+    },
   },
   run: async (
     { output, resolvePath },
     { name: folder, machine, table, ledger, ledger2, forTableStep, lang: given, ...values },
   ) => {
-    const forTable = values.forTable || forTableStep || ledger || ledger2;
+    const { certificates } = values;
+    const forTable = values.forTable || forTableStep || ledger || ledger2 || certificates;
     const flag = forTableStep ? '--for-table-step' : '--for-table';
     if (forTable && (machine || table))
       throw usageError(`${flag} excludes --machine and --table`, 'Use one.');
@@ -85,6 +91,11 @@ export const programNew = defineCommand({
       throw usageError('--for-table and --for-table-step exclude each other', 'Use one.');
     if (ledger2 && (ledger || forTableStep))
       throw usageError('--ledger2 excludes --ledger and --for-table-step', 'Use one.');
+    if (certificates && (ledger || ledger2 || forTableStep))
+      throw usageError(
+        '--certificates excludes --ledger, --ledger2 and --for-table-step',
+        'Use one.',
+      );
     if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
     if (forTable && (given ?? 'ts') !== 'ts')
       throw usageError(`there is no ${flag} template for --lang ${given}`, 'Use --lang ts.');
@@ -98,7 +109,7 @@ export const programNew = defineCommand({
         `there is no --table template for --lang ${lang}`,
         'Use --lang ts, js or python.',
       );
-    const example = ledger2 ? 'ledger2' : ledger ? 'ledger' : null;
+    const example = certificates ? 'certificates' : ledger2 ? 'ledger2' : ledger ? 'ledger' : null;
     const tableKind = example ?? (forTableStep ? 'step' : 'transact');
     const kind = forTable ? tableKind : machine ? 'machine' : table ? 'table' : 'lines';
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
@@ -119,13 +130,15 @@ export const programNew = defineCommand({
     if (machine) output.note(`  anwansi machine create ${shown}`);
     else if (forTable) {
       output.note(`  anwansi program check ${shown}`);
-      output.note(`  anwansi table create ${shown}${kind === 'transact' ? ' --separator /' : ''}`);
+      const hasRanges = kind === 'transact' || certificates;
+      output.note(`  anwansi table create ${shown}${hasRanges ? ' --separator /' : ''}`);
     } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
-    if (kind === 'transact' || ledger2) {
+    if (kind === 'transact' || ledger2 || certificates)
       output.note('transactions need a network with rules 6: anwansi dev --nodes 4 --rules 6');
+    if (kind === 'transact' || ledger2) {
       const older = ledger2 ? '--ledger' : '--for-table-step';
       output.note(`for a network with older rules, use ${older} instead`);
     }

@@ -167,6 +167,7 @@ const reads = {
   step: { table: true },
   ledger: { table: true },
   ledger2: { table: true },
+  certificates: { table: true },
 } as const;
 
 /**
@@ -198,6 +199,7 @@ export async function beginProject(
       step: ['template-step'],
       ledger: ['template-step', 'ledger'],
       ledger2: ['template-step', 'template-transact', 'ledger2'],
+      certificates: ['template-step', 'template-transact', 'certificates'],
     }[kind];
     for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
