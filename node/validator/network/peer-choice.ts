@@ -18,7 +18,10 @@ export type AttemptContext = {
   readonly signal: AbortSignal;
   /** Called for each part of a long response, so that the peer does not count as silent. */
   readonly alive: () => void;
-  /** How many times all peers were asked before: timeouts grow with it. */
+  /**
+   * How many times all peers were asked before: timeouts grow with it. For a peer that has timed out on
+   * any block of the blob, it is above the round of that request.
+   */
   readonly round: number;
 };
 
@@ -88,6 +91,8 @@ type Members = {
   readonly busy: Map<string, number>;
   readonly failures: Map<string, number>;
   readonly reasons: Map<string, string>;
+  /** The lowest round for each peer that has timed out. Otherwise it would time out on every block. */
+  readonly firstRounds: Map<string, number>;
   hedges: number;
 };
 
@@ -109,6 +114,7 @@ export function peerSelector(peers: () => readonly string[], options: CrowdOptio
     busy: new Map(),
     failures: new Map(),
     reasons: new Map(),
+    firstRounds: new Map(),
     hedges: 0,
   };
   const seek: BlobPeers['seek'] = async (work, signal) => {
@@ -311,9 +317,11 @@ function ask<T>(
   members: Members,
   peer: string,
   work: AskPeer<T>,
-  { signal, round }: Omit<AttemptContext, 'alive'>,
+  { signal, round: searchRound }: Omit<AttemptContext, 'alive'>,
 ): Asked<T> {
-  const { busy, options } = members;
+  const { busy, firstRounds, options } = members;
+  const roundFrom = (least: number): number => Math.max(least, firstRounds.get(peer) ?? 0);
+  const round = roundFrom(searchRound);
   const now = awakeMs();
   const receivedBytes = options.received?.(peer) ?? 0;
   const asked = { peer, askedMs: now, aliveMs: now, receivedBytes, silentMs: 0 } as Asked<T>;
@@ -332,6 +340,7 @@ function ask<T>(
       silent(members, asked);
       // The peer answered, but with a blob that is too long.
       if (error.code === 'NETWORK_BLOB_TOO_LONG') return 'absent';
+      if (error.code === 'NETWORK_TIMEOUT') firstRounds.set(peer, roundFrom(round + 1));
       options.standing.missed(peer, options.blob, awakeMs());
       return 'failed';
     } finally {

@@ -2,7 +2,7 @@
 // Method: real libp2p hosts, one of which misbehaves. The tests count requests instead of measuring
 // time. The control keeps no peer statistics between blobs and never hedges.
 
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
 import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
@@ -12,6 +12,7 @@ import {
   type PeerStatistics,
   standing,
 } from '../../../../node/validator/network/peer-statistics.ts';
+import type { Requests } from '../../../../node/validator/network/silence.ts';
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { accept } from '../../../../protocol/errors.ts';
 import { blobBlockBytes } from '../../../../protocol/params.ts';
@@ -258,6 +259,37 @@ describe('a blob that no peer has', () => {
     const awake = await toldMs([absent], { seconds: [3] });
     expect(await toldMs([absent], { seconds: [3], asleepMs: 28_000 })).toBe(awake);
   });
+});
+
+test('an overloaded peer that alone has a blob is given more time, also for the later blocks', async () => {
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const openStore = () => openMemoryBlobs({ quotaBytes: 1 << 26 });
+  const source = openStore();
+  const store = openStore();
+  const blockCount = 12;
+  const bytes = new Uint8Array(blockCount * blobBlockBytes).map((_, at) => at / blobBlockBytes);
+  const cid = await source.put(bytes);
+  let askedCount = 0;
+  const request: Requests['request'] = async (peer, _protocol, body, signal) => {
+    if (peer === 'idle') return answerBlob(store, body);
+    askedCount += 1;
+    await wait(12_000, signal);
+    return answerBlob(source, body);
+  };
+  const fetched = fetchBlob({
+    network: { request },
+    store,
+    cid,
+    bytesMax: bytes.length,
+    peers: () => ['overloaded', 'idle'],
+    signal: new AbortController().signal,
+    absentMsMax: 5_000,
+  });
+  await Promise.all([fetched, vi.advanceTimersByTimeAsync(600_000)]);
+  expect(await store.has(cid)).toBe(true);
+  // Only the manifest is asked for in vain, with the periods of 2.5, 5 and 10 s.
+  expect(askedCount).toBe(3 + 1 + blockCount);
 });
 
 describe('peer statistics', () => {
