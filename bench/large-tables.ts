@@ -15,7 +15,7 @@ import { openBenchReplicas, openingCents, type TableShape } from './writer-table
 
 const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
 /** Transfers in flight, and in one block of the replicas. */
-const flight = Number(process.env.BENCH_FLIGHT ?? 16_384);
+export const flight = Number(process.env.BENCH_FLIGHT ?? 16_384);
 const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
 
 const bank = (rowCount: number): TableShape => ({ name: 'bank', rowCount });
@@ -31,7 +31,7 @@ const rowsText = `${formatNumber(tableRows)} rows`;
 type Contender = { readonly name: string; readonly measure: () => Promise<number> };
 
 /** Measures the contenders in turns, and compares the first with each of the others. */
-async function alternate(
+export async function alternate(
   what: string,
   unit: string,
   runs: number,

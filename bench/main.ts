@@ -40,6 +40,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writers: async () => (await import('./writers.ts')).writers,
   writersLedger: async () => (await import('./large-tables.ts')).writersLedger,
   writersTransact: async () => (await import('./large-tables.ts')).writersTransact,
+  writersSigned: async () => (await import('./signed-tables.ts')).writersSigned,
   writersBank: async () => (await import('./large-tables.ts')).writersBank,
   writersSeats: async () => (await import('./large-tables.ts')).writersSeats,
   writersIdle: async () => (await import('./large-tables.ts')).writersIdle,
