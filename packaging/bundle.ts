@@ -126,10 +126,13 @@ function pageText(name: string, source: string, own: readonly string[]): string 
     .replace(/<script type="module".*<\/script>/, () => `<script>${script}</script>`);
 }
 
-/** Meaning and remedy of some codes, as source text. */
+/** The remedies of some codes, as source text. Only a verdict shows a meaning; an error has its message. */
 function codesOf(pattern: RegExp): string {
   const matching = codeCatalogue.filter(({ code }) => pattern.test(code));
-  const codes = matching.map(({ code, meaning, remedy }) => [code, [meaning, remedy]]);
+  const codes = matching.map(({ code, meaning, remedy }) => [
+    code,
+    [verdictPattern.test(code) ? meaning : '', remedy],
+  ]);
   return quoted(Object.fromEntries(codes));
 }
 
