@@ -112,6 +112,15 @@ export function unmistakable(name: string): string {
   return exact === name ? name : `${name} (${exact})`;
 }
 
+/** A value of a row as JSON. A string has no quotes, unless it could pass for something else. */
+export function valueText(value: unknown): string {
+  const isPlain =
+    typeof value === 'string' &&
+    Number.isNaN(Number(value)) &&
+    !/^(\s|["[{]|(true|false|null)$)|[\n\t]|\s$/.test(value);
+  return isPlain ? value : JSON.stringify(value);
+}
+
 /** Quotes an untrusted name, so that it cannot pass for the text around it or for several names. */
 export function quotedName(name: string): string {
   return oneLine(JSON.stringify(name));

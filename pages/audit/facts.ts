@@ -29,7 +29,7 @@ function briefText({ name, text }: Fact, job: JobReport | null): string {
   return text
     .replace(/, (root )?[a-z\d]{59,64}(?=(,[^"]*)?$)/, '')
     .replace(/^[a-z\d]{59}[,;] /, '')
-    .replace(/^([a-z\d]{24})[a-z\d]{40}\b/, isAccount ? 'unnamed account $1…' : '$1…');
+    .replace(/^([a-z\d]{24})[a-z\d]{40}\b/, isAccount ? 'account $1…' : '$1…');
 }
 
 /** A button for the key at the end of a string, if there is one. */
@@ -79,6 +79,25 @@ function identifiersView(facts: readonly Fact[], job: JobReport | null): HTMLEle
   );
 }
 
+/** Null unless the report proves exactly one row, or its absence. */
+export function singleRowOf(
+  report: VerifyReport,
+): { readonly key: string; readonly value: string | null } | null {
+  if (report.kind === 'table-proof' && report.proved?.kind === 'row') return report.proved;
+  if (report.kind === 'statement') return report.proved;
+  const isOneRow = report.kind === 'table-rows' && report.proved?.rows.length === 1;
+  return isOneRow ? report.proved!.rows[0]! : null;
+}
+
+/** The holder of a row rarely has the table's program, but can find out who should own the table. */
+function forHolder(fact: Fact): Fact {
+  const { name, text, details = [] } = fact;
+  if (name === 'program' && fact.give !== undefined) return { ...fact, doubtful: false };
+  if (name !== 'owner' || !/^[\da-f]{64}$/.test(text)) return fact;
+  const advice = 'anyone can create a table with this name, so check this key with its operator';
+  return { ...fact, doubtful: true, details: [advice, ...details] };
+}
+
 /** @param howToGive - Tells the reader how to supply a copy; null if that would not help. */
 export function factsView(
   report: VerifyReport,
@@ -87,15 +106,13 @@ export function factsView(
 ): HTMLElement {
   const job = 'outputs' in report ? report : null;
   // The key and the value of a table's row have a section of their own.
-  const isOneRow =
-    (report.kind === 'table-proof' && report.proved?.kind === 'row') ||
-    report.kind === 'statement' ||
-    (report.kind === 'table-rows' && report.proved?.rows.length === 1);
+  const isOneRow = singleRowOf(report) !== null;
   const facts = report.facts.filter(
     ({ name }) => !isOneRow || (name !== 'key' && name !== 'value'),
   );
   const cells = facts
     .filter((fact) => !isRoutine(fact))
+    .map((fact) => (isOneRow ? forHolder(fact) : fact))
     .map((fact) => ({ ...fact, text: briefText(fact, job), whole: fact.text }))
     .flatMap(({ name, text, whole, details = [], lines, doubtful, give }) => [
       element('dt', {}, capitalized(name)),

@@ -167,7 +167,7 @@ async function audit(): Promise<void> {
   const { sections, needsTrust } = reportView(
     report,
     name,
-    'drop your copy on this page to check it',
+    'if you have a copy, drop it on this page',
     trust?.trust ?? null,
     builtInTrust === '' ? {} : builtInRemedies,
   );

@@ -12,7 +12,7 @@ import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { browserRemedy, browserReport } from '../browser-text.ts';
 import { element, section, visible } from '../elements.ts';
-import { factsView } from './facts.ts';
+import { factsView, singleRowOf } from './facts.ts';
 import { resultView, rowView } from './result.ts';
 import { seatsView } from './seats.ts';
 
@@ -53,6 +53,7 @@ const refutedWords =
 /** The result comes before the question, so the verdict has to point out an unchecked question. */
 const openInputWords = 'Only your own copy can confirm which data was used.';
 const openProgramWords = 'Check below that the program is the one you expect.';
+const openOwnerWords = 'Check below that the table and its owner are the ones you expect.';
 const trustCodes = [
   'AUDIT_NO_TRUST',
   'AUDIT_OTHER_NETWORK',
@@ -120,12 +121,8 @@ export function claimView(claimed: VerifyReport): readonly HTMLElement[] {
 }
 
 function outcomeView(report: VerifyReport, file: string | null): HTMLElement | null {
-  if (report.kind === 'table-proof' && report.proved?.kind === 'row')
-    return rowView(report.proved.key, report.proved.value);
-  if (report.kind === 'statement' && report.proved)
-    return rowView(report.proved.key, report.proved.value);
-  if (report.kind === 'table-rows' && report.proved?.rows.length === 1)
-    return rowView(report.proved.rows[0]!.key, report.proved.rows[0]!.value);
+  const row = singleRowOf(report);
+  if (row !== null) return rowView(row.key, row.value);
   const rows = 'outputs' in report ? report.proved?.rows : null;
   return report.result && resultView(report.result, file, rows ?? null);
 }
@@ -164,6 +161,7 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
     verdict === 'verified' ? dependencies.filter(({ status }) => status === 'not-compared') : [];
   const isInputOpen = open.some(({ role, give }) => give === 'input' || role === 'file');
   const subject = open.some(({ give }) => give === 'input') ? 'Input' : 'Linked files';
+  const isRow = verdict === 'verified' && singleRowOf(report) !== null;
   const cautions = remainingWarnings(report).length;
   const panel = element(
     'section',
@@ -180,7 +178,8 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
           openInputWords,
         )
       : null,
-    open.some(({ role }) => role === 'program') ? paragraph(openProgramWords) : null,
+    isRow ? paragraph(openOwnerWords) : null,
+    !isRow && open.some(({ role }) => role === 'program') ? paragraph(openProgramWords) : null,
     cautions === 0
       ? null
       : element(

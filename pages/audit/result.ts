@@ -1,6 +1,6 @@
 /** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
 
-import { unmistakable, utf8Text } from '../../node/base/text.ts';
+import { unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
 import { count, element, section, visible } from '../elements.ts';
@@ -45,7 +45,7 @@ export function resultView(
   );
 }
 
-/** A row of a network table, with a column for each field. @param value - JSON; null if there is no row. */
+/** A row of a network table, with a line for each field. @param value - JSON; null if there is no row. */
 export function rowView(key: string, value: string | null): HTMLElement {
   if (value === null)
     return section(
@@ -58,18 +58,21 @@ export function rowView(key: string, value: string | null): HTMLElement {
     );
   const [parsed] = (jsonOf(`[${value}]`) ?? [value]) as readonly unknown[];
   const fields = isContainer(parsed) && !Array.isArray(parsed) ? Object.entries(parsed) : [];
-  const hasColumns = fields.length > 0 && fields.length <= openCountMax;
-  const cells = hasColumns ? fields : [['Value', parsed] as const];
-  // Unlike the cells of an HTML table, these wrap on a narrow screen.
-  const cell = (name: string, content: Node | string): HTMLElement =>
-    element('div', {}, element('dt', {}, visible(name)), element('dd', {}, content));
+  const hasLines = fields.length > 0 && fields.length <= openCountMax;
+  const cells = hasLines ? fields : [['Value', parsed] as const];
+  const cell = (name: string, content: Node | string): readonly HTMLElement[] => [
+    element('dt', {}, visible(name)),
+    element('dd', {}, content),
+  ];
   const view = section(
     'Row',
     element(
       'dl',
       { className: 'table-row' },
-      cell('Row key', unmistakable(visible(key))),
-      ...cells.map(([name, field]) => cell(name, tree(null, field))),
+      ...cell('Row key', unmistakable(visible(key))),
+      ...cells.flatMap(([name, field]) =>
+        cell(name, typeof field === 'string' ? visible(valueText(field)) : tree(null, field)),
+      ),
     ),
   );
   view.className = 'result';

@@ -12,6 +12,7 @@ import { BlockPage, BlocksPage, TransactionPage } from './views/blocks.tsx';
 import { JobPage, JobsPage } from './views/jobs.tsx';
 import { MachinePage, MachinesPage } from './views/machines.tsx';
 import { OverviewPage } from './views/overview.tsx';
+import { RangePage } from './views/range.tsx';
 import { RowPage } from './views/row.tsx';
 import { RunPage } from './views/run.tsx';
 import { SearchPage } from './views/search.tsx';
@@ -29,6 +30,8 @@ const sections = {
   validators: 'Validators',
   run: 'Run a job',
 };
+/** A phone has room for this many sections on one line, and shows the others in a menu. */
+const phoneSectionCount = 4;
 
 type Parts = Readonly<Record<number, string | undefined>>;
 const numberOf = (text: string | undefined): number | undefined =>
@@ -64,6 +67,9 @@ const pages = Object.entries({
   ),
   [`/tables/${id}(?:/versions/${number})?/rows/${text}`]: (at: Parts) => (
     <RowPage address={at[0]!} at={numberOf(at[1])} rowKey={textOf(at[2]!)} />
+  ),
+  [`/tables/${id}/ranges/${text}(?:/after/${text})?`]: (at: Parts) => (
+    <RangePage address={at[0]!} prefix={textOf(at[1]!)} after={at[2] && textOf(at[2])} />
   ),
 }).map(([path, view]) => ({ path: new RegExp(`^${path}$`), view }));
 
@@ -119,6 +125,18 @@ function Header({ section }: { readonly section: string }) {
     (event.target as HTMLFormElement).reset();
     if (wanted !== '') location.hash = links.search(wanted);
   };
+  const sectionLinks = (from: number) => [
+    ...Object.entries(sections)
+      .slice(from)
+      .map(([name, title]) => (
+        <a key={name} href={`#/${name}`} aria-current={name === section ? 'page' : undefined}>
+          {title}
+        </a>
+      )),
+    <a key="audit" href={routes.auditPage.path}>
+      Check a file
+    </a>,
+  ];
   return (
     <header>
       <div class="bar">
@@ -136,7 +154,7 @@ function Header({ section }: { readonly section: string }) {
               name="text"
               type="search"
               aria-label="Search"
-              placeholder="Table, row key, block, hash or account"
+              placeholder="Table, key, block or hash"
               maxLength={200}
               spellcheck={false}
               autocapitalize="off"
@@ -149,12 +167,12 @@ function Header({ section }: { readonly section: string }) {
         </search>
       </div>
       <nav aria-label="Sections">
-        {Object.entries(sections).map(([name, title]) => (
-          <a key={name} href={`#/${name}`} aria-current={name === section ? 'page' : undefined}>
-            {title}
-          </a>
-        ))}
-        <a href={routes.auditPage.path}>Check a file</a>
+        {sectionLinks(0).slice(0, phoneSectionCount)}
+        <div class="further">{sectionLinks(phoneSectionCount)}</div>
+        <details key={section}>
+          <summary>More</summary>
+          <div>{sectionLinks(phoneSectionCount)}</div>
+        </details>
       </nav>
     </header>
   );

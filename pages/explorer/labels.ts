@@ -6,6 +6,7 @@ import type { JobView } from '../../node/client/http/http.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { browserRemedy, browserText } from '../browser-text.ts';
 import { visible } from '../elements.ts';
+import { dateText } from './date-text.ts';
 
 /** The meaning and remedy of each code, injected by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
@@ -56,9 +57,9 @@ export function failureSentence(code: string | null, message: string): string {
   return isKnown || remedy.includes('`') ? sentence : `${sentence} ${remedy}`;
 }
 
-/** The time of day of an event, on the reader's clock. */
+/** The time of day of an event, on the reader's clock, with its offset. */
 export function clockText(ms: number): string {
-  return new Date(ms).toLocaleTimeString(undefined, { hour12: false });
+  return dateText(ms).replace(/^\S+ /, '');
 }
 
 export const figure = (number: number | string): string => BigInt(number).toLocaleString('en');

@@ -22,6 +22,8 @@ export const links = {
   machine: (address: string) => `#/machines/${address}`,
   table: (address: string) => `#/tables/${address}`,
   version: (address: string, version: number) => `#/tables/${address}/versions/${version}`,
+  range: (address: string, prefix: string, after?: string) =>
+    `#/tables/${address}/ranges/${segment(prefix)}${after === undefined ? '' : `/after/${segment(after)}`}`,
   row: (address: string, key: string, version?: number) =>
     `#/tables/${address}${version === undefined ? '' : `/versions/${version}`}/rows/${segment(key)}`,
 };

@@ -1,7 +1,8 @@
 /** The components that all pages share. Text from the network goes through `visible` before it is shown. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { cutText, unmistakable } from '../../node/base/text.ts';
+import type { NameView } from '../../node/api-schema/name-view.ts';
+import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
 import { copyText, visible } from '../elements.ts';
 import { dateText } from './date-text.ts';
 import { links } from './links.ts';
@@ -72,7 +73,7 @@ type GridProps = {
   readonly rows: readonly (readonly ComponentChildren[])[];
   /** The columns that hold numbers. */
   readonly figures?: readonly string[];
-  /** On a phone, each row becomes a block of labeled lines. */
+  /** On a phone, each cell has its own line. Otherwise a row's labeled cells flow like text. */
   readonly isTall?: boolean;
   readonly empty: string;
 };
@@ -143,14 +144,20 @@ export function Id({
   );
 }
 
+/** The names in the reader's own trust file. If it is invalid, the workers report that. */
+function readOwnNames(): ReadonlyMap<string, string> {
+  try {
+    const names: readonly NameView[] = JSON.parse(access.trust ?? '{}').names ?? [];
+    return new Map(names.map(({ key, name }) => [key, `${name}`]));
+  } catch {
+    return new Map();
+  }
+}
+const ownNames = readOwnNames();
+
 export function Account({ id }: { readonly id: string }) {
-  return (
-    <Id
-      id={id}
-      href={links.account(id)}
-      name={useNetwork().names.find(({ key }) => key === id)?.name}
-    />
-  );
+  const declared = useNetwork().names.find(({ key }) => key === id)?.name;
+  return <Id id={id} href={links.account(id)} name={ownNames.get(id) ?? declared} />;
 }
 
 export function Accounts({ ids }: { readonly ids: readonly string[] }) {
@@ -167,7 +174,14 @@ export function Time({ ms }: { readonly ms: number }) {
   return <time dateTime={new Date(ms).toISOString()}>{dateText(ms)}</time>;
 }
 
-/** A cell of a row. A string is shown without quotes, unless it could pass for another type. */
+/** A key or a value up to this length, such as a date, is not broken across lines. */
+const wordLengthMax = 28;
+
+export function Text({ children }: { readonly children: string }) {
+  return <bdi class={children.length > wordLengthMax ? 'long' : 'word'}>{children}</bdi>;
+}
+
+/** A cell of a row. */
 export function Value({
   value,
   lengthMax = Infinity,
@@ -177,10 +191,11 @@ export function Value({
 }) {
   if (value === undefined) return null;
   if (typeof value === 'string' && /^[\da-f]{64}$/.test(value)) return <Id id={value} />;
-  const isPlain =
-    typeof value === 'string' && !/^($|\s|["[{]|(true|false|null|[-\d][-+.\de]*)$)|\s$/.test(value);
-  const text = oneLine(cutText(isPlain ? value : JSON.stringify(value), lengthMax));
-  return isPlain || typeof value === 'number' ? <bdi>{text}</bdi> : <code>{text}</code>;
+  const text = oneLine(cutText(valueText(value), lengthMax));
+  if (typeof value !== 'object') return <Text>{text}</Text>;
+  // JSON has no spaces, so its lines would otherwise break within a word or a number.
+  const pieces = text.split(/(?<=,)(?=["[{])/);
+  return <code class="long">{pieces.flatMap((piece) => [piece, <wbr />])}</code>;
 }
 
 export const trustName =

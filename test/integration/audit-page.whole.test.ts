@@ -229,7 +229,7 @@ describe('the page', () => {
     );
     const statements = statementScene();
     expect(await report(page, file(statements.honest.row))).toMatch(
-      /^VERIFIED\n.*\nRow key\na\ncents\n70\n.*neither shared nor sealed/s,
+      /^VERIFIED\n.*its owner are the ones you expect.*\nRow key\na\ncents\n70\n.*neither shared nor sealed.*check this key/s,
     );
     expect(await report(page, file(statements.forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);

@@ -19,6 +19,8 @@ import { until } from '../support/until.ts';
 
 const slow = { timeout: 100_000 };
 const oddKey = '../%2F~#?<img src=x>\u202e\n';
+const cutLists = `[...document.querySelectorAll('.listing')]
+  .filter((list) => list.scrollWidth > list.clientWidth).map((list) => list.ariaLabel)`;
 
 // It needs Debian's chromium.
 describe.skipIf(chromiumPath === null)('on a closed network', () => {
@@ -162,6 +164,25 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       expect((await shown()).includes(writer.slice(0, 12))).toBe(!group);
   });
 
+  test('a row lists the versions that changed it, and a node cannot leave one out', async () => {
+    await open(links.row(address, 'account/ama'));
+    await shows(
+      /History\s+Verified.*\n2\s.*balance 0\s+balance 2500\s+1\s.*no row.*back to version 0\. According/s,
+    );
+    await page.getByLabel('List of changes').getByRole('link', { name: '2', exact: true }).click();
+    await shows(/Version 2.*2 messages from writers and \d+ between rows.*invoice-4711/s);
+    for (const changes of [[0], [2, 1, 0]]) {
+      await browser.context.route(/\/row\/changes/, (route) =>
+        route.fulfill({ json: { changes, reached: 0, end: 'creation' } }),
+      );
+      await open(links.row(address, 'account/ama'));
+      await page.reload();
+      await page.getByLabel('History').locator('.failure').waitFor();
+      expect(await page.getByLabel('History').innerText()).not.toMatch(/Verified|balance/);
+      await browser.context.unrouteAll({ behavior: 'ignoreErrors' });
+    }
+  });
+
   test('a table has pages of rows, and says what an approval would change', async () => {
     await tables
       .configure(address, { writers: [unhex(firms.c!.key)!] })
@@ -269,7 +290,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       await page.locator('main h1').waitFor();
       await expect.poll(() => page.locator('.waiting').count(), slow).toBe(0);
       for (const [colorScheme, width] of [
-        ['light', 1_200],
+        ['light', 1_280],
         ['dark', 390],
       ] as const) {
         await page.setViewportSize({ width, height: 800 });
@@ -284,8 +305,16 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
         expect
           .soft(await page.evaluate('document.documentElement.scrollWidth - innerWidth'), name)
           .toBe(0);
+        if (width === 390) expect.soft(await page.evaluate(cutLists), name).toEqual([]);
       }
     }
+    const { height: lineHeight } = (await page.locator('nav > a').first().boundingBox())!;
+    expect((await page.locator('nav').boundingBox())!.height).toBe(lineHeight);
+    await page.getByText('More', { exact: true }).click();
+    await page.getByRole('link', { name: 'Validators' }).click();
+    await page.getByLabel('List of validators').waitFor();
+    await page.evaluate("document.querySelector('.listing table').style.width = '200%'");
+    expect(await page.evaluate(cutLists), 'the twin').toHaveLength(1);
     await page.evaluate("document.querySelector('main').append(document.createElement('button'))");
     expect(await violations(), 'the twin').toHaveLength(1);
     await page.reload();
@@ -330,8 +359,15 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
 
   test('a page waits out a restart of its node, and then uses the reader’s trust file', async () => {
     await open(links.row(address, 'account/ama'));
-    await page.setInputFiles('footer input', path('trust.json'));
-    await shows(/Verified against trust.json.*2500/s);
+    const names = [{ key: hex(tables.account), name: 'The issuer', url: '' }];
+    const trust = { ...JSON.parse(readFileSync(path('trust.json'), 'utf8')), names };
+    const buffer = Buffer.from(JSON.stringify(trust));
+    await page.setInputFiles('footer input', {
+      name: 'trust.json',
+      mimeType: 'text/plain',
+      buffer,
+    });
+    await shows(/Verified against trust.json.*2500.*History.*The issuer/s);
     await stop('a', 'SIGKILL');
     await page.locator('#notice:not(:empty)').waitFor();
     await page.getByRole('link', { name: 'Blocks' }).click();

@@ -283,12 +283,14 @@ test('the routes match their OpenAPI document', async () => {
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
       ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
+      ['/row/changes?key=a', '/row/changes?key=a&before=1'],
       ['/changes', '/transitions/2/cost', '/transitions/2/batch'],
       ['/versions/3/pages?cursor=1&limit=2', '/versions/0/pages', '/versions/3/pages/0'],
     ),
     400: [
       '/row',
       '/row?key=',
+      '/row/changes?key=a&before=-1',
       `/row?key=${'é'.repeat(101)}`,
       '/transitions?cursor=x',
       '/changes?cursor=x',

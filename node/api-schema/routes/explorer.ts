@@ -5,12 +5,12 @@ import { countText, hex32, jsonAnswer, type RouteDeclarations } from './declarat
 
 const searchResultSchema = z
   .object({
-    kind: z.enum(['block', 'transaction', 'job', 'account', 'machine', 'table', 'row']),
-    /** A hash, a key or an address. For a row, it is the address of its table. */
+    kind: z.enum(['block', 'transaction', 'job', 'account', 'machine', 'table', 'row', 'range']),
+    /** A hash, a key or an address. For a row or a range, it is the address of its table. */
     id: digestText,
     /** The height of a block or a transaction. */
     height: z.number().int().optional(),
-    /** The name and the owners of the table, and the key of the row. */
+    /** The name and the owners of the table, and the key of the row or the prefix of the range. */
     name: z.string().optional(),
     owners: z.array(digestText).optional(),
     key: z.string().optional(),

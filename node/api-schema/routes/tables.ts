@@ -48,6 +48,21 @@ function isKey(key: string): boolean {
   return key !== '' && key.isWellFormed() && utf8(key).length <= rowKeyBytesMax;
 }
 
+const rowKey = z.string().refine(isKey, `a string of 1 to ${rowKeyBytesMax} bytes`);
+
+/** A client reads two versions to verify each change. */
+export const rowChangeCountMax = 10;
+const rowChangesSchema = z
+  .object({
+    /** The numbers of the transitions that changed the row, the latest first. */
+    changes: z.array(z.number().int().min(0)).max(rowChangeCountMax),
+    /** The lowest number that was searched, or `before` if none was. */
+    reached: z.number().int().min(0),
+    end: z.enum(['limit', 'creation', 'expiry']),
+  })
+  .openapi('RowChanges');
+export type RowChangesView = z.infer<typeof rowChangesSchema>;
+
 const restoreAnswers = jsonAnswer(
   '`available` if a node still has it; otherwise `restored` if the body matches its id, or `lost`.',
   restoreSchema,
@@ -205,7 +220,7 @@ export const tableDeclarations = {
     summary: 'A row by its key, optionally as a proof of it or of its absence',
     params: ofTable,
     query: z.strictObject({
-      key: z.string().refine(isKey, `a string of 1 to ${rowKeyBytesMax} bytes`),
+      key: rowKey,
       proof: z.enum(['true', 'false'], 'true or false').default('false'),
     }),
     answers: {
@@ -215,6 +230,18 @@ export const tableDeclarations = {
       },
     },
     problems: [404, 503],
+  },
+  rowChanges: {
+    method: 'get',
+    path: '/v1/tables/{address}/row/changes',
+    summary: 'The transitions below the number `before` that changed a row (not verified)',
+    params: ofTable,
+    query: z.strictObject({ key: rowKey, before: number.optional() }),
+    answers: jsonAnswer(
+      'The search ends at the `creation` of the table, at the `expiry` of earlier versions, or at the `limit` of one request. To continue, pass `reached` as `before`.',
+      rowChangesSchema,
+    ),
+    problems: [404, 429, 503],
   },
   tablePageList: {
     method: 'get',

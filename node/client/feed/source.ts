@@ -46,6 +46,8 @@ export type FeedSource = {
 
 const missingCodes = ['API_TABLE_UNKNOWN', 'API_TABLE_UNAVAILABLE', 'TABLE_NOT_RUN'];
 
+export const isUnavailable = (error: unknown): boolean => missingCodes.includes(Object(error).code);
+
 export function gapError(what: string): TableError {
   return new TableError('TABLE_FEED_GAP', `the node no longer has ${what}`);
 }
@@ -59,9 +61,7 @@ export function nodeSource(session: TableSession, table: Uint8Array): FeedSource
   const optional = <T>(request: () => Promise<T>): Promise<T | null> =>
     retryWhileDown(
       () =>
-        request().catch((error: unknown) =>
-          missingCodes.includes(Object(error).code) ? null : Promise.reject(error),
-        ),
+        request().catch((error: unknown) => (isUnavailable(error) ? null : Promise.reject(error))),
       retrier,
     );
   const blob = async (what: string, cid: Uint8Array, request: () => Promise<Uint8Array>) => {

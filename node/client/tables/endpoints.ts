@@ -63,6 +63,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       const request = { ...at(table, {}), query: { proof: true, key } };
       return download(transport, routes.tableRow, request, proofBytesMax, asking);
     },
+    rowChanges: (table: Uint8Array, key: string, before: number) =>
+      call(transport, routes.rowChanges, { ...at(table, {}), query: { key, before } }, asking),
     orderOutcomes: (table: Uint8Array, writer: Uint8Array, tag: string) => {
       const request = at(table, { writer: hex(writer), tag });
       return download(transport, routes.orderOutcomes, request, roundBytesMax, asking);

@@ -15,7 +15,7 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { json, type Route, route } from './route.ts';
 import { tableReader } from './table-pages.ts';
-import { firstKeys, readRow } from './table-row.ts';
+import { firstKeys, isFilledPrefix, readRow } from './table-row.ts';
 
 const searchCountMax = 2;
 /** The number of matches of each kind. */
@@ -54,6 +54,8 @@ export function searchRoute({ node }: ApiParts): Route {
       if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
       if ((await readRow(reader, { ...of, key }, signal)).value() !== 'null')
         found.push({ ...tableResult(node, table), kind: 'row', key });
+      if (await isFilledPrefix(reader, { ...of, key }, signal))
+        found.push({ ...tableResult(node, table), kind: 'range', key });
     }
     return found;
   };

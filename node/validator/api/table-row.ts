@@ -1,10 +1,11 @@
-/** Reads one row of a table's head for the API, in either format. */
+/** Reads one row of a table for the API, in either format. */
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { issueRowProof, issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
 import { rowInPage } from '../../../protocol/table/paged/page.ts';
-import { formatOf } from '../../../protocol/table/round-formats.ts';
 import { linesOfBytes, quoted, textAt } from '../../../protocol/table/row.ts';
+import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { allPaths, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.ts';
@@ -14,7 +15,11 @@ import type { tableReader } from './table-pages.ts';
 const sampledKeyCount = 256;
 
 type TableReader = ReturnType<typeof tableReader>;
-type WantedRow = { readonly table: Uint8Array; readonly head: TableHead; readonly key: string };
+type WantedRow = {
+  readonly table: Uint8Array;
+  readonly head: Pick<TableHead, 'root' | 'separator'>;
+  readonly key: string;
+};
 /** The value is JSON. `state` is a proof of the head. */
 type FoundRow = { readonly value: () => string; readonly proof: (state: Uint8Array) => Uint8Array };
 
@@ -51,7 +56,18 @@ export function readRow(
   wanted: WantedRow,
   signal: AbortSignal,
 ): Promise<FoundRow> {
-  return (formatOf(wanted.head) === 2 ? trieRow : pagedRow)(reader, wanted, signal);
+  return (isTrieRoot(wanted.head.root) ? trieRow : pagedRow)(reader, wanted, signal);
+}
+
+/** Whether `key` ends with the table's separator, and some row begins with it. */
+export async function isFilledPrefix(
+  reader: TableReader,
+  { table, head: { root, separator }, key }: WantedRow,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!separator || !key.endsWith(separator)) return false;
+  const query = rangeQuery({ prefix: key, from: key, isAfter: false, limit: 1 }, separator);
+  return (await reader.trie({ table, root, queries: [query] }, signal)).pieces(query).length > 0;
 }
 
 /** The keys of the first rows, which their hashes make a random sample. */
@@ -61,7 +77,7 @@ export async function firstKeys(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { root } = head;
-  if (formatOf(head) === 1) {
+  if (!isTrieRoot(root)) {
     const [page] = await reader.pages(table, root, signal);
     return linesOfBytes(await reader.page(table, root, page!, signal)).map((line) => textAt(line));
   }

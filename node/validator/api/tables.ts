@@ -44,6 +44,7 @@ import { ApiServerError } from './error.ts';
 import { batchResponder, groupLogReader } from './group-logs.ts';
 import { orderWaiter } from './order-waiters.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
+import { searchRowChanges } from './row-changes.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
@@ -58,6 +59,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
     ...transitionRoutes(parts, reader),
     ...orderRoutes(parts, reader),
     rowRoute(parts, reader),
+    rowChangesRoute(parts, reader),
     ...versionRoutes(parts, reader),
     ...restoreRoutes(parts, reader),
   ];
@@ -291,6 +293,21 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       const value = parseJson(row.value());
       return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
     },
+  );
+}
+
+/** Maximum concurrent searches for the changes of a row. Each reads one version after another. */
+const rowSearchCountMax = 2;
+
+function rowChangesRoute({ node }: ApiParts, reader: Reader): Route {
+  const searches = places(rowSearchCountMax, 'searches for the changes of a row');
+  return route(routes.rowChanges, ({ params, query: { key, before = Infinity }, request }) =>
+    searches(async () => {
+      const { store, table, head } = tableAt(node, params.address);
+      if (head.isDeleted) unknown(`no table at ${params.address}: it was deleted`);
+      const search = { store, table, head, key, before };
+      return json(await searchRowChanges(reader, search, request.signal));
+    }),
   );
 }
 

@@ -1,4 +1,4 @@
-/** The page of one row, from which its statement and its proof can be saved. */
+/** The page of one row: its value, its history, and its statement and proof to save. */
 import { useState } from 'preact/hooks';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
@@ -8,7 +8,9 @@ import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { Card, Download, Grid, nameText, oneLine, Page, Value, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { isRecord, TableLink } from './table-link.tsx';
+import { columnsOf, isRecord } from '../values.ts';
+import { History } from './history.tsx';
+import { TableLink, useTable } from './table-link.tsx';
 
 type RowProps = {
   readonly address: string;
@@ -21,7 +23,7 @@ function Field({ name, value }: { readonly name: string; readonly value: unknown
   if (!Array.isArray(value) || value.length === 0 || !value.every(isRecord))
     return <Value value={value} />;
   const records = value.map((one) => new Map(Object.entries(one)));
-  const columns = [...new Set(records.flatMap((record) => [...record.keys()]))];
+  const columns = columnsOf(records);
   return (
     <Grid
       label={name}
@@ -71,6 +73,23 @@ function Statement({ address, rowKey, at }: RowProps) {
   );
 }
 
+/** Links to the row's partition, and to the narrowest prefix that it has. */
+function RangeLinks({ address, rowKey }: Omit<RowProps, 'at'>) {
+  const separator = useTable(address).data?.separator;
+  if (!separator) return null;
+  const parts = rowKey.split(separator);
+  const prefixes = new Set([parts[0], parts.slice(0, -1).join(separator) || parts[0]]);
+  return (
+    <p class="actions">
+      {[...prefixes].map((start) => (
+        <a key={start} class="button" href={links.range(address, start + separator)}>
+          List the rows in <bdi>{nameText(start + separator)}</bdi>
+        </a>
+      ))}
+    </p>
+  );
+}
+
 export function RowPage({ address, rowKey, at }: RowProps) {
   const row = useLoad('row', (signal) =>
     perform('tables.js', 'row', { table: address, key: rowKey, at }, { signal }),
@@ -107,10 +126,12 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                 </dl>
               )}
               <p class="hint">
-                In <a href={links.version(address, version)}>version {figure(version)}</a>.{' '}
+                As of version {figure(version)} of the table.{' '}
                 {at !== undefined && <a href={links.row(address, rowKey)}>Show the latest value</a>}
               </p>
+              <RangeLinks address={address} rowKey={rowKey} />
             </Card>
+            <History address={address} rowKey={rowKey} />
             <div class="halves">
               <Card title="Statement">
                 <p>

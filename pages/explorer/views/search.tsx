@@ -13,11 +13,8 @@ export const search = (text: string) =>
   call(transport, routes.search, { query: { text } }, undefined);
 
 function hrefOf({ kind, id, height, key }: SearchResult): string {
-  return kind === 'block'
-    ? links.block(height!)
-    : kind === 'row'
-      ? links.row(id, key!)
-      : links[kind](id);
+  if (kind === 'block') return links.block(height!);
+  return kind === 'row' || kind === 'range' ? links[kind](id, key!) : links[kind](id);
 }
 
 function cellsOf(result: SearchResult) {
@@ -39,9 +36,9 @@ function cellsOf(result: SearchResult) {
       </a>,
       owned,
     ];
-  if (kind === 'row')
+  if (kind === 'row' || kind === 'range')
     return [
-      'Row',
+      kind === 'row' ? 'Row' : 'List of rows',
       <a href={href}>
         <bdi>{nameText(key!)}</bdi>
       </a>,

@@ -15,6 +15,3 @@ export function TableLink({ address }: { readonly address: string }) {
     </a>
   );
 }
-
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

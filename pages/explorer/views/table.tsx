@@ -19,16 +19,18 @@ import {
   oneLine,
   Page,
   Pager,
+  Text,
   Time,
   Value,
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
+import { columnsOf, isRecord } from '../values.ts';
 import { ActionFacts, transactionsOf } from './blocks.tsx';
-import { isRecord, useTable } from './table-link.tsx';
+import { useTable } from './table-link.tsx';
 import { VersionList } from './version.tsx';
 
-const rowCount = 20;
+export const rowCount = 20;
 /** Further fields, and the rest of a long value, are on the page of the row. */
 const columnCountMax = 12;
 const cellLengthMax = 80;
@@ -76,7 +78,7 @@ export function TablesPage({ from }: { readonly from: string | undefined }) {
   );
 }
 
-function RowGrid({
+export function RowGrid({
   address,
   rows,
 }: {
@@ -86,16 +88,13 @@ function RowGrid({
   const records = rows.map(
     ([, value]) => new Map(Object.entries(isRecord(value) ? value : { value })),
   );
-  const fields = [...new Set(records.flatMap((record) => [...record.keys()]))].slice(
-    0,
-    columnCountMax,
-  );
+  const fields = columnsOf(records).slice(0, columnCountMax);
   const figures = fields.filter((field) =>
     records.every((record) => typeof (record.get(field) ?? 0) === 'number'),
   );
   const cells = rows.map(([key], at) => [
     <a href={links.row(address, key)}>
-      <bdi>{nameText(key)}</bdi>
+      <Text>{nameText(key)}</Text>
     </a>,
     ...fields.map((field) => <Value value={records[at]!.get(field)} lengthMax={cellLengthMax} />),
   ]);
@@ -117,10 +116,9 @@ export function TablePage({ address, from }: { readonly address: string; readonl
   );
   const lookUp = (event: SubmitEvent): void => {
     event.preventDefault();
-    location.hash = links.row(
-      address,
-      `${new FormData(event.target as HTMLFormElement).get('key')}`,
-    );
+    const key = `${new FormData(event.target as HTMLFormElement).get('key')}`;
+    const separator = view.data?.separator;
+    location.hash = links[separator && key.endsWith(separator) ? 'range' : 'row'](address, key);
   };
   const {
     run,

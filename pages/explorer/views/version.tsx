@@ -1,8 +1,8 @@
 /** The list of a table's versions, and the page of one: who sent what, and which rows changed. */
 import { useState } from 'preact/hooks';
 import { retentionText, type TransitionView } from '../../../node/api-schema/table-views.ts';
-import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
-import { batchText, endText, howMany, outcomeOfMessage } from '../../../node/client/tables/text.ts';
+import type { SentMessage, VersionDetails } from '../../../node/client/feed/one-version.ts';
+import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
@@ -20,23 +20,31 @@ import {
   oneLine,
   Page,
   Pager,
+  Text,
   Time,
   Value,
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { isRecord, TableLink, useTable } from './table-link.tsx';
+import { claimedRequest, isRecord, shownOutcome } from '../values.ts';
+import { TableLink, useTable } from './table-link.tsx';
 
 const shownCount = 50;
 
 /** The writer in the record of a group is no account. */
-const senderOf = ({ group, writer }: TransitionView) =>
-  group ? 'several orders' : <Account id={writer} />;
+export const senderOf = ({ group, writer }: TransitionView) =>
+  group ? 'a group of orders' : <Account id={writer} />;
 
-function summaryOf(one: TransitionView): string {
+/** A record has only the total of all rounds. @param sentCount - The messages of writers, if they are known. */
+function summaryOf(one: TransitionView, sentCount?: number): string {
   if (one.failure !== null) return oneLine(endText(one));
   if (one.conversion) return batchText(one);
-  return `${one.edit ? 'edit of ' : ''}${howMany(one.messages, one.edit ? 'row' : 'message')}${one.refused > 0 ? `, ${figure(one.refused)} refused` : ''}`;
+  const refused = one.refused > 0 ? `, ${figure(one.refused)} refused` : '';
+  if (one.edit) return `edit of ${howMany(one.messages, 'row')}${refused}`;
+  if (one.round <= 1) return `${howMany(one.messages, 'message')}${refused}`;
+  return sentCount === undefined
+    ? `${howMany(one.messages, 'message')} including those between rows${refused}`
+    : `${howMany(sentCount, 'message')} from writers and ${figure(one.messages - sentCount)} between rows${refused}`;
 }
 
 export function VersionList({
@@ -150,10 +158,10 @@ export function VersionPage({
 }
 
 /** A value with one field on each line. Fields that are the same in `other` are left out. */
-function fields(text: string | null, other: string | null = null) {
+export function fields(text: string | null, other: string | null = null) {
   if (text === null) return <span class="hint">no row</span>;
   const [value, compared] = [text, other ?? 'null'].map(parseJson);
-  if (!isRecord(value))
+  if (!isRecord(value) || Object.keys(value).length === 0)
     return (
       <div class="fields">
         <Value value={value} />
@@ -174,6 +182,26 @@ function fields(text: string | null, other: string | null = null) {
   );
 }
 
+function Message({ text }: { readonly text: string }) {
+  const request = claimedRequest(text);
+  if (request === null) return fields(text);
+  return (
+    <div>
+      {fields(request.body)}
+      <details class="fields">
+        <summary class="hint">Signed request</summary>
+        <span class="hint">deadline</span> <Time ms={request.deadlineMs} />
+        {fields(JSON.stringify(Object(parseJson(text)).signed))}
+      </details>
+    </div>
+  );
+}
+
+function Outcome({ of }: { readonly of: SentMessage }) {
+  const { text, tone } = shownOutcome(of);
+  return <span class={`badge ${tone}`}>{oneLine(text)}</span>;
+}
+
 function Details({
   address,
   details: { version, transition, messages, changes, omitted },
@@ -190,7 +218,7 @@ function Details({
     );
   const row = (key: string) => (
     <a href={links.row(address, key, version)}>
-      <bdi>{nameText(key)}</bdi>
+      <Text>{nameText(key)}</Text>
     </a>
   );
   const more = (all: readonly unknown[]) =>
@@ -205,6 +233,11 @@ function Details({
       </p>
     );
   const hasReplies = messages.some(({ entry }) => entry === 'transact');
+  const sent = messages.filter(({ failure }) => failure === null);
+  const isCounted = omitted === null && transition.each === null;
+  const refusedRequestCount = sent.filter(
+    (one) => one.cause === null && shownOutcome(one).tone === 'failed',
+  ).length;
   const { timeMs, endedHeight, program, after } = transition;
   return (
     <>
@@ -213,7 +246,9 @@ function Details({
           of={{
             Time: <Time ms={timeMs} />,
             'Sent by': senderOf(transition),
-            'What happened': `${summaryOf(transition)}${transition.round > 1 ? ', counting those that rows sent to each other' : ''}`,
+            'What happened': summaryOf(transition, isCounted ? sent.length : undefined),
+            'Signed requests':
+              refusedRequestCount > 0 ? `${figure(refusedRequestCount)} refused or failed` : null,
             Program: program && <Id id={program} />,
             'Rows afterward': figure(after!.rows),
             'Final in block': <a href={links.block(endedHeight)}>{figure(endedHeight)}</a>,
@@ -232,26 +267,24 @@ function Details({
             label="messages"
             isTall
             columns={['Sent by', 'To row', 'Message', 'Outcome', ...(hasReplies ? ['Reply'] : [])]}
-            rows={messages.slice(0, limit).map((one) => [
-              <Account id={one.writer} />,
-              one.key === null ? 'every row' : row(one.key),
-              fields(one.message),
-              <span class={`badge ${(one.failure ?? one.refusal) === null ? 'settled' : 'failed'}`}>
-                {oneLine(outcomeOfMessage(one))}
-              </span>,
-              ...(hasReplies
-                ? [
-                    one.reply && (
-                      <div class="fields">
-                        <Value value={parseJson(one.reply)} />
-                      </div>
-                    ),
-                  ]
-                : []),
-            ])}
+            rows={messages
+              .slice(0, limit)
+              .map((one) => [
+                <Account id={one.writer} />,
+                one.key === null ? 'every row' : row(one.key),
+                <Message text={one.message} />,
+                <Outcome of={one} />,
+                ...(hasReplies ? [one.reply && fields(one.reply)] : []),
+              ])}
             empty=""
           />
           {more(messages)}
+          {messages.some(({ message }) => claimedRequest(message) !== null) && (
+            <p class="hint">
+              This page does not check the signatures of requests; that is up to the table’s
+              program. A request’s outcome and signer are what the program replied.
+            </p>
+          )}
         </Card>
       )}
       {omitted === null && (

@@ -3,6 +3,8 @@ import '../zod-setup.ts';
 
 import { cidView } from '../../../node/api-schema/table-views.ts';
 import { versionDetails } from '../../../node/client/feed/one-version.ts';
+import { nodeSource } from '../../../node/client/feed/source.ts';
+import { provedRange } from '../../../node/client/tables/range.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
@@ -11,9 +13,17 @@ import { parseJson } from '../../../protocol/json.ts';
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
+import { type RowPosition, rowHistory } from './row-history.ts';
 import { serveTasks } from './serve.ts';
 
 type RowName = { readonly table: string; readonly key: string; readonly at: number | undefined };
+type HistoryName = Omit<RowName, 'at'> & { readonly from: RowPosition | undefined };
+type RangeName = {
+  readonly table: string;
+  readonly prefix: string;
+  readonly after: string | undefined;
+  readonly limit: number;
+};
 
 const sessionOf = (access: NodeAccess) =>
   openSession({ node: clientOf(access), trust: access.trust ?? undefined });
@@ -75,6 +85,13 @@ const tasks = {
       otherCount: otherRowCount(proof, Number(value !== null)),
     };
   },
+  history: async ({ table: address, key, from }: HistoryName, access: NodeAccess) => {
+    const session = await sessionOf(access);
+    const table = unhex(address)!;
+    return rowHistory(session, nodeSource(session, table), { table, key }, from);
+  },
+  range: async ({ table, prefix, ...options }: RangeName, access: NodeAccess) =>
+    provedRange(await sessionOf(access), unhex(table)!, prefix, options),
   statement: async ({ table, key, at }: RowName, access: NodeAccess) =>
     tableAccountOf(await sessionOf(access)).statement(table, key, { at }),
   version: async (

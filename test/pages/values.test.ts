@@ -1,0 +1,56 @@
+// Goal: pages present a row's fields in a useful order and one style, and never show a refused signed request
+// as a success.
+// Method: examples, each beside a similar one that must be treated differently.
+import { expect, test } from 'vitest';
+import { valueText } from '../../node/base/text.ts';
+import { claimedRequest, columnsOf, shownOutcome } from '../../pages/explorer/values.ts';
+
+test('a string has quotes only if it could pass for something else', () => {
+  for (const plain of ['north', '2026-12-29', '2026-12', '-', 'true story', 'a "b"'])
+    expect(valueText(plain)).toBe(plain);
+  for (const odd of ['', ' a', 'a ', '12', '-1.5e3', '007', 'null', '[1]', '{}', '"a"', 'a\nb'])
+    expect(valueText(odd)).toBe(JSON.stringify(odd));
+  expect([12, null, [1]].map(valueText)).toEqual(['12', 'null', '[1]']);
+});
+
+test('columns that most rows fill come first, and short ones before long ones', () => {
+  const usual = { empty: null, holder: 'a'.repeat(64), state: 'active', wh: 0 };
+  const records = [{ avoided: 1, ...usual }, usual, usual].map(
+    (one) => new Map(Object.entries(one)),
+  );
+  expect(columnsOf(records)).toEqual(['state', 'wh', 'holder', 'avoided', 'empty']);
+  expect(columnsOf(records.slice(0, 1))).toEqual(['avoided', 'state', 'wh', 'holder', 'empty']);
+});
+
+const signed = { body: '{"to":"ama"}', deadlineMs: 5 };
+
+test('only a message in the form of a signed request is shown as one', () => {
+  expect(claimedRequest(JSON.stringify({ signed }))).toEqual(signed);
+  const others = [
+    null,
+    'signed',
+    { signed: null },
+    { signed, pay: 'a field that would be hidden' },
+    { signed: { ...signed, body: '{' } },
+    { signed: { ...signed, body: {} } },
+    { signed: { ...signed, deadlineMs: 2 ** 53 - 1 } },
+  ];
+  for (const other of others) expect(claimedRequest(JSON.stringify(other))).toBeNull();
+});
+
+test.each([
+  [{ signed }, { reply: { refused: 'a field of the reply' } }, 'settled', 'applied'],
+  [{ signed }, null, 'settled', 'applied'],
+  [{ signed }, { refused: '' }, 'failed', 'request refused: '],
+  [{ signed }, { failed: 'TypeError' }, 'failed', 'request failed: TypeError'],
+  [{ signed, more: 1 }, { refused: 'no' }, 'failed', 'request refused: no'],
+  [{ signed }, { refused: 'no', repeated: true }, 'failed', 'repeated request refused: no'],
+  [{ signed }, { reply: 1, repeated: true }, 'repeat', 'repeated request, not applied again'],
+  [{ pay: 1 }, { refused: 'no' }, 'settled', 'applied'],
+])('the message %j with the reply %j is shown as %s', (message, reply, tone, text) => {
+  const texts = { message: JSON.stringify(message), reply: JSON.stringify(reply) };
+  const sent = { ...texts, failure: null, refusal: null, cause: null };
+  expect(shownOutcome(sent)).toEqual({ tone, text });
+  expect(shownOutcome({ ...sent, failure: 'TABLE_NOT_SMALL' }).tone).toBe('failed');
+  expect(shownOutcome({ ...sent, cause: 'refused', refusal: 'expired' }).tone).toBe('failed');
+});
