@@ -193,7 +193,8 @@ test.each(seeds)('money and certificates are conserved, with seed %i', async (se
   const ids = [`${day}.m0`, `${day}.m1`];
   const actions: { line: unknown; signer: string | null; body: unknown }[] = [];
   for (let at = 0; at < 300; at++) {
-    const [user, cents] = [pick(users), pick([100, 100, 300])];
+    const user = pick(users);
+    const cents = pick([100, 100, 300]);
     const offer = { kind: 'offer', cents, untilMs: timeMs + at + pick([3, 100, 100]) };
     const buy = { kind: 'buy', cents };
     const transfer = { kind: 'transfer', to: pick(users).id };
