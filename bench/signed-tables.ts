@@ -87,14 +87,17 @@ function paymentsOf(users: readonly KeySigner[], keyOf: (user: KeySigner) => str
   return {
     keys: [...balances.keys()],
     next: (length: number) => Array.from({ length }, next),
-    /** Also expects one new marker for each transfer, if the table has markers, and no expired one. */
+    /** Also expects one new marker for each transfer, if the table has markers, and fewer expired ones. */
     check: async (rows: Iterable<TableRow> | AsyncIterable<TableRow>, hasMarkers: boolean) => {
       let count = 0;
+      let expiredCount = 0;
       for await (const { key, value } of rows) {
         if (!key.startsWith(markerPrefix) && Object(value).cents !== balances.get(key))
           throw new Error(`the balance of ${key} is wrong`);
-        count++;
+        if (key.startsWith(`${markerPrefix}00000000`)) expiredCount++;
+        else count++;
       }
+      if (expiredCount > serial) throw new Error(`${expiredCount} expired markers are left`);
       const expected = users.length + (hasMarkers ? serial : 0);
       if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
     },

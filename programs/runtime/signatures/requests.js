@@ -15,8 +15,8 @@ const deadlineDigits = 16;
 const lifetimeMsMax = 86_400_000;
 const markerKeptMs = 3_600_000;
 
-/** More than one, so that markers are removed faster than they are added. */
-const removedCountMax = 2;
+/** One request in 16 removes this many markers, so they are removed twice as fast as they are added. */
+const removedCountMax = 32;
 const runOnce = Symbol.for('anwansi:requests');
 
 const keyBytesByKind = { __proto__: null, ed25519: 32, p256: 65, passkey: 65 };
@@ -152,8 +152,11 @@ export function runSigned(message, db, context, handle, { passkeys, ...unknown }
   if (request.deadlineMs < timeMs) refuse('the request has expired');
   if (request.deadlineMs > timeMs + lifetimeMsMax)
     refuse("the request's deadline is more than 24 hours ahead of the chain's time");
-  const firstKept = markerStart(Math.max(0, timeMs - markerKeptMs));
-  for (const { key } of db.range(markerPrefix, { limit: removedCountMax }))
-    if (key < firstKept) runtime.remove(key);
+  // A range in every request would be much slower.
+  if (id.startsWith('0')) {
+    const firstKept = markerStart(Math.max(0, timeMs - markerKeptMs));
+    for (const { key } of db.range(markerPrefix, { limit: removedCountMax }))
+      if (key < firstKept) runtime.remove(key);
+  }
   runtime.run(marker, request.signer, () => handle(request));
 }

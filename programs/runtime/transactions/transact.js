@@ -15,7 +15,7 @@
   /** Only `anwansi:requests` writes these rows, so that no other code can revive a used request. */
   const markerPrefix = 'signed-request/';
   const reservedReason = `keys that begin with ${markerPrefix} are reserved for signed requests`;
-  /** Every request reads the two oldest markers, so a large one would make others pay. */
+  /** Requests read the oldest markers, so large ones would make others pay. */
   const signedReplyBytesMax = 1024;
 
   let transact;

@@ -2,7 +2,7 @@
  * Finds the rows that an order's later messages will read, so that the host reads or fetches them together.
  * No result depends on this file.
  */
-import { rowKeyBytesMax, utf8Length } from '../row.ts';
+import { rowKeyBytesMax, textAt, utf8Length } from '../row.ts';
 
 /** The number of later messages whose keys are guessed or scouted at once. */
 export const lookAheadCount = 512;
@@ -13,10 +13,17 @@ const passCountMax = 4;
 /** Every new key is compared with the strings of its message, and nobody pays for that. */
 const quoteCountMax = 256;
 
-/** The strings of a line that are not field names. An escaped quote only spoils a guess. */
+/**
+ * The strings of a line that are not field names, including those of JSON text inside a string, such as
+ * the body of a signed request. Any other escape only spoils a guess.
+ */
 function stringsOf(line: string): readonly string[] {
   const pieces = line.split('"', quoteCountMax);
-  return pieces.filter((_, at) => at % 2 === 1 && !pieces[at + 1]?.startsWith(':'));
+  return pieces.flatMap((piece, at) => {
+    const isInner = piece.endsWith('\\');
+    const isValue = at % 2 === (isInner ? 0 : 1) && !pieces[at + 1]?.startsWith(':');
+    return isValue ? [isInner ? piece.slice(0, -1) : piece] : [];
+  });
 }
 
 /** Most keys consist of a string of their message and some fixed text, as in `account/${to}`. */
@@ -24,13 +31,24 @@ export class KeyGuesser {
   readonly #lines: readonly string[];
   readonly #strings: (readonly string[] | undefined)[] = [];
   readonly #patterns = new Set<string>();
+  #rangeKeys = new Set<string>();
 
   constructor(lines: readonly string[]) {
     this.#lines = lines;
   }
 
+  /** A message that changes one row of its latest range usually changes the others too. */
+  noteRange(lines: readonly string[]): void {
+    this.#rangeKeys = new Set(lines.slice(0, lookAheadCount).map((line) => textAt(line)));
+  }
+
   /** The keys that later messages would read in the same way. A pattern counts from its second use. */
   after(key: string, at: number): readonly string[] {
+    if (this.#rangeKeys.has(key)) {
+      const guesses = [...this.#rangeKeys];
+      this.#rangeKeys.clear();
+      return guesses;
+    }
     let best = { index: -1, start: 0, end: 0 };
     for (const [index, text] of this.#stringsAt(at).entries()) {
       const start = text === '' ? -1 : key.lastIndexOf(text);

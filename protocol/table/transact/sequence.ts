@@ -163,6 +163,7 @@ class Sequence {
     const range = this.#channel.range(query, this.changes);
     // Not earlier: after a stack overflow, the repeated call (X93) must send them again.
     this.#unsent.clear();
+    this.#guesser.noteRange(range?.lines ?? []);
     return range;
   }
 }

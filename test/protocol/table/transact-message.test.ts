@@ -196,3 +196,12 @@ test('a guess compares a key with only the first strings of its message', () => 
   };
   expect([guessAfter(100), guessAfter(200)]).toEqual([['p/c'], []]);
 });
+
+test('a guess finds the strings of JSON text inside a string', () => {
+  const lines = ['a', 'b', 'c'].map((to) =>
+    JSON.stringify(['k', { body: JSON.stringify({ to }) }]),
+  );
+  const guesser = new KeyGuesser(lines);
+  guesser.after('p/a', 0);
+  expect(guesser.after('p/b', 1)).toEqual(['p/c']);
+});

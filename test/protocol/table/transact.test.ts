@@ -537,6 +537,12 @@ describe('rows held elsewhere', () => {
     expect(remote.fetches).toBeLessThanOrEqual(4);
   });
 
+  test('the rows of a range that a message deletes are read together', async () => {
+    const deleting = 'for (const { key } of db.range("p/", { limit: 50 })) db.delete(key)';
+    const { questions, result } = await run(numberedRows(60, 1, 'p/'), [orderOf(bodies(deleting))]);
+    expect([questions, result.rows]).toEqual([1, 10]);
+  });
+
   test.each([true, false])('dependent reads take few fetches (in a child: %s)', async (inChild) => {
     const { fetches, outcomes } = await run(linked, [orderOf(chasing(3))], {
       inChild,

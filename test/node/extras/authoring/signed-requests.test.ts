@@ -296,20 +296,27 @@ test('accepts deadlines from now to the cap', async () => {
   expect(await sendWith(requestLifetimeMsMax + 1)).toEqual(refused('24 hours'));
 });
 
-test('removes two markers with each request, an hour after their deadline', async () => {
+test('a request whose id begins with 0 removes 32 markers, an hour after their deadline', async () => {
   const table = await open();
-  const old = await Promise.all([1, 2, 3].map((n) => table.sign(n, { deadlineMs: table.timeMs })));
+  const old = await Promise.all(
+    Array.from({ length: 33 }, (_, n) => table.sign(n, { deadlineMs: table.timeMs })),
+  );
   await table.run(old);
-  const oldLeft = async () => {
-    await table.send(await table.sign('pay'));
+  let serial = 0;
+  const oldLeftAfter = async (removes: boolean): Promise<number> => {
+    const request = await table.sign('pay', { nonce: `${serial++}` });
+    const isRemover = /-0\w{63}$/.test(markerKeyOf(table.scope, request));
+    if (isRemover !== removes) return oldLeftAfter(removes);
+    await table.send(request);
     const markers = await table.markers();
     return old.filter((one) => markers.includes(markerKeyOf(table.scope, one))).length;
   };
   table.timeMs += markerKeptMs;
-  expect(await oldLeft()).toBe(3);
+  expect(await oldLeftAfter(true)).toBe(33);
   table.timeMs += 1;
-  expect([await oldLeft(), await oldLeft()]).toEqual([1, 0]);
-  for (const request of old) expect(await table.send(request)).toEqual(refused('expired'));
+  expect(await oldLeftAfter(false)).toBe(33);
+  expect([await oldLeftAfter(true), await oldLeftAfter(true)]).toEqual([1, 0]);
+  for (const { outcome } of await table.run(old)) expect(outcome).toEqual(refused('expired'));
 });
 
 test.each([null, '#'])('explains a table with the separator %j', async (separator) => {
@@ -321,12 +328,12 @@ test.each([null, '#'])('explains a table with the separator %j', async (separato
 });
 
 test('runs each request at most once, in any order and at any time', async () => {
-  for (let seed = 0; seed < rounds(20, 2); seed++) {
+  for (let seed = 0; seed < rounds(20, 1); seed++) {
     const { below } = chance(seed, 'requests');
     const table = await open();
     const requests: SignedRequest[] = [];
     const used = new Set<SignedRequest>();
-    for (let turn = 0; turn < 30; turn++) {
+    for (let turn = 0; turn < 60; turn++) {
       table.timeMs += [0, 1, markerKeptMs / 2][below(3)]!;
       const deadlineMs = table.timeMs + [0, 1, markerKeptMs, 3 * markerKeptMs][below(4)]!;
       requests.push(await table.sign('same', { deadlineMs, nonce: `${turn}` }));
