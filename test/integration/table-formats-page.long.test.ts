@@ -191,6 +191,29 @@ test.skipIf(chromiumPath === null)(
     expect(await page.getByLabel('List of changes').locator('tbody tr').count()).toBe(12);
     await fits('history');
 
+    // The node claims that the rows of all earlier versions have expired.
+    const expired = { changes: [], reached: version + 10, end: 'expiry' };
+    await browser.context.route(/\/row\/changes/, (route) => route.fulfill({ json: expired }));
+    await page.reload();
+    await further.waitFor({ timeout: 100_000 });
+    for (let step = 0; step < 12 && (await further.isVisible()); step++) {
+      await further.click();
+      await page.getByText('Searched the journal').waitFor({ timeout: 100_000 });
+    }
+    await shows(
+      /Earlier messages\s+Verified.*no longer available.*written by an edit.*not applied again.*request refused.*retire 2026-12.*applied.*journal back to version 0/s,
+    );
+    expect(await page.getByLabel('List of earlier messages').locator('tbody tr').count()).toBe(14);
+    await fits('messages');
+
+    const row = page.url();
+    await page.getByRole('button', { name: 'Get a statement' }).click();
+    await page.getByRole('link', { name: 'Open the statement in the audit page' }).click();
+    await page.click('#trust-dev');
+    await shows(/VERIFIED.*m00000/s);
+    await fits('statement');
+    await page.goto(row);
+
     await page.getByRole('link', { name: 'List the rows in cert/' }).click();
     await shows(/state\s+energy\s+holder\s+avoidedG.*m00000.*m00019.*20 rows.*more rows follow/s);
     await fits('range');

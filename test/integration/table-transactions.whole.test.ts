@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
+import { nodeSource } from '../../node/client/feed/source.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import { attemptTag } from '../../node/client/tables/ids.ts';
@@ -17,7 +18,9 @@ import {
 } from '../../node/client/tables/tables.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
-import { hex, utf8 } from '../../protocol/bytes.ts';
+import { rowHistory } from '../../pages/explorer/workers/row-history.ts';
+import { rowMessages } from '../../pages/explorer/workers/row-messages.ts';
+import { hex, unhex, utf8 } from '../../protocol/bytes.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { orderKeys } from '../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../protocol/ledger/tables/store.ts';
@@ -26,6 +29,7 @@ import { orderOutcomesCodec } from '../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
+import { until } from '../support/until.ts';
 
 const transactSource = `export function transact({ add = 0, fail }, db, { key, refuse }) {
   const sum = (db.get(key) ?? 0) + add;
@@ -123,6 +127,50 @@ test('a batch and its ticket give the replies and refusals by line', async () =>
     tables.apply('sums', { messages, tickets, entry: 'transact' }),
   ).rejects.toMatchObject({ code: 'TABLE_BATCH_UNFINISHED' });
   expect(await rowOf('sums', 'a')).toBe(5);
+});
+
+test('the history of a row continues in the journal where its versions have expired', async () => {
+  const rows = [{ key: 'a', value: 5 }];
+  const { address } = await tables.create('aged', { program: programs.transact, rows });
+  const messages = [add('a', 2), add('b'), add('a', 9, { fail: 'refuse' })];
+  await tables.apply(address, { messages });
+  await tables.apply(address, { messages: [add('a', 3)] });
+  const row = { table: unhex(address)!, key: 'a' };
+  const session = await openSession({ node });
+  const source = nodeSource(session, row.table);
+  const store = network.nodes[0]!.tables;
+  await until('the journal has it', async () => (await store.journal.input(row.table, 2)) !== null);
+  const { root } = (await source.record(1))!.record;
+  const { openTrie } = store;
+  const expiry = vi
+    .spyOn(store, 'openTrie')
+    .mockImplementation(async (asked, signal) =>
+      hex(asked.root) === hex(root) ? null : openTrie(asked, signal),
+    );
+  onTestFinished(() => expiry.mockRestore());
+
+  // A slow node stops sooner, so the number of requests can vary.
+  const recent = [await rowHistory(session, source, row)];
+  while (recent.at(-1)!.end === 'limit' && recent.length < 4)
+    recent.push(await rowHistory(session, source, row, recent.at(-1)!.oldest));
+  expect(recent.flatMap(({ changes }) => changes)).toMatchObject([{ before: '7', after: '10' }]);
+  expect(recent.at(-1)).toMatchObject({ end: 'expiry', oldest: { next: 2 } });
+  const earlier = [await rowMessages(session, source, row, 2)];
+  if (earlier[0]!.end === 'limit') earlier.push(await rowMessages(session, source, row, 1));
+  expect(earlier.at(-1)).toMatchObject({ end: 'creation', reached: 0, missing: 0 });
+  const known = { key: 'a', writer: hex(tables.account), doubt: null };
+  expect(earlier.flatMap(({ transitions }) => transitions)).toMatchObject([
+    {
+      messages: [
+        { ...known, cause: 'refused' },
+        { ...known, message: '{"add":2}', reply: '{"sum":7}' },
+      ],
+    },
+    { transition: { edit: true }, messages: [{ ...known, message: '5' }] },
+  ]);
+  await expect(
+    nodeSource(session, row.table, 8).input((await source.record(1))!.record),
+  ).rejects.toMatchObject({ code: 'CLIENT_ANSWER_TOO_LARGE' });
 });
 
 test('an id covers a large order, and its repeat returns the first replies', async () => {

@@ -63,6 +63,20 @@ const rowChangesSchema = z
   .openapi('RowChanges');
 export type RowChangesView = z.infer<typeof rowChangesSchema>;
 
+/** Neither the node nor the explorer searches a larger batch or log for the messages of a row. */
+export const searchedInputBytesMax = 4 * 1024 * 1024;
+const rowMessagesSchema = z
+  .object({
+    /** The numbers of completed transitions, the latest first. */
+    candidates: rowChangesSchema.shape.changes,
+    reached: rowChangesSchema.shape.reached,
+    /** The number of transitions on the way that the journal lacks. */
+    missing: z.number().int().min(0),
+    end: rowChangesSchema.shape.end,
+  })
+  .openapi('RowMessages');
+export type RowMessagesView = z.infer<typeof rowMessagesSchema>;
+
 const restoreAnswers = jsonAnswer(
   '`available` if a node still has it; otherwise `restored` if the body matches its id, or `lost`.',
   restoreSchema,
@@ -242,6 +256,19 @@ export const tableDeclarations = {
       rowChangesSchema,
     ),
     problems: [404, 429, 503],
+  },
+  rowMessages: {
+    method: 'get',
+    path: '/v1/tables/{address}/row/messages',
+    summary:
+      'The transitions in the journal, below the number `before`, that may have a message or an edit for a row (not verified)',
+    params: ofTable,
+    query: z.strictObject({ key: rowKey, before: number.optional() }),
+    answers: jsonAnswer(
+      'A transition whose input is lost or larger than 4 MiB is always among the `candidates`. `missing` counts the transitions that the journal lacks, and `expiry` is the end of the journal. To continue after a `limit`, pass `reached` as `before`.',
+      rowMessagesSchema,
+    ),
+    problems: [404, 429],
   },
   tablePageList: {
     method: 'get',

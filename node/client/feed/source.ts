@@ -55,7 +55,12 @@ export function gapError(what: string): TableError {
 export const isGap = (error: unknown): boolean =>
   error instanceof TableError && error.code === 'TABLE_FEED_GAP';
 
-export function nodeSource(session: TableSession, table: Uint8Array): FeedSource {
+/** @param inputBytesMax - The download of a larger input fails. Default: the protocol's limit. */
+export function nodeSource(
+  session: TableSession,
+  table: Uint8Array,
+  inputBytesMax?: number,
+): FeedSource {
   const { ask, node, signal, trust, suite, network } = session;
   const retrier = { ...session.retryPolicy, signal };
   const optional = <T>(request: () => Promise<T>): Promise<T | null> =>
@@ -95,7 +100,7 @@ export function nodeSource(session: TableSession, table: Uint8Array): FeedSource
     input: async ({ number, batch }) =>
       batch === null
         ? new Uint8Array(0)
-        : blob('a batch', batch.cid, () => ask.batch(table, number)),
+        : blob('a batch', batch.cid, () => ask.batch(table, number, inputBytesMax)),
     // A node of release 0.4 has only the route for all blobs, which a token with the scope `read` cannot use.
     program: ({ number, program }) =>
       blob('a program', program!, () =>

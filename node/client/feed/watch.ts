@@ -90,7 +90,7 @@ export function* messagesOf({
   each,
   refusals,
   outcomes,
-}: TextOrder): Generator<WatchedMessage<string>> {
+}: Pick<TextOrder, 'lines' | 'each' | 'refusals' | 'outcomes'>): Generator<WatchedMessage<string>> {
   if (each !== null) {
     yield { line: 0, key: null, message: each, ...endOfStep(null) };
     for (const { key, line, reason } of refusals)

@@ -46,8 +46,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       download(transport, routes.transitionReceipt, at(table, { number }), proofBytesMax, asking),
     refusals: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
-    batch: (table: Uint8Array, number: number) =>
-      download(transport, routes.transitionBatch, at(table, { number }), roundBytesMax, asking),
+    batch: (table: Uint8Array, number: number, bytesMax: number = roundBytesMax) =>
+      download(transport, routes.transitionBatch, at(table, { number }), bytesMax, asking),
     program: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionProgram, at(table, { number }), programBytesMax, asking),
     /** Empty if the order is still waiting. */
@@ -65,6 +65,8 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
     },
     rowChanges: (table: Uint8Array, key: string, before: number) =>
       call(transport, routes.rowChanges, { ...at(table, {}), query: { key, before } }, asking),
+    rowMessages: (table: Uint8Array, key: string, before: number) =>
+      call(transport, routes.rowMessages, { ...at(table, {}), query: { key, before } }, asking),
     orderOutcomes: (table: Uint8Array, writer: Uint8Array, tag: string) => {
       const request = at(table, { writer: hex(writer), tag });
       return download(transport, routes.orderOutcomes, request, roundBytesMax, asking);

@@ -11,9 +11,9 @@ import { oldestRecord, type tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
 
 /** One request ends at either limit. Its work does not depend on how many rows a version has changed. */
-const searchLimits = { transitions: 1_024, ms: 1_000 };
+export const searchLimits = { transitions: 1_024, ms: 1_000 };
 
-type RowSearch = {
+export type RowSearch = {
   readonly store: TableStore;
   readonly table: Uint8Array;
   readonly head: TableHead;

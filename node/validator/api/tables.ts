@@ -44,7 +44,8 @@ import { ApiServerError } from './error.ts';
 import { batchResponder, groupLogReader } from './group-logs.ts';
 import { orderWaiter } from './order-waiters.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
-import { searchRowChanges } from './row-changes.ts';
+import { type RowSearch, searchRowChanges } from './row-changes.ts';
+import { searchRowMessages } from './row-messages.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
@@ -59,7 +60,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
     ...transitionRoutes(parts, reader),
     ...orderRoutes(parts, reader),
     rowRoute(parts, reader),
-    rowChangesRoute(parts, reader),
+    ...rowHistoryRoutes(parts, reader),
     ...versionRoutes(parts, reader),
     ...restoreRoutes(parts, reader),
   ];
@@ -296,19 +297,31 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
   );
 }
 
-/** Maximum concurrent searches for the changes of a row. Each reads one version after another. */
+/** Maximum concurrent searches in the history of a row. Each reads one version or input after another. */
 const rowSearchCountMax = 2;
 
-function rowChangesRoute({ node }: ApiParts, reader: Reader): Route {
-  const searches = places(rowSearchCountMax, 'searches for the changes of a row');
-  return route(routes.rowChanges, ({ params, query: { key, before = Infinity }, request }) =>
+function rowHistoryRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+  const searches = places(rowSearchCountMax, 'searches in the history of a row');
+  const answer = (
+    address: string,
+    { key, before = Infinity }: { readonly key: string; readonly before?: number | undefined },
+    run: (search: RowSearch) => Promise<object>,
+  ): Promise<Response> =>
     searches(async () => {
-      const { store, table, head } = tableAt(node, params.address);
-      if (head.isDeleted) unknown(`no table at ${params.address}: it was deleted`);
-      const search = { store, table, head, key, before };
-      return json(await searchRowChanges(reader, search, request.signal));
-    }),
-  );
+      const { store, table, head } = tableAt(node, address);
+      if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+      return json(await run({ store, table, head, key, before }));
+    });
+  return [
+    route(routes.rowChanges, ({ params, query, request }) =>
+      answer(params.address, query, (search) => searchRowChanges(reader, search, request.signal)),
+    ),
+    route(routes.rowMessages, ({ params, query, request }) =>
+      answer(params.address, query, (search) =>
+        searchRowMessages(node.tables.journal, search, request.signal),
+      ),
+    ),
+  ];
 }
 
 function headIn(state: Uint8Array): TableHead {

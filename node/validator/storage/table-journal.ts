@@ -68,6 +68,8 @@ export type TableJournal = {
   readonly next: (table: Uint8Array) => number | undefined;
   readonly add: (table: Uint8Array, entry: JournalEntry) => Promise<void>;
   readonly receipt: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
+  /** The receipt of the last record with a lower number. */
+  readonly receiptBefore: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
   readonly input: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
   /** The first record from this number on whose input is missing. */
   readonly nextHole: (table: Uint8Array, from: number) => Promise<number | null>;
@@ -208,9 +210,9 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
     };
     return (await (await database.open()).keys(range).all()).map(entryKeyOf);
   };
-  /** The first entry with a number from `from` to before `to`. */
-  const find = async (table: Hex, kind: Series, from: number, to = from + 1) => {
-    const range = { gt: keyOf(kind, table, from), lt: keyOf(kind, table, to), limit: 1 };
+  /** The first entry with a number from `from` to before `to`, or in reverse the last. */
+  const find = async (table: Hex, kind: Series, from: number, to = from + 1, reverse = false) => {
+    const range = { gt: keyOf(kind, table, from), lt: keyOf(kind, table, to), limit: 1, reverse };
     const [found] = (await database.current?.iterator(range).all()) ?? [];
     const entry: StoredEntry | null = found ? { ...entryKeyOf(found[0]), value: found[1] } : null;
     if (kind === 'record' && entry !== null && !matches(entry, entry.value)) throw corrupt();
@@ -340,6 +342,11 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
     receipt: (table, number) =>
       reading(async () => {
         const record = await find(hex(table), 'record', number);
+        return record && recordParts(record).receipt;
+      }),
+    receiptBefore: (table, number) =>
+      reading(async () => {
+        const record = await find(hex(table), 'record', 0, number, true);
         return record && recordParts(record).receipt;
       }),
     input: (table, number) =>

@@ -6,13 +6,14 @@ import { Loaded, useLoad } from '../load.tsx';
 import { Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { RowHistory } from '../workers/row-history.ts';
+import { EarlierMessages } from './row-messages.tsx';
 import { fields, senderOf } from './version.tsx';
 
 const endTexts: Readonly<Record<RowHistory['end'], string>> = {
   limit: 'Earlier versions have not been searched yet.',
   creation: 'According to the node, the table was created there.',
   expiry:
-    'The node cannot provide the rows of earlier versions. Validators keep them for at most a day, and a mirror of the table keeps them all.',
+    'The node cannot provide the rows of earlier versions. Validators keep them for at most a day.',
 };
 
 export function History({
@@ -40,37 +41,42 @@ export function History({
       fields(after, before),
     ]);
   return (
-    <Card title="History" aside={rows.length > 0 && <Verified />}>
-      {parts.length > 0 && (
-        <Grid
-          label="changes"
-          isTall
-          columns={['Version', 'Time', 'Sent by', 'Before', 'After']}
-          rows={rows}
-          empty="No change of this row was found."
-        />
+    <>
+      <Card title="History" aside={rows.length > 0 && <Verified />}>
+        {parts.length > 0 && (
+          <Grid
+            label="changes"
+            isTall
+            columns={['Version', 'Time', 'Sent by', 'Before', 'After']}
+            rows={rows}
+            empty="No change of this row was found."
+          />
+        )}
+        <div aria-live="polite">
+          <Loaded from={part} wait="Searching earlier versions …">
+            {({ oldest, end }) => (
+              <p class="pager">
+                <span class="hint">
+                  Searched from version {figure(parts[0]!.newest.version)} back to version{' '}
+                  {figure(oldest.version)}. {endTexts[end]}
+                </span>
+                {end === 'limit' && (
+                  <button type="button" onClick={() => setEarlier(parts)}>
+                    Search further back
+                  </button>
+                )}
+              </p>
+            )}
+          </Loaded>
+        </div>
+        <p class="hint">
+          Each listed change is verified, and begins with the value that the previous one left. The
+          node could still hide changes that cancel each other out. Unchanged fields are left out.
+        </p>
+      </Card>
+      {part.data?.end === 'expiry' && (
+        <EarlierMessages address={address} rowKey={rowKey} before={part.data.oldest.next} />
       )}
-      <div aria-live="polite">
-        <Loaded from={part} wait="Searching earlier versions …">
-          {({ oldest, end }) => (
-            <p class="pager">
-              <span class="hint">
-                Searched from version {figure(parts[0]!.newest.version)} back to version{' '}
-                {figure(oldest.version)}. {endTexts[end]}
-              </span>
-              {end === 'limit' && (
-                <button type="button" onClick={() => setEarlier(parts)}>
-                  Search further back
-                </button>
-              )}
-            </p>
-          )}
-        </Loaded>
-      </div>
-      <p class="hint">
-        Each listed change is verified, and begins with the value that the previous one left. The
-        node could still hide changes that cancel each other out. Unchanged fields are left out.
-      </p>
-    </Card>
+    </>
   );
 }

@@ -1,7 +1,7 @@
 /** The list of a table's versions, and the page of one: who sent what, and which rows changed. */
 import { useState } from 'preact/hooks';
 import { retentionText, type TransitionView } from '../../../node/api-schema/table-views.ts';
-import type { SentMessage, VersionDetails } from '../../../node/client/feed/one-version.ts';
+import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
@@ -182,7 +182,7 @@ export function fields(text: string | null, other: string | null = null) {
   );
 }
 
-function Message({ text }: { readonly text: string }) {
+export function Message({ text }: { readonly text: string }) {
   const request = claimedRequest(text);
   if (request === null) return fields(text);
   return (
@@ -197,7 +197,7 @@ function Message({ text }: { readonly text: string }) {
   );
 }
 
-function Outcome({ of }: { readonly of: SentMessage }) {
+export function Outcome({ of }: { readonly of: Parameters<typeof shownOutcome>[0] }) {
   const { text, tone } = shownOutcome(of);
   return <span class={`badge ${tone}`}>{oneLine(text)}</span>;
 }

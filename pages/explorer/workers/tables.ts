@@ -1,6 +1,7 @@
 /** The worker that reads tables. Everything that it returns is verified. */
 import '../zod-setup.ts';
 
+import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts';
 import { cidView } from '../../../node/api-schema/table-views.ts';
 import { versionDetails } from '../../../node/client/feed/one-version.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
@@ -14,10 +15,12 @@ import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
+import { rowMessages } from './row-messages.ts';
 import { serveTasks } from './serve.ts';
 
 type RowName = { readonly table: string; readonly key: string; readonly at: number | undefined };
 type HistoryName = Omit<RowName, 'at'> & { readonly from: RowPosition | undefined };
+type MessagesName = Omit<RowName, 'at'> & { readonly before: number };
 type RangeName = {
   readonly table: string;
   readonly prefix: string;
@@ -89,6 +92,12 @@ const tasks = {
     const session = await sessionOf(access);
     const table = unhex(address)!;
     return rowHistory(session, nodeSource(session, table), { table, key }, from);
+  },
+  messages: async ({ table: address, key, before }: MessagesName, access: NodeAccess) => {
+    const session = await sessionOf(access);
+    const table = unhex(address)!;
+    const source = nodeSource(session, table, searchedInputBytesMax);
+    return rowMessages(session, source, { table, key }, before);
   },
   range: async ({ table, prefix, ...options }: RangeName, access: NodeAccess) =>
     provedRange(await sessionOf(access), unhex(table)!, prefix, options),

@@ -76,7 +76,11 @@ export function viewNode(options: NodeSetup): AnwansiNode {
       openTrie: async () => null,
       witness: async () => null,
       eviction: () => null,
-      journal: { receipt: async () => null, input: async () => null },
+      journal: {
+        receipt: async () => null,
+        receiptBefore: async () => null,
+        input: async () => null,
+      },
       offer: async () => 'lost',
       offerWitness: async () => 'lost',
       health: () => ({
