@@ -57,9 +57,7 @@ export function rowView(key: string, value: string | null): HTMLElement {
       ),
     );
   const [parsed] = (jsonOf(`[${value}]`) ?? [value]) as readonly unknown[];
-  const fields = isContainer(parsed) && !Array.isArray(parsed) ? Object.entries(parsed) : [];
-  const hasLines = fields.length > 0 && fields.length <= openCountMax;
-  const cells = hasLines ? fields : [['Value', parsed] as const];
+  const cells = fieldsOf(parsed) ?? [['Value', parsed] as const];
   const cell = (name: string, content: Node | string): readonly HTMLElement[] => [
     element('dt', {}, visible(name)),
     element('dd', {}, content),
@@ -70,13 +68,27 @@ export function rowView(key: string, value: string | null): HTMLElement {
       'dl',
       { className: 'table-row' },
       ...cell('Row key', unmistakable(visible(key))),
-      ...cells.flatMap(([name, field]) =>
-        cell(name, typeof field === 'string' ? visible(valueText(field)) : tree(null, field)),
-      ),
+      ...cells.flatMap(([name, field]) => cell(name, fieldView(field))),
     ),
   );
   view.className = 'result';
   return view;
+}
+
+/** Null unless the value is an object that can be shown with a line for each field. */
+function fieldsOf(value: unknown): readonly (readonly [string, unknown])[] | null {
+  const fields = isContainer(value) && !Array.isArray(value) ? Object.entries(value) : [];
+  return fields.length > 0 && fields.length <= openCountMax ? fields : null;
+}
+
+/** A flat object looks like the row itself. Anything deeper is a tree. */
+function fieldView(value: unknown): Node | string {
+  if (typeof value === 'string') return visible(valueText(value));
+  if (!isContainer(value)) return leafView(value);
+  const fields = fieldsOf(value);
+  if (fields === null || fields.some(([, one]) => isContainer(one))) return tree(null, value);
+  const lines = fields.map(([name, one]) => element('div', {}, keyView(name), fieldView(one)));
+  return element('div', {}, ...lines);
 }
 
 /** A result in the form that suits it, without the buttons to save it. */

@@ -201,7 +201,7 @@ test.skipIf(chromiumPath === null)(
       await page.getByText('Searched the journal').waitFor({ timeout: 100_000 });
     }
     await shows(
-      /Earlier messages\s+Verified.*no longer available.*written by an edit.*not applied again.*request refused.*retire 2026-12.*applied.*journal back to version 0/s,
+      /Earlier messages\s+Verified.*no longer available.*written by an edit.*not applied again.*request refused.*retire 2026-12.*applied.*journal back to version 0.*does not check the signatures/s,
     );
     expect(await page.getByLabel('List of earlier messages').locator('tbody tr').count()).toBe(14);
     await fits('messages');
@@ -210,7 +210,7 @@ test.skipIf(chromiumPath === null)(
     await page.getByRole('button', { name: 'Get a statement' }).click();
     await page.getByRole('link', { name: 'Open the statement in the audit page' }).click();
     await page.click('#trust-dev');
-    await shows(/VERIFIED.*m00000/s);
+    await shows(/VERIFIED.*m00000.*energy\s+meter: roof\s+source: solar\s+wh: 109/s);
     await fits('statement');
     await page.goto(row);
 

@@ -7,7 +7,7 @@ import { Loaded, useLoad } from '../load.tsx';
 import { Account, Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { AddressedMessage, RowMessages } from '../workers/row-messages.ts';
-import { fields, Message, Outcome, senderOf } from './version.tsx';
+import { fields, Message, Outcome, SignatureHint, senderOf } from './version.tsx';
 
 const texts = {
   limit: 'Earlier versions have not been searched yet.',
@@ -46,28 +46,27 @@ export function EarlierMessages({ address, rowKey, before }: EarlierMessagesProp
     return perform('tables.js', 'messages', task, { signal });
   });
   const parts = part.data ? [...earlier, part.data] : earlier;
-  const rows = parts
-    .flatMap(({ transitions }) => transitions)
-    .flatMap(({ transition, messages, count, unread }) => {
-      const { version } = transition.after!;
-      const when = [
-        <a href={links.version(address, version)}>{figure(version)}</a>,
-        <Time ms={transition.timeMs} />,
-      ];
-      const more = count - messages.length;
-      const note = unread
-        ? texts[unread]
-        : more > 0 && `${howMany(more, 'earlier message')} not shown.`;
-      return [
-        ...messages.map((one) => [
-          ...when,
-          <Account id={one.writer} />,
-          <Message text={one.message} />,
-          outcomeOf(one, transition.edit),
-        ]),
-        ...(note ? [[...when, senderOf(transition), hint(note), null]] : []),
-      ];
-    });
+  const found = parts.flatMap(({ transitions }) => transitions);
+  const rows = found.flatMap(({ transition, messages, count, unread }) => {
+    const { version } = transition.after!;
+    const when = [
+      <a href={links.version(address, version)}>{figure(version)}</a>,
+      <Time ms={transition.timeMs} />,
+    ];
+    const more = count - messages.length;
+    const note = unread
+      ? texts[unread]
+      : more > 0 && `${howMany(more, 'earlier message')} not shown.`;
+    return [
+      ...messages.map((one) => [
+        ...when,
+        <Account id={one.writer} />,
+        <Message text={one.message} />,
+        outcomeOf(one, transition.edit),
+      ]),
+      ...(note ? [[...when, senderOf(transition), hint(note), null]] : []),
+    ];
+  });
   const missing = parts.reduce((sum, one) => sum + one.missing, 0);
   const oldest = parts.findLast((one) => one.oldest !== null)?.oldest;
   return (
@@ -75,7 +74,7 @@ export function EarlierMessages({ address, rowKey, before }: EarlierMessagesProp
       <p class="hint">
         The row’s earlier values are no longer available. These are the messages and edits that were
         addressed to its key. Changes made by messages to other keys do not appear. Each entry is
-        verified, but that the list is complete is only the node’s word.
+        verified, but you have only the node’s word that the list is complete.
       </p>
       {parts.length > 0 && (
         <Grid
@@ -111,6 +110,7 @@ export function EarlierMessages({ address, rowKey, before }: EarlierMessagesProp
           )}
         </Loaded>
       </div>
+      <SignatureHint messages={found.flatMap(({ messages }) => messages)} />
     </Card>
   );
 }

@@ -202,6 +202,20 @@ export function Outcome({ of }: { readonly of: Parameters<typeof shownOutcome>[0
   return <span class={`badge ${tone}`}>{oneLine(text)}</span>;
 }
 
+export function SignatureHint({
+  messages,
+}: {
+  readonly messages: readonly { readonly message: string }[];
+}) {
+  if (messages.every(({ message }) => claimedRequest(message) === null)) return null;
+  return (
+    <p class="hint">
+      This page does not check the signatures of requests; that is up to the table’s program. A
+      request’s outcome and signer are what the program replied.
+    </p>
+  );
+}
+
 function Details({
   address,
   details: { version, transition, messages, changes, omitted },
@@ -279,12 +293,7 @@ function Details({
             empty=""
           />
           {more(messages)}
-          {messages.some(({ message }) => claimedRequest(message) !== null) && (
-            <p class="hint">
-              This page does not check the signatures of requests; that is up to the table’s
-              program. A request’s outcome and signer are what the program replied.
-            </p>
-          )}
+          <SignatureHint messages={messages} />
         </Card>
       )}
       {omitted === null && (
