@@ -24,7 +24,8 @@ const hint = (text: string) => <span class="hint">{text}</span>;
 function outcomeOf(one: AddressedMessage, isEdit: boolean) {
   if (one.doubt !== null) return hint(texts[one.doubt]);
   if (one.key === null) return hint(`${isEdit ? 'written' : 'applied'} to every row that existed`);
-  if (isEdit) return hint(one.message === 'null' ? 'deleted by an edit' : 'written by an edit');
+  const { message: value } = one;
+  if (isEdit) return hint(value === 'null' ? 'deleted by an edit' : 'written by an edit');
   return (
     <div>
       <Outcome of={{ ...one, failure: null }} />
