@@ -225,7 +225,8 @@ test.each(seeds)('money and certificates are conserved, with seed %i', async (se
   )!;
   const [sold, offer] = matching(before, /^offer\//).find(([key]) => !(key in after))!;
   const spoiled = (rows: Rows) => brokenLaws(before, { ...after, ...rows }, buyer, body);
-  const [seller, id] = [`holder:${offer.seller}`, sold.split('/')[1]];
+  const seller = `holder:${offer.seller}`;
+  const id = sold.split('/')[1];
   expect(spoiled({ [seller]: before[seller] })).toEqual([
     'money',
     'a certificate is given or paid for',

@@ -58,7 +58,11 @@ export function withCrypto(
     });
     return { ...module.types[module.functions[index]!]!, body: joinBytes([locals, code]) };
   });
-  const [context, argumentCount, firstArgument, reference] = [get(0), get(2), get(3), get(4)];
+  // The parameters of the host function.
+  const context = get(0);
+  const argumentCount = get(2);
+  const firstArgument = get(3);
+  const reference = get(4);
   const entry = moved(module.exported.get('anwansi_crypto')!);
   const dispatch = [
     ...[...reference, ...constant(cryptoReference), op.equal],

@@ -90,7 +90,8 @@ test('a request expires after its deadline, and not at it', async () => {
 
 test('waits for a group that began at the deadline, but not for one that began after it', async () => {
   const { world, address, table, start, thenLater, pass, sign } = await scene();
-  const [early, request] = [await sign(999), await sign()];
+  const early = await sign(999);
+  const request = await sign();
   start(request);
   pass(100);
   expect(await table.outcome(early)).toMatchObject({ status: 'expired' });

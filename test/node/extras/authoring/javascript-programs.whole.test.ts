@@ -269,6 +269,15 @@ test('the first program in the documentation gives the documented output', async
   expect(readFileSync(template, 'utf8').split('\n').slice(1).join('\n')).toBe(text);
 });
 
+test('a job can import anwansi:crypto', async () => {
+  const hashing = `import { bytesToHex, sha256 } from 'anwansi:crypto';
+    export const map = (text, parameters, bytes) => bytesToHex(sha256(bytes)).slice(0, 8);
+    export const combine = (a, b) => (a < b ? a : b);`;
+  const opened = openProgram(await build({ 'program.js': hashing }));
+  const called = mapItem(opened, bytes(''), bytes('abc'), fuel);
+  expect(textOf(called)).toBe('"ba7816bf"');
+}, 60_000);
+
 test('reports a source folder that has no entry file', async () => {
   const sources = [join(directory, 'missing/source')] as const;
   const recipe = { name: 'a', version: '1', cut: { kind: 'lines' }, language: 'ts' } as const;
