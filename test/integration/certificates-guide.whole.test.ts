@@ -218,7 +218,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
     await seller.reload();
     void intercept(seller, 200, 'relayed');
     await press(seller, 'Withdraw');
-    await ends(seller, /^Not done \(verified\): it did not run before its deadline/);
+    await ends(seller, /^Not done \(verified\): it was not submitted before its deadline/);
     await shows(seller, '#offers', /€50\.00/);
   });
 

@@ -165,7 +165,7 @@ const create = defineCommand({
       output.note(`${name}: ${versionText(view)}`);
       if (!view.separator && requested.program && exportsTransact(requested.program))
         output.note(
-          'The table has no separator, and cannot get one later. If its program calls db.range, or you want to read ranges, delete it and create it again with --separator.',
+          'The table has no separator, and cannot get one later. If you need ranges or signed requests, delete it and create it again with --separator /.',
         );
       printResult(context, view, [view.address]);
     }),

@@ -56,6 +56,8 @@ const unknownReasons = {
     'it was altered, or signed for another table, such as a deleted one with this name',
 } as const;
 
+const expiredReason = 'it was not submitted before its deadline, or the program did not accept it';
+
 /** Twice the default lifetime, so that the wait usually lasts until a request has expired. */
 const timeoutMsDefault = 10 * 60_000;
 /** Most outcomes come within seconds. After that, thousands of pages should not keep a node busy. */
@@ -110,7 +112,7 @@ async function followMarker<Reply>(
     if (blockTimeMs > deadlineMs + markerKeptMs) return unknown('too-old');
     decisive ??= await versionAfter(session, table, deadlineMs);
     if (decisive === null || head.version < decisive) return undefined;
-    return { status: 'expired', reason: 'it did not run before its deadline', ...proved };
+    return { status: 'expired', reason: expiredReason, ...proved };
   };
   return poll(check, { intervalMs, signal: session.signal });
 }

@@ -18,6 +18,8 @@ const passkeyFields = { ...keyFields, authenticatorData: /^[0-9a-f]{74,}$/, clie
  * @throws TableError REQUEST_INVALID; TABLE_BATCH for a key or a size that no message can have
  */
 export function parseRequest(json: unknown): SignedRequest {
+  if (typeof json === 'string')
+    throw new TableError('REQUEST_INVALID', 'expected a request, not text; call JSON.parse first');
   const { key, message } = Object(json);
   const given = Object(Object(message).signed);
   const fields = Object.entries(given.kind === 'passkey' ? passkeyFields : keyFields);

@@ -27,6 +27,12 @@ type WebAuthnResponses = {
   readonly get: Readonly<Record<'authenticatorData' | 'clientDataJSON' | 'signature', ArrayBuffer>>;
 };
 
+type WebAuthnApi = {
+  readonly [Method in keyof WebAuthnResponses]: (options: {
+    readonly publicKey: object;
+  }) => Promise<WebAuthnCredential<WebAuthnResponses[Method]> | null>;
+};
+
 /** The COSE number of ECDSA with P-256 and SHA-256. */
 const es256 = -7;
 /** An SPKI document ends with the uncompressed point. */
@@ -38,7 +44,7 @@ async function askAuthenticator<Method extends keyof WebAuthnResponses>(
   method: Method,
   publicKey: object,
 ): Promise<WebAuthnCredential<WebAuthnResponses[Method]>> {
-  const credentials = Reflect.get(globalThis.navigator ?? {}, 'credentials');
+  const { credentials }: { readonly credentials?: WebAuthnApi } = Object(globalThis.navigator);
   if (credentials === undefined || !('PublicKeyCredential' in globalThis))
     throw signerError(
       'SIGNER_UNSUPPORTED',

@@ -83,6 +83,8 @@ export async function signRequest(
   scope: RequestScope,
   { key, body, deadlineMs, nonce = hex(randomBytes(12)) }: RequestContent,
 ): Promise<SignedRequest> {
+  if (typeof signer?.sign !== 'function')
+    throw invalid('expected a signer; await createSigner or createPasskey first');
   checkedKey(key, null);
   if (!/^[0-9a-f]{64}$/.test(scope.table) || !Number.isSafeInteger(scope.createdMs))
     throw invalid("a request needs its table's address, in hexadecimal, and its createdMs");

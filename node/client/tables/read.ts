@@ -48,7 +48,10 @@ export function namedTable(
   const [, given, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
   const owner = given === undefined ? account : unhex(given.toLowerCase())!;
   if (owner === undefined)
-    throw new TableError('USAGE', 'expected the table as its address, or as OWNER/NAME');
+    throw new TableError(
+      'USAGE',
+      "expected the table's address, or OWNER/NAME with the owner's public key in hexadecimal",
+    );
   return tableAddress(network, owner, name);
 }
 

@@ -81,7 +81,8 @@ function assertedBytes(
   challenge,
   { passkeys, refuse, runtime },
 ) {
-  if (passkeys === undefined) refuse('this program does not accept passkeys');
+  if (passkeys === undefined)
+    refuse('this program does not accept passkeys, because runSigned has no option passkeys');
   const { relyingParty, origins } = passkeys;
   if (typeof relyingParty !== 'string' || !Array.isArray(origins))
     throw new TypeError('the option passkeys needs a relyingParty and a list of origins');
@@ -92,8 +93,12 @@ function assertedBytes(
   if (client.challenge !== base64Url(challenge)) refuse(otherRequest);
   if (!authenticatorData.startsWith(hashOfText(relyingParty)))
     refuse(`the passkey does not belong to ${relyingParty}`);
-  if (!origins.includes(client.origin) || client.crossOrigin === true)
-    refuse('the passkey was used on a page that this program does not accept');
+  if (!origins.includes(client.origin))
+    refuse(
+      `the passkey was used on a page that is not in origins: ${JSON.stringify(client.origin)}`,
+    );
+  if (client.crossOrigin === true)
+    refuse("the passkey was used on a page inside another site's frame");
   if ((data[authenticator.flagsAt] & authenticator.userPresent) === 0)
     refuse('the user was not present when the passkey signed');
   return hexToBytes(authenticatorData + hashOfText(clientData));

@@ -120,6 +120,7 @@ test('`parseRequest` keeps only the fields of a request, and rejects anything el
     const { signed } = request.message;
     const padded = { key: 'k', id: 1, message: { mint: 1, signed: { ...signed, pad: 1 } } };
     expect(parseRequest(padded)).toEqual(request);
+    expect(() => parseRequest(JSON.stringify(request))).toThrow('JSON.parse');
     const changed = (fields: object) => ({
       key: 'k',
       message: { signed: { ...signed, ...fields } },

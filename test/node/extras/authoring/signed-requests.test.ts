@@ -350,6 +350,11 @@ test('runs each request at most once, in any order and at any time', async () =>
   }
 });
 
+test('the client names a signer that was not awaited', async () => {
+  const pending = Promise.resolve(ama) as never;
+  await expect((await open()).sign(1, {}, pending)).rejects.toThrow('await createSigner');
+});
+
 test.each([{ deadlineMs: 1.5 }, { deadlineMs: -1 }, { nonce: 'a\nb' }, { nonce: '' }])(
   'the client does not sign with %j',
   async (change) => {
