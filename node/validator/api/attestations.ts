@@ -8,7 +8,7 @@ import { routes } from '../../api-schema/routes/routes.ts';
 import { statementAnswersCodec } from '../../api-schema/routes/statements.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import type { Attester } from '../runtime/node-interface.ts';
-import { places } from './body.ts';
+import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, type Route, route } from './route.ts';
@@ -18,7 +18,7 @@ const requestCountMax = 4;
 
 export function attestationRoutes({ node }: ApiParts): readonly Route[] {
   const requests = places(requestCountMax, 'attestations');
-  const statements = places(requestCountMax, 'statements');
+  const statements = placesByCaller(requestCountMax, 'statements');
   const attester = (): Attester => {
     if (node.attester === undefined) throw new ApiServerError({ code: 'API_NOT_FOUND' });
     return node.attester;
@@ -34,7 +34,7 @@ export function attestationRoutes({ node }: ApiParts): readonly Route[] {
       }),
     ),
     route(routes.statements, ({ body, request }) =>
-      statements(async () => {
+      statements(request)(async () => {
         const answers = await attester().collectStatement(await body(), request.signal);
         return bytesResponse(statementAnswersCodec.encode(answers), cborType);
       }),

@@ -109,6 +109,20 @@ export function places(countMax: number, what: string): ConcurrencyLimit {
   };
 }
 
+/**
+ * Like `places`, for a route that may read a body without a token. Anonymous requests have their own
+ * `countMax` places, so that their stalled uploads cannot block token holders. The request guard has
+ * already rejected wrong tokens.
+ */
+export function placesByCaller(
+  countMax: number,
+  what: string,
+): (request: Request) => ConcurrencyLimit {
+  const authorized = places(countMax, what);
+  const anonymous = places(countMax, what);
+  return ({ headers }) => (headers.has('authorization') ? authorized : anonymous);
+}
+
 /** Rejects after `ms`; the work itself continues. @throws ApiServerError API_TOO_SLOW */
 export function inTime<T>(made: Promise<T>, ms: number, what: string): Promise<T> {
   return withTimeout(made, ms, () => {

@@ -38,7 +38,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
-import { places } from './body.ts';
+import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { batchResponder, groupLogReader } from './group-logs.ts';
@@ -359,7 +359,7 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
     const { table, root } = rootOf(params);
     return reader.pages(table, root, signal).catch(explain(params));
   };
-  const witnessSlots = places(witnessCountMax, 'requests for witnesses');
+  const witnessSlots = placesByCaller(witnessCountMax, 'requests for witnesses');
   return [
     route(routes.tablePageList, async ({ params, request }) => {
       const { table, root } = rootOf(params);
@@ -367,7 +367,7 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
       return bytesResponse(list.bytes, cborType);
     }),
     route(routes.tableWitness, ({ params, body, request }) =>
-      witnessSlots(async () => {
+      witnessSlots(request)(async () => {
         const asked = { ...rootOf(params), queries: queriesCodec.decode(await body()) };
         const witness = await reader.witness(asked, request.signal).catch(explain(params));
         return bytesResponse(witness, cborType);

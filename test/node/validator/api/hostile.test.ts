@@ -121,6 +121,35 @@ describe('access control', () => {
     expect(await refusal(app, job)).toMatch(/^404 /);
   });
 
+  test('stalled anonymous requests for statements do not block a token holder', async () => {
+    const token = 'a'.repeat(40);
+    const attester = { value: { collectStatement: () => new Promise(() => {}) } };
+    const parts = { ...lent(), node: Object.create(node, { attester }) as AnwansiNode };
+    const { app } = testApi(parts, { token, openToRead: true });
+    const uploads: ReadableStreamDefaultController[] = [];
+    /** Resolves to `reading` once the node waits for the body, or to the status of its response. */
+    const stall = (headers: Record<string, string>) =>
+      new Promise<number | 'reading'>((resolve, reject) => {
+        const pull = (upload: ReadableStreamDefaultController): void => {
+          uploads.push(upload);
+          resolve('reading');
+        };
+        const body = new ReadableStream({ pull }, { highWaterMark: 0 });
+        const init = {
+          method: 'POST',
+          headers: { ...cborBody, ...headers },
+          body,
+          duplex: 'half',
+        } as const;
+        ask(app, '/v1/statements', init).then(({ status }) => resolve(status), reject);
+      });
+    for (const headers of [{}, { authorization: `Bearer ${token}` }]) {
+      for (let count = 0; count < 4; count++) expect(await stall(headers)).toBe('reading');
+      expect(await stall(headers)).toBe(429);
+    }
+    for (const upload of uploads) upload.error(new Error('gone'));
+  });
+
   test('accepts a token file only if it is private and holds one long enough token', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'anwansi-token-'));
     const file = (name: string, text: string, mode: number) => {
