@@ -169,8 +169,10 @@ export function startDuties(
     const earlier = draw.earlier.flatMap((id) => state.duties.get(dutyKey(id, job, lane)) ?? []);
     const execution = joinExecution(duty, earlier);
     state.duties.set(key, { duty, drawnHeight, execution });
+    // A commit from before a restart must be revealed in time.
+    const hasCommitted = state.said.has(`commit/${key}`);
     // Under rules 1, a late result does not count, so no duty can afford to wait.
-    if (wave === 0 || !hidesClaims(record)) startExecution(state, execution);
+    if (wave === 0 || hasCommitted || !hidesClaims(record)) startExecution(state, execution);
   }
   startWaitingExecutions(state);
 }

@@ -4,7 +4,7 @@
  * A lane that misses a deadline draws more seats, and in the end draws its late seats again. If all seats
  * are slow, each thus gets duties for the other lanes of the job, and several for each lane. An
  * *execution* is one run of a lane on the host. It serves all of the seat's duties for that lane, and
- * the executions of one job run one after another.
+ * the executions of one job run one after another, unless a restart interrupted a committed duty.
  */
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';

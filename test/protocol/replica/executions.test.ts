@@ -26,6 +26,7 @@ function drawnSeat() {
   const job = jobId(signed.job);
   const replica = lone(lab, { seat });
   const effects: Effect[] = [];
+  const beacons = new Map<number, Uint8Array>();
   let chain = lab.genesis;
   const addBlock = (items: readonly BlockItem[] = []): void => {
     let view = chain.header.view + 1;
@@ -33,6 +34,7 @@ function drawnSeat() {
     const made = lab.block(chain, view, { items, timeMs: chain.header.timeMs + stepMs });
     effects.push(...replica.tick(stepMs), ...replica.settle(made));
     chain = made.chain;
+    beacons.set(chain.header.height, chain.header.beacon);
   };
   const executed = () => only(effects, 'execute').map(({ duty }) => duty);
   addBlock([{ kind: 'job', signed }]);
@@ -57,8 +59,17 @@ function drawnSeat() {
     };
     addBlock(slots.filter(({ wave }) => wave === 1).map((slot) => commit(slot.seat)));
   };
+  const logged = () => only(effects, 'log-statement').map((effect) => effect.signed);
+  /** The duties that a replica executes at once if it restarts now. */
+  const executedAfterRestart = (): Duty[] => {
+    const finalCertificate = lab.certificate('final', chain.header.view, chain.hash);
+    const kept = { final: chain, finalCertificate, statements: logged(), jobs: [signed], beacons };
+    return only(lone(lab, { seat, kept }).booted, 'execute').map(({ duty }) => duty);
+  };
   return {
     own,
+    executedAfterRestart,
+    orderLastStatement: () => addBlock([{ kind: 'statement', signed: logged().at(-1)! }]),
     executed,
     commitOthers,
     reachWave: (wave: number) => runUntil(() => ownLane().waves.length > wave),
@@ -80,6 +91,22 @@ test('a seat replaces another only after it has finished its own lane', () => {
   expect(executed()).toEqual([own]);
   finish(own);
   expect(executed()).toMatchObject([own, { lane: 1 - own.lane, wave: 1 }]);
+});
+
+test('after a restart, a replacement waits only if the seat has not committed to it', () => {
+  const { own, executed, executedAfterRestart, orderLastStatement, reachWave, finish } =
+    drawnSeat();
+  const restartedWaves = () =>
+    executedAfterRestart()
+      .map(({ wave }) => wave)
+      .sort();
+  reachWave(1);
+  finish(own);
+  expect(restartedWaves()).toEqual([0]);
+  finish(executed()[1]!);
+  expect(restartedWaves(), 'the commit is signed').toEqual([0, 1]);
+  orderLastStatement();
+  expect(restartedWaves(), 'the commit is ordered').toEqual([0, 1]);
 });
 
 test('a seat that is drawn again continues its work, and commits in the latest wave', () => {
