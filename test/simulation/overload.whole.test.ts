@@ -50,7 +50,7 @@ test('a seat that starts again in each wave never finishes a long lane', async (
 test('seats that run all their lanes at once multiply the work by the number of lanes', async () => {
   const wide = { work: 'job', seats: 9, slowdown: 32 } as const;
   expect(finished(wide).workFactor).toBeLessThan(workFactorMax);
-  const machine = await twin('wave === 0 || !hidesClaims(record)', 'true');
+  const machine = await twin('wave === 0 || hasCommitted', 'true');
   expect(runOverloaded({ ...wide, machine }).workFactor).toBeGreaterThan(2.5);
 });
 
