@@ -161,6 +161,7 @@ function knowsTableChange(features: RulesFeatures, change: TableChange): boolean
     return 'fuelMax' in change
       ? features.largeOrders
       : features.orders && change.lines.length <= orderBytesMax;
+  if ('replaces' in change) return features.replacedSettings;
   if (change.kind === 'convert' || 'separator' in change) return features.trieTables;
   return 'control' in change ? features.sharedTables : features.tables;
 }

@@ -92,13 +92,31 @@ export function conversionFault(head: TableHead, request: TransitionRequest): st
   return isConversion(request) && formatOf(head) === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
 }
 
-/** Owners need not agree on the fields of an edit that cannot affect its rows. */
+/** Identifies everything that `configure` can replace. @see spec/protocol/table.md Z166 */
+export function settingsId(table: Uint8Array, head: TableHead): Uint8Array {
+  const { program, writers, createdHeight } = head;
+  const same = { kind: 'configure', table, program, writers, control: controlOf(head) } as const;
+  return hash('table-decision', decisionCodec.encode(same), createdHeight);
+}
+
+/** Returns why a change was made for other settings than those of its table, or null. */
+export function settingsFault(head: TableHead, decision: Decision): string | null {
+  if (decision.kind !== 'configure' || decision.replaces === undefined) return null;
+  return sameBytes(decision.replaces, settingsId(decision.table, head))
+    ? null
+    : code('Z166', 'TABLE_SETTINGS_CHANGED');
+}
+
+/** Owners need not agree on the fields of a decision that cannot affect its result. */
+function sharedFields(decision: Decision): Decision {
+  if (decision.kind === 'apply') return { ...decision, tag: 0n, fuel: 1n, rounds: 1, budget: 0n };
+  if (decision.kind !== 'configure') return decision;
+  const { replaces: _, ...settings } = decision;
+  return settings;
+}
+
 export function decisionId(decision: Decision): Uint8Array {
-  const shared =
-    decision.kind === 'apply'
-      ? { ...decision, tag: 0n, fuel: 1n, rounds: 1, budget: 0n }
-      : decision;
-  return hash('table-decision', decisionCodec.encode(shared));
+  return hash('table-decision', decisionCodec.encode(sharedFields(decision)));
 }
 
 function approvalsFor(ledger: TaskLedger, decision: Decision): Approvals {

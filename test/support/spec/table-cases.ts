@@ -272,6 +272,17 @@ export const trieTypes: readonly WireType[] = [
     },
     'order in rules 6',
   ),
+  wireType(
+    signedTransactionCodec,
+    transactionWith((d) => ({
+      kind: 'configure',
+      table: d.digest(),
+      ...settings(d),
+      ...(d.flag() && { control: control(d) }),
+      replaces: d.digest(),
+    })),
+    'signed transaction that replaces settings',
+  ),
   wireType(patchCodec, (d) => ({
     base: cid(d),
     previous: d.maybe(() => cid(d)),
