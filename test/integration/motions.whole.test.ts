@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { nativeKeys } from '../../node/base/crypto.ts';
 import { commandsFor } from '../../node/cli/commands.ts';
 import { startApi } from '../../node/validator/api/server.ts';
 import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
@@ -13,10 +14,10 @@ import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.t
 import { runWords } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
 
-test('three of four owners require admission, and expel the fourth', async () => {
+async function startOwners(version: number) {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-motions-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 5 });
+  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version });
   const accounts = dev.seats.map(({ publicKey }) => ({ key: publicKey, tokens: 10_000n }));
   const network = await startEmbedded({
     seats: 4,
@@ -48,8 +49,23 @@ test('three of four owners require admission, and expel the fourth', async () =>
     const { out, err } = await runWords(await commandsFor(words), words, { directory });
     expect(out + err).toMatch(text);
   };
-  const key = hex(dev.seats[3]!.publicKey);
+  return { prints, key: hex(dev.seats[3]!.publicKey) };
+}
 
+test('with rules 6, three of four owners expel an admitted key', async () => {
+  const { prints } = await startOwners(6);
+  const key = hex(nativeKeys(devSeatSeed(9)).publicKey);
+  for (const owner of [0, 1, 2]) await prints(`require-admission --key-file ${owner}.key`, /admission/);
+  await prints(`admit ${key} --key-file 3.key`, /1 of/);
+  await prints(`expel ${key.slice(0, 8)} --key-file 0.key`, /1 of the 3 votes/);
+  await prints(`expel ${key} --key-file 1.key --json`, /"passed": ?false/);
+  await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
+  await prints(`expel ${key} --key-file 2.key`, /is expelled: it has lost its admissions/);
+  await prints(`expel ${key} --key-file 3.key`, /SEAT_UNKNOWN/);
+});
+
+test('three of four owners require admission, and expel the fourth', async () => {
+  const { prints, key } = await startOwners(5);
   await prints('expel 3 --key-file 0.key', /must run: anwansi node require-admission/);
   await prints('require-admission --key-file 0.key', /1 of the 3 votes/);
   await prints('require-admission --key-file 1.key --json', /"passed": ?false/);

@@ -1,8 +1,9 @@
-/** The command `node expel`: votes against a seat, or refuses a key that has none. */
+/** The command `node expel`: votes against a seat or a newcomer, or refuses a key on which it cannot vote. */
 
 import { existsSync, statSync } from 'node:fs';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
 import { poll } from '../../base/async.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { bareDigits } from '../../base/saved-text.ts';
@@ -27,7 +28,7 @@ type Expulsion = { readonly data: object; readonly text: string; readonly keys: 
 export const nodeExpel = defineCommand({
   name: 'node expel',
   writes: true,
-  summary: 'Vote to expel a validator, or refuse an admitted key that has no seat.',
+  summary: 'Vote to expel a validator, or shut out an admitted key that has no seat.',
   examples: [
     [
       'anwansi node expel 9c41e07b',
@@ -51,15 +52,16 @@ export const nodeExpel = defineCommand({
       const seat = epoch.seats.find((one) => one.key === key);
       const isAdmitted =
         seat === undefined && epoch.admissions?.keys.some((one) => one.key === key);
-      const { data, text, keys } = isAdmitted
+      const votesOnNewcomers = epoch.rules && featuresOf(epoch.rules.version).expelledNewcomers;
+      const { data, text, keys } = isAdmitted && !votesOnNewcomers
         ? await refuse(key, place)
         : await withSeats(values, context, (session) => vote(key, session)).catch(
             (error: unknown) => {
-              // The ledger does not know a key that is waiting for a place, and a guest has no vote.
+              // Rules 5 do not know a key that is waiting for a place, and a guest has no vote.
               const hasNoVote =
                 error instanceof ProtocolError &&
                 ['SEAT_UNKNOWN', 'KEY_MISSING'].includes(error.code);
-              if (hasNoVote && seat?.seat === null) return refuse(key, place);
+              if (hasNoVote && (isAdmitted || seat?.seat === null)) return refuse(key, place);
               throw error;
             },
           );
@@ -101,6 +103,10 @@ async function ownDirectory({
   return hex((await genesisOf(paths, null)).network) === network ? directory : undefined;
 }
 
+function isListed(key: string, { seats, admissions }: EpochView): boolean {
+  return [...seats, ...(admissions?.keys ?? [])].some((one) => one.key === key);
+}
+
 async function vote(key: string, session: SeatState): Promise<Expulsion> {
   checkVoter(session.epoch, hex(session.owner.publicKey));
   if (session.epoch.admissions === undefined)
@@ -118,6 +124,12 @@ async function vote(key: string, session: SeatState): Promise<Expulsion> {
   // An expulsion forgets a key that the seat had only requested.
   const keys = session.epoch.motions!.expel.find((one) => one.keys.includes(key))?.keys ?? [key];
   const passed = keys.some((one) => expelled.includes(one));
+  // The ledger forgets a newcomer as soon as it is expelled.
+  const isDropped = !passed && seats === null && !isListed(key, epoch);
+  if (isDropped) {
+    const text = `the key ${shortened(key)} is expelled: it has lost its admissions and any request to join; ${cost}`;
+    return { data: { ...document, key, passed: true, seats, needed, leaves: null }, text, keys };
+  }
   const leaves = epoch.seats.findLast((one) => keys.includes(one.key))?.leaves ?? null;
   const text = passed
     ? `seat ${shortened(key)} is expelled${leaves === null ? '' : `, and ends ${turnText(leaves)}`}; ${cost}`
@@ -125,7 +137,7 @@ async function vote(key: string, session: SeatState): Promise<Expulsion> {
   return { data: { ...document, key, passed, seats, needed, leaves }, text, keys };
 }
 
-/** The ledger cannot withdraw an admission, so each node has to refuse the key itself. */
+/** Without a vote, each node has to refuse the key itself. */
 async function refuse(key: string, place: ExpelPlace): Promise<Expulsion> {
   const { client, context } = place;
   const cause = `the key ${shortened(key)} has no seat, so there is no vote on it`;

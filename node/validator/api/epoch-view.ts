@@ -11,7 +11,7 @@ import {
 import { admittedKeys, requiresAdmission } from '../../../protocol/ledger/epochs/admission.ts';
 import { changeMembers } from '../../../protocol/ledger/epochs/members.ts';
 import { expelledKeys } from '../../../protocol/ledger/epochs/motion-store.ts';
-import { motionCounts, seatIdentities } from '../../../protocol/ledger/epochs/motions.ts';
+import { motionCounts, motionTargets, type VoteTerms } from '../../../protocol/ledger/epochs/motions.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { featuresOf, versionAt } from '../../../protocol/versions.ts';
@@ -59,7 +59,7 @@ export function epochOf(node: AnwansiNode): EpochView {
     ? { admissions: admissionsOf(cursor) }
     : {};
   const features = featuresOf(versionAt(header, rules.genesis));
-  const motions = features.motions ? { motions: motionsOf(cursor, header.timeMs) } : {};
+  const motions = features.motions ? { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) } : {};
   const stake = stakeOf(holders);
   return {
     number,
@@ -78,9 +78,9 @@ function admissionsOf(cursor: StateCursor): NonNullable<EpochView['admissions']>
   return { needed, keys: [...keys].map(([key, seats]) => ({ key, seats })) };
 }
 
-function motionsOf(cursor: StateCursor, timeMs: number): NonNullable<EpochView['motions']> {
-  const counts = motionCounts(cursor, timeMs);
-  const identities = seatIdentities(cursor);
+function motionsOf(cursor: StateCursor, terms: VoteTerms): NonNullable<EpochView['motions']> {
+  const counts = motionCounts(cursor, terms);
+  const identities = motionTargets(cursor, terms.features);
   const keysOf = Map.groupBy(identities.keys(), (key) => hex(identities.get(key)!));
   return {
     needed: quorum(cursor.members().length),

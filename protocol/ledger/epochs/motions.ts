@@ -5,9 +5,11 @@ import { code, mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import { quorum } from '../../consensus/seats.ts';
 import type { OrderedAt } from '../../lane/order.ts';
+import type { RulesFeatures } from '../../versions.ts';
 import type { LedgerRules } from '../chain.ts';
+import type { Member } from '../epoch-record.ts';
 import type { StateCursor } from '../state.ts';
-import { dropAdmissions, requiresAdmission } from './admission.ts';
+import { admissions, dropAdmissions, requiresAdmission } from './admission.ts';
 import {
   expelledKeys,
   motionCountMax,
@@ -19,7 +21,7 @@ import {
 import { withoutRequests } from './seat-actions.ts';
 
 /** Maps the current, former and requested keys of each seat to its key as a member, or to its last key. */
-export function seatIdentities(cursor: StateCursor): ReadonlyMap<Hex, Uint8Array> {
+function seatIdentities(cursor: StateCursor): ReadonlyMap<Hex, Uint8Array> {
   const keys = new Map(cursor.members().map(({ seat }) => [hex(seat.publicKey), seat.publicKey]));
   // An heir is a member, or comes later among the bonds.
   for (const { key, heir } of cursor.bonds().toReversed())
@@ -29,12 +31,36 @@ export function seatIdentities(cursor: StateCursor): ReadonlyMap<Hex, Uint8Array
   return keys;
 }
 
+function waitingMembers(cursor: StateCursor): readonly Member[] {
+  return cursor.changes().flatMap((change) => (change.kind === 'join' ? [change.member] : []));
+}
+
+/**
+ * Maps each key that `expel` can name to the key for which its votes count.
+ * @see spec/protocol/epochs.md G77
+ */
+export function motionTargets(
+  cursor: StateCursor,
+  { expelledNewcomers }: RulesFeatures,
+): ReadonlyMap<Hex, Uint8Array> {
+  const keys = new Map(seatIdentities(cursor));
+  if (!expelledNewcomers) return keys;
+  mark('G77');
+  const admitted = (admissions(cursor).get() ?? []).flatMap((list) => list.keys);
+  for (const key of [...admitted, ...waitingMembers(cursor).map(({ seat }) => seat.publicKey)])
+    if (!keys.has(hex(key))) keys.set(hex(key), key);
+  return keys;
+}
+
+/** The chain time and the rules under which votes are counted. */
+export type VoteTerms = { readonly timeMs: number; readonly features: RulesFeatures };
+
 /** The votes that still count, each for the current key of its seat. */
-function openVotes(cursor: StateCursor, timeMs: number): readonly OwnerVotes[] {
+function openVotes(cursor: StateCursor, { timeMs, features }: VoteTerms): readonly OwnerVotes[] {
   const stored = motionStore(cursor).motions.get();
   if (stored === null) return [];
   const owners = votingOwners(cursor);
-  const identities = seatIdentities(cursor);
+  const identities = motionTargets(cursor, features);
   const expelled = expelledKeys(cursor);
   return stored.flatMap(({ owner, votes: all }) => {
     const votes = all.flatMap(({ key: named, untilMs }) => {
@@ -46,11 +72,16 @@ function openVotes(cursor: StateCursor, timeMs: number): readonly OwnerVotes[] {
   });
 }
 
+function pruneVotes(cursor: StateCursor, terms: VoteTerms): void {
+  const votes = openVotes(cursor, terms);
+  motionStore(cursor).motions.set(votes.length > 0 ? votes : null);
+}
+
 /** How many members support each motion. The motion to require admission has the key null. */
-export function motionCounts(cursor: StateCursor, timeMs: number): ReadonlyMap<Hex | null, number> {
+export function motionCounts(cursor: StateCursor, terms: VoteTerms): ReadonlyMap<Hex | null, number> {
   const owners = votingOwners(cursor);
   const counts = new Map<Hex | null, number>();
-  for (const { owner, votes } of openVotes(cursor, timeMs))
+  for (const { owner, votes } of openVotes(cursor, terms))
     for (const name of votes.map(({ key }) => key && hex(key)))
       counts.set(name, (counts.get(name) ?? 0) + owners.get(hex(owner))!);
   return counts;
@@ -66,16 +97,16 @@ function castVote(
   cursor: StateCursor,
   owner: Uint8Array,
   key: Uint8Array | null,
-  timeMs: number,
+  terms: VoteTerms,
 ): boolean {
   mark('G50');
   const name = key && hex(key);
-  const all = openVotes(cursor, timeMs);
+  const all = openVotes(cursor, terms);
   const own = all.find((one) => sameBytes(one.owner, owner));
   const others = own?.votes.filter((vote) => (vote.key && hex(vote.key)) !== name) ?? [];
-  const votes = [...others, { key, untilMs: timeMs + motionLifeMs }].slice(-motionCountMax);
+  const votes = [...others, { key, untilMs: terms.timeMs + motionLifeMs }].slice(-motionCountMax);
   motionStore(cursor).motions.set([...all.filter((one) => one !== own), { owner, votes }]);
-  return motionCounts(cursor, timeMs).get(name)! >= quorum(cursor.members().length);
+  return motionCounts(cursor, terms).get(name)! >= quorum(cursor.members().length);
 }
 
 /** @see spec/protocol/epochs.md G51 */
@@ -83,42 +114,58 @@ export function restrictSeats(
   cursor: StateCursor,
   owner: Uint8Array,
   _: ActionOf<'restrict'>,
-  { genesis }: LedgerRules,
+  { genesis, features }: LedgerRules,
   { timeMs }: OrderedAt,
 ): string | null {
   const fault = voterFault(cursor, owner);
   if (fault !== null) return fault;
-  if (requiresAdmission(cursor, genesis) || !castVote(cursor, owner, null, timeMs)) return null;
+  if (requiresAdmission(cursor, genesis) || !castVote(cursor, owner, null, { timeMs, features })) return null;
   mark('G51');
   const { motions, restricted } = motionStore(cursor);
   motions.set(null);
   restricted.set(true);
   // Otherwise anybody could fill the queue during the vote, and join without admission.
-  const changes = cursor.changes();
-  for (const { member } of changes.filter((change) => change.kind === 'join'))
-    cursor.setTokens(member.owner, cursor.tokens(member.owner) + member.bond);
-  cursor.setChanges(changes.filter(({ kind }) => kind !== 'join'));
+  dropJoins(cursor, () => true);
   return null;
 }
 
-/** @see spec/protocol/epochs.md G52 to G54 */
+/** Drops requests to join, and refunds their bonds. */
+function dropJoins(cursor: StateCursor, isDropped: (key: Uint8Array) => boolean): void {
+  const dropped = waitingMembers(cursor).filter(({ seat }) => isDropped(seat.publicKey));
+  for (const { owner, bond } of dropped) cursor.setTokens(owner, cursor.tokens(owner) + bond);
+  cursor.setChanges(
+    cursor.changes().filter((change) => change.kind !== 'join' || !dropped.includes(change.member)),
+  );
+}
+
+/** @see spec/protocol/epochs.md G52 to G54, G78 */
 export function expelSeat(
   cursor: StateCursor,
   owner: Uint8Array,
   action: ActionOf<'expel'>,
-  { genesis }: LedgerRules,
+  { genesis, features }: LedgerRules,
   { timeMs }: OrderedAt,
 ): string | null {
   const fault = voterFault(cursor, owner);
   if (fault !== null) return fault;
   // Without admission, the expelled operator could take the seat back with new keys.
   if (!requiresAdmission(cursor, genesis)) return code('G52', 'SEATS_OPEN');
-  const identities = seatIdentities(cursor);
-  const key = identities.get(hex(action.key));
+  const key = motionTargets(cursor, features).get(hex(action.key));
   if (key === undefined) return code('G52', 'SEAT_UNKNOWN');
-  if (expelledKeys(cursor).has(hex(key)) || !castVote(cursor, owner, key, timeMs)) return null;
+  const terms = { timeMs, features };
+  if (expelledKeys(cursor).has(hex(key)) || !castVote(cursor, owner, key, terms)) return null;
 
+  const identities = seatIdentities(cursor);
   const isTarget = (one: Uint8Array): boolean => sameBytes(identities.get(hex(one)) ?? one, key);
+  const isNewcomer = !identities.has(hex(key));
+  if (isNewcomer) {
+    mark('G78');
+    dropAdmissions(cursor, isTarget);
+    dropJoins(cursor, isTarget);
+    // Otherwise these votes would count again if the key is admitted again.
+    pruneVotes(cursor, terms);
+    return null;
+  }
   const replaced = cursor.bonds().filter((bond) => bond.heir !== null && isTarget(bond.key));
   const { expelled } = motionStore(cursor);
   expelled.set([...(expelled.get() ?? []), ...replaced.map((bond) => bond.key), key]);
@@ -149,11 +196,10 @@ function hasActiveQuorums(cursor: StateCursor): boolean {
 }
 
 /** Runs when an epoch begins, so that votes follow a seat through all its keys. @see spec/protocol/epochs.md G56 */
-export function pruneMotions(cursor: StateCursor, timeMs: number): void {
+export function pruneMotions(cursor: StateCursor, terms: VoteTerms): void {
   mark('G56');
-  const { motions, expelled } = motionStore(cursor);
-  const votes = openVotes(cursor, timeMs);
-  motions.set(votes.length > 0 ? votes : null);
+  pruneVotes(cursor, terms);
+  const { expelled } = motionStore(cursor);
   const identities = seatIdentities(cursor);
   expelled.set(expelled.get()?.filter((key) => identities.has(hex(key))) ?? null);
 }

@@ -9,6 +9,7 @@ import {
   motionLifeMs,
   motionStore,
 } from '../../../../protocol/ledger/epochs/motion-store.ts';
+import { admissions } from '../../../../protocol/ledger/epochs/admission.ts';
 import { motionCounts, pruneMotions } from '../../../../protocol/ledger/epochs/motions.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import {
@@ -21,15 +22,20 @@ import {
   order,
   rekey,
 } from '../../../support/ledger/changing-world.ts';
-import { hiddenWorld } from '../../../support/ledger/world.ts';
+import { hiddenWorld, type LedgerWorld } from '../../../support/ledger/world.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
-reachEveryLine('epochs', linesElsewhere('epochs', [[50, 56]]));
+reachEveryLine('epochs', linesElsewhere('epochs', [[50, 56], [77, 78]]));
 
 const restrict: Action = { kind: 'restrict' };
 const joinPrice = 5n;
 const upTo = (count: number) => [...Array(count).keys()];
+
+const termsOf = ({ tip, rules }: LedgerWorld, laterMs = 0) => ({
+  timeMs: tip.header.timeMs + laterMs,
+  features: rules.features,
+});
 
 function scene(seats: number, { isRestricted = true, version = 5 } = {}) {
   const world = changing(seats, 3, version);
@@ -70,8 +76,7 @@ function scene(seats: number, { isRestricted = true, version = 5 } = {}) {
     world
       .nextRules()
       .seats.map(({ publicKey }) => upTo(20).find((who) => hex(key(who)) === hex(publicKey)));
-  const votes = (who: number) =>
-    motionCounts(state(), world.tip.header.timeMs).get(hex(key(who))) ?? 0;
+  const votes = (who: number) => motionCounts(state(), termsOf(world)).get(hex(key(who))) ?? 0;
   if (isRestricted) succeed(upTo(seats), restrict);
   epochs(1);
   return { world, key, state, send, succeed, on, entrust, epochs, role, seated, votes };
@@ -187,7 +192,7 @@ test('a vote counts current seats, and ends after seven days or eight later vote
   succeed([0, 1], on('expel', 9));
   const isKeptAfter = (ms: number) => {
     const cursor = state();
-    pruneMotions(cursor, world.tip.header.timeMs + ms);
+    pruneMotions(cursor, termsOf(world, ms));
     return motionStore(cursor).motions.get() !== null;
   };
   expect([motionLifeMs - 1, motionLifeMs].map(isKeptAfter)).toEqual([true, false]);
@@ -196,4 +201,66 @@ test('a vote counts current seats, and ends after seven days or eight later vote
   expect(votes(9)).toBe(3);
   succeed([0], on('expel', 8));
   expect(votes(9)).toBe(0);
+});
+
+test.each([
+  [5, Array(3).fill('SEAT_UNKNOWN'), 'member', []],
+  [6, [], 'stranger', ['SEAT_NOT_ADMITTED']],
+])('with rules %i, a quorum votes against an admitted key', (version, refusals, after, joining) => {
+  const { world, send, succeed, on, role } = scene(4, { version });
+  for (const who of [10, 11]) succeed(upTo(4), on('admit', who));
+  expect(send(upTo(3), on('expel', 10))).toEqual(refusals);
+  expect([role(10), role(11)]).toEqual([after, 'member']);
+  expect(send([10], join(world, 10))).toEqual(joining);
+});
+
+test.each([
+  [5, Array(3).fill('SEAT_UNKNOWN'), 'member', 100n, [0, 1, 2, 3, 10]],
+  [6, [], 'stranger', 0n, [0, 1, 2, 3, 11]],
+])('with rules %i, a quorum votes against a waiting key', (version, refusals, after, bond, next) => {
+  const { world, key, state, send, succeed, on, epochs, role, seated } = scene(4, { version });
+  for (const who of [10, 11]) {
+    succeed(upTo(3), on('admit', who));
+    succeed([9], join(world, who, 100n, 9));
+  }
+  const before = state().tokens(key(9));
+  expect(send(upTo(3), on('expel', 10))).toEqual(refusals);
+  expect([role(10), role(11), state().tokens(key(9))]).toEqual([after, 'member', before + 100n - bond]);
+  epochs(2);
+  expect(seated()).toEqual(next);
+});
+
+test('a newcomer stays without a quorum, and its votes follow it into its seat', () => {
+  const { world, succeed, on, epochs, role, votes } = scene(4, { version: 6 });
+  succeed(upTo(3), on('admit', 10));
+  succeed([0], on('expel', 10));
+  epochs(1);
+  succeed([10], join(world, 10));
+  succeed([1, 1], on('expel', 10));
+  epochs(1);
+  succeed([2], on('expel', 10));
+  expect([role(10), votes(10)]).toEqual(['member', 3]);
+  succeed([3], on('expel', 10));
+  expect(role(10)).toBe('refused');
+});
+
+test('an expelled newcomer leaves nothing behind, and can be admitted again', () => {
+  const { world, state, send, succeed, on, epochs, role, seated, votes } = scene(4, { version: 6 });
+  succeed([3], on('admit', 10));
+  succeed(upTo(3), on('expel', 10));
+  const { motions, expelled } = motionStore(state());
+  expect([motions.get(), expelled.get(), admissions(state()).get()]).toEqual([null, null, null]);
+  expect(send([3], on('expel', 10))).toEqual(['SEAT_UNKNOWN']);
+  succeed(upTo(3), on('admit', 10));
+  expect([role(10), votes(10)]).toEqual(['member', 0]);
+  succeed([10], join(world, 10));
+  epochs(2);
+  expect(seated()).toEqual([0, 1, 2, 3, 10]);
+});
+
+test('admitting the key of a member does not make it a newcomer', () => {
+  const { succeed, on, role } = scene(4, { version: 6 });
+  succeed([3], on('admit', 3));
+  succeed(upTo(3), on('expel', 3));
+  expect(role(3)).toBe('refused');
 });
