@@ -9,6 +9,7 @@ import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { beginEpoch, endEpoch } from './epochs/epoch-change.ts';
+import { survives } from './item-fault.ts';
 import type { EndedJob } from './jobs/end.ts';
 import { drawJobs, endJobs } from './jobs/jobs.ts';
 import { orderJob, orderSeatStatement } from './jobs/order.ts';
@@ -23,6 +24,7 @@ import { endLegacyMachines } from './legacy/machines.ts';
 import { forgetAllNonces, unlimitedPace } from './legacy/unlimited.ts';
 import { machineLedger } from './machines/store.ts';
 import type { StateCursor } from './state.ts';
+import { sweepOutcomes } from './tables/outcome-sweep.ts';
 import { endLateStoring } from './tables/storing.ts';
 import { beginTasks, endTasks } from './task-scheduler.ts';
 
@@ -150,10 +152,20 @@ const tables: LedgerModule = {
   },
 };
 
+/** Old outcomes of orders. This work has fixed limits and comes last, so it needs no weight. */
+const outcomes: LedgerModule = {
+  begin: () => undefined,
+  order: {},
+  end: (cursor, { timeMs }, { features }) => {
+    if (features.sweptOutcomes) survives(cursor, () => sweepOutcomes(cursor, timeMs));
+    return [];
+  },
+};
+
 /** The modules of a network, in the order in which they begin and end a block. */
 export function ledgerModules({ version, features }: LedgerRules): readonly LedgerModule[] {
   if (!isKnownVersion(version)) return [];
-  if (features.weights) return [weights, epochs, jobs, accounts, tables, tasks];
+  if (features.weights) return [weights, epochs, jobs, accounts, tables, tasks, outcomes];
   return [
     legacyNonces,
     ...(features.epochs ? [epochs] : []),

@@ -189,6 +189,7 @@ const kinds = {
   'table-group': [digest],
   outcomes: [digest, publicKey],
   outcome: [digest, publicKey, number],
+  'outcome-sweep': [],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** The kind of entry that a state key refers to. */

@@ -17,7 +17,7 @@ import {
 import { uint64 } from '../crypto/hash.ts';
 import { type LaneState, laneCodec } from '../lane/lane.ts';
 import { type LegacyLane, legacyLaneCodec } from '../lane/legacy/lane.ts';
-import { mapGet, mapUpdate, type StateMap } from '../merkle/map.ts';
+import { mapGet, mapKeysFrom, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
   digestBytes,
   heightMax,
@@ -247,6 +247,11 @@ export class StateCursor {
   /** An entry whose key and codec belong to a module. */
   place<T>(format: Codec<T>, key: Uint8Array): { get(): T | null; set(value: T | null): void } {
     return { get: () => this.#get(format, key), set: (value) => this.#put(format, key, value) };
+  }
+
+  /** The keys that the state had before this cursor's changes, in the order of their paths. */
+  baseKeysFrom(path: Uint8Array): Iterable<Uint8Array> {
+    return mapKeysFrom(this.#base, path);
   }
 
   job(id: Uint8Array): JobRecord | null {

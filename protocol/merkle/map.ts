@@ -1,13 +1,14 @@
 /** The state map: a compact sparse Merkle tree whose root depends on its content alone. */
 
 import { assert, mark } from '../assert.ts';
-import { byteText } from '../bytes.ts';
+import { byteText, compareBytes } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import {
   innerNode,
   isLeafAt,
   leafKey,
   leafNode,
+  leafPath,
   leafValue,
   type MapLeaf,
   type MapNode,
@@ -102,6 +103,19 @@ export function mapSize({ top }: StateMap): number {
 /** Every key with its value, in ascending order of path. */
 export function* mapEntries({ top }: StateMap): Generator<MapEntry, void, undefined> {
   for (const leaf of leavesOf(top)) yield { key: leafKey(leaf), value: leafValue(leaf) };
+}
+
+/** The keys whose path is at least `from`, in ascending order of path. */
+export function* mapKeysFrom({ top }: StateMap, from: Uint8Array): Generator<Uint8Array> {
+  const later: (MapNode | null)[] = [];
+  let node = top;
+  for (let depth = 0; node?.kind === 'inner'; depth++) {
+    const isRight = turnsRight(from, depth);
+    if (!isRight) later.push(node.right);
+    node = isRight ? node.right : node.left;
+  }
+  if (node !== null && compareBytes(leafPath(node), from) >= 0) later.push(node);
+  for (const subtree of later.reverse()) for (const leaf of leavesOf(subtree)) yield leafKey(leaf);
 }
 
 /**

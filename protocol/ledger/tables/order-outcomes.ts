@@ -16,7 +16,7 @@ import { payTurn } from '../task-payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';
 import { removeOrders } from './order-queue.ts';
-import { type EndedOrder, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
+import { type EndedOrder, type KeptOutcomes, type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { advanceHead, nextRecord, type UnstagedRun, writeRecord } from './records.ts';
 import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
 
@@ -32,7 +32,7 @@ export function orderFee(
   return price * (orderFeePrices + BigInt(lines.length >> 10));
 }
 
-/** A writer's last outcomes are always kept, and so are all recent ones. */
+/** A new outcome displaces neither the last outcomes of its writer, nor any recent one. */
 export const keptOutcomes = { count: 64, ms: 600_000 };
 
 type Outcome = TransitionRecord['outcome'];
@@ -93,18 +93,30 @@ function writeOutcome(
 
   const before = store.kept(writer).get() ?? { first: 0, next: 0, removedMs: 0 };
   const next = before.next + 1;
-  let { first, removedMs } = before;
   store.outcome(writer, before.next).set({ tag, endedMs: timeMs });
   // Two at a time, so that what a burst has left behind shrinks.
-  for (; first < before.first + 2 && next - first > keptOutcomes.count; first++) {
+  const count = Math.min(2, next - before.first - keptOutcomes.count);
+  const untilMs = timeMs - keptOutcomes.ms;
+  store.kept(writer).set(removeOutcomes(store, writer, { ...before, next }, { count, untilMs }));
+}
+
+/** Removes up to `count` of a writer's oldest outcomes that had ended by `untilMs`. Returns what is left. */
+export function removeOutcomes(
+  store: OrderStore,
+  writer: Uint8Array,
+  kept: KeptOutcomes,
+  { count, untilMs }: { readonly count: number; readonly untilMs: number },
+): KeptOutcomes {
+  let { first, removedMs } = kept;
+  for (; first < Math.min(kept.first + count, kept.next); first++) {
     const oldest = store.outcome(writer, first).get()!;
-    if (timeMs < oldest.endedMs + keptOutcomes.ms) break;
+    if (oldest.endedMs > untilMs) break;
     mark('Z73');
     store.outcome(writer, first).set(null);
     store.order({ writer, tag: oldest.tag }).set(null);
     removedMs = oldest.endedMs;
   }
-  store.kept(writer).set({ first, next, removedMs });
+  return { ...kept, first, removedMs };
 }
 
 /** Fails an order that is in no group. The caller removes it from the queue. */

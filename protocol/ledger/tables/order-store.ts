@@ -16,7 +16,7 @@ import {
 } from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
 import { addressShape, tokensShape } from '../../machine/value.ts';
-import { seatCountMax, timeMsMax } from '../../params.ts';
+import { digestBytes, seatCountMax, timeMsMax } from '../../params.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
 import {
   batchTagShape,
@@ -115,11 +115,10 @@ const pageCodec = /* @__PURE__ */ codec(
   list(queuedShape, orderPageCount, 1),
 );
 const countCodec = /* @__PURE__ */ codec('order count', 16, uint(waitingOrderCountMax, 1));
-const keptCodec = /* @__PURE__ */ codec(
-  'kept outcomes',
-  64,
-  struct({ first: countShape, next: countShape, removedMs: uint(timeMsMax) }),
-);
+const keptShape = struct({ first: countShape, next: countShape, removedMs: uint(timeMsMax) });
+export type KeptOutcomes = ShapeOf<typeof keptShape>;
+const keptCodec = /* @__PURE__ */ codec('kept outcomes', 64, keptShape);
+const keptTag = /* @__PURE__ */ utf8('outcomes/');
 const outcomeCodec = /* @__PURE__ */ codec(
   'kept outcome',
   32,
@@ -133,10 +132,17 @@ export const orderKeys = {
   room: (table: Uint8Array) => concatBytes(utf8('order-room/'), table),
   page: (table: Uint8Array, page: number) => concatBytes(utf8('order-page/'), table, uint64(page)),
   group: (table: Uint8Array) => concatBytes(utf8('table-group/'), table),
-  kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(utf8('outcomes/'), table, writer),
+  kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(keptTag, table, writer),
   outcome: (table: Uint8Array, writer: Uint8Array, number: number) =>
     concatBytes(utf8('outcome/'), table, writer, uint64(number)),
 };
+
+/** The inverse of `orderKeys.kept`; null for any other key of the state. */
+export function readKeptKey(key: Uint8Array): { readonly table: Uint8Array; readonly writer: Uint8Array } | null {
+  if (!keptTag.every((byte, at) => key[at] === byte)) return null;
+  const writerAt = keptTag.length + digestBytes;
+  return { table: key.subarray(keptTag.length, writerAt), writer: key.subarray(writerAt) };
+}
 
 /** The part of the state that the orders of one table use. */
 export function orderStore(cursor: StateCursor, table: Uint8Array) {

@@ -34,6 +34,7 @@ import {
   orderStore,
   waitingOrderCountMax,
 } from '../../../protocol/ledger/tables/order-store.ts';
+import { sweepPlace } from '../../../protocol/ledger/tables/outcome-sweep.ts';
 import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
 import {
   dueCountMax,
@@ -581,6 +582,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     earners: times(4 * seats, id),
   }),
   outcomes: ofOrders((store) => store.kept(id), { first: count, next: count, removedMs: timeMs }),
+  'outcome-sweep': at(({ cursor }) => sweepPlace(cursor), id),
   outcome: ofOrders((store) => store.outcome(id, count), { tag: tokens, endedMs: timeMs }),
 };
 
