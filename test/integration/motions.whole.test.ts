@@ -55,7 +55,8 @@ async function startOwners(version: number) {
 test('with rules 6, three of four owners expel an admitted key', async () => {
   const { prints } = await startOwners(6);
   const key = hex(nativeKeys(devSeatSeed(9)).publicKey);
-  for (const owner of [0, 1, 2]) await prints(`require-admission --key-file ${owner}.key`, /admission/);
+  for (const owner of [0, 1, 2])
+    await prints(`require-admission --key-file ${owner}.key`, /admission/);
   await prints(`admit ${key} --key-file 3.key`, /1 of/);
   await prints(`expel ${key.slice(0, 8)} --key-file 0.key`, /1 of the 3 votes/);
   await prints(`expel ${key} --key-file 1.key --json`, /"passed": ?false/);

@@ -521,3 +521,30 @@ test('a command that stops between pieces says which lines were applied, and con
   expect(await rowOf('sums', 'g')).toBe(7);
   expect(refusedLines()).toEqual(['2', '6', '10']);
 });
+
+test('a node that serves an old head cannot restore old settings, and no read is paid for', async () => {
+  const key = tableKeys.head(tables.address('kept'));
+  await tables.create('kept', { writers: 'anybody' });
+  const oldHead = await node.stateProof(key);
+  await tables.configure('kept', { writers: [] });
+  let transferCount = 0;
+  const through = (stateProof: Client['stateProof']) =>
+    openTables({
+      node: {
+        ...node,
+        stateProof,
+        submitTransaction: (signed, how) => {
+          transferCount += signed.transaction.actions.filter(({ kind }) => kind !== 'table').length;
+          return node.submitTransaction(signed, how);
+        },
+      },
+    });
+  const stale = await through(async (asked, how) =>
+    hex(asked) === hex(key) ? oldHead : node.stateProof(asked, how),
+  );
+  await expect(stale.configure('kept', { seal: true })).rejects.toMatchObject({
+    code: 'TABLE_SETTINGS_CHANGED',
+  });
+  const sealed = await (await through(node.stateProof)).configure('kept', { seal: true });
+  expect([sealed.writers, sealed.control?.threshold, transferCount]).toEqual([[], null, 0]);
+});

@@ -53,18 +53,19 @@ export const nodeExpel = defineCommand({
       const isAdmitted =
         seat === undefined && epoch.admissions?.keys.some((one) => one.key === key);
       const votesOnNewcomers = epoch.rules && featuresOf(epoch.rules.version).expelledNewcomers;
-      const { data, text, keys } = isAdmitted && !votesOnNewcomers
-        ? await refuse(key, place)
-        : await withSeats(values, context, (session) => vote(key, session)).catch(
-            (error: unknown) => {
-              // Rules 5 do not know a key that is waiting for a place, and a guest has no vote.
-              const hasNoVote =
-                error instanceof ProtocolError &&
-                ['SEAT_UNKNOWN', 'KEY_MISSING'].includes(error.code);
-              if (hasNoVote && (isAdmitted || seat?.seat === null)) return refuse(key, place);
-              throw error;
-            },
-          );
+      const { data, text, keys } =
+        isAdmitted && !votesOnNewcomers
+          ? await refuse(key, place)
+          : await withSeats(values, context, (session) => vote(key, session)).catch(
+              (error: unknown) => {
+                // Rules 5 do not know a key that is waiting for a place, and a guest has no vote.
+                const hasNoVote =
+                  error instanceof ProtocolError &&
+                  ['SEAT_UNKNOWN', 'KEY_MISSING'].includes(error.code);
+                if (hasNoVote && (isAdmitted || seat?.seat === null)) return refuse(key, place);
+                throw error;
+              },
+            );
       const known = [...keys, ...(seat?.owner ? [seat.owner] : [])];
       // The vote is final by now, so its result is printed in any case.
       const leftovers = await ownDirectory(place)

@@ -11,7 +11,11 @@ import {
 import { admittedKeys, requiresAdmission } from '../../../protocol/ledger/epochs/admission.ts';
 import { changeMembers } from '../../../protocol/ledger/epochs/members.ts';
 import { expelledKeys } from '../../../protocol/ledger/epochs/motion-store.ts';
-import { motionCounts, motionTargets, type VoteTerms } from '../../../protocol/ledger/epochs/motions.ts';
+import {
+  motionCounts,
+  motionTargets,
+  type VoteTerms,
+} from '../../../protocol/ledger/epochs/motions.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { featuresOf, versionAt } from '../../../protocol/versions.ts';
@@ -59,7 +63,9 @@ export function epochOf(node: AnwansiNode): EpochView {
     ? { admissions: admissionsOf(cursor) }
     : {};
   const features = featuresOf(versionAt(header, rules.genesis));
-  const motions = features.motions ? { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) } : {};
+  const motions = features.motions
+    ? { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) }
+    : {};
   const stake = stakeOf(holders);
   return {
     number,

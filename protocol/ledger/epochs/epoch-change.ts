@@ -153,7 +153,8 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   });
   holdBonds(cursor, number, gone, renamed);
   keepSets(cursor, number, next);
-  if (rules.features.motions) pruneMotions(cursor, { timeMs: block.timeMs, features: rules.features });
+  if (rules.features.motions)
+    pruneMotions(cursor, { timeMs: block.timeMs, features: rules.features });
 }
 
 /** Updates the `seat/` entries of the state to the seats of the new epoch. */

@@ -78,7 +78,10 @@ function pruneVotes(cursor: StateCursor, terms: VoteTerms): void {
 }
 
 /** How many members support each motion. The motion to require admission has the key null. */
-export function motionCounts(cursor: StateCursor, terms: VoteTerms): ReadonlyMap<Hex | null, number> {
+export function motionCounts(
+  cursor: StateCursor,
+  terms: VoteTerms,
+): ReadonlyMap<Hex | null, number> {
   const owners = votingOwners(cursor);
   const counts = new Map<Hex | null, number>();
   for (const { owner, votes } of openVotes(cursor, terms))
@@ -119,7 +122,8 @@ export function restrictSeats(
 ): string | null {
   const fault = voterFault(cursor, owner);
   if (fault !== null) return fault;
-  if (requiresAdmission(cursor, genesis) || !castVote(cursor, owner, null, { timeMs, features })) return null;
+  if (requiresAdmission(cursor, genesis) || !castVote(cursor, owner, null, { timeMs, features }))
+    return null;
   mark('G51');
   const { motions, restricted } = motionStore(cursor);
   motions.set(null);

@@ -33,7 +33,7 @@ import { hasFormat, roomFor } from './deposit.ts';
 import { dropTask } from './job-slots.ts';
 import { failRun, leaveRun } from './lifecycle.ts';
 import { failOrder } from './order-outcomes.ts';
-import { inRotation, readyOrders, removeOrders } from './order-queue.ts';
+import { groupableOrders, inRotation, removeOrders } from './order-queue.ts';
 import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { controlOf } from './owners.ts';
@@ -52,7 +52,7 @@ const timedFuel = 2n ** 30n;
 function nextOrders(store: OrderStore): readonly TableOrder[] {
   const orders: TableOrder[] = [];
   let bytes = 0;
-  for (const name of inRotation(readyOrders(store)).slice(0, groupOrderCountMax)) {
+  for (const name of inRotation(groupableOrders(store)).slice(0, groupOrderCountMax)) {
     const order = waitingOrder(store, name);
     bytes += order.lines.length;
     if (bytes > largeGroupLimits.lineBytes) break;

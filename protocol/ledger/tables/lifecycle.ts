@@ -8,6 +8,7 @@ import { orderFuelMax } from '../../table/order-formats.ts';
 import { roundCountMax, type TableSize } from '../../table/round-formats.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { sizeOf, tableDepositOf } from './deposit.ts';
+import { splitGroup } from './group-split.ts';
 import { askForPlace } from './job-slots.ts';
 import { endGroup } from './order-outcomes.ts';
 import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
@@ -124,8 +125,9 @@ export function endRun(
   outcome: TransitionRecord['outcome'],
 ): void {
   const run = tableStore(ledger.cursor).run(table).get()!;
-  if (isGroup(run)) endGroup(ledger, table, run, outcome);
-  else endBatch(ledger, table, run, outcome);
+  if (!isGroup(run)) endBatch(ledger, table, run, outcome);
+  else if (outcome.kind === 'done' || !splitGroup(ledger, table, outcome.failure))
+    endGroup(ledger, table, run, outcome);
   leaveRun(ledger, table);
 }
 

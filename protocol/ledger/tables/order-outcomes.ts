@@ -16,7 +16,14 @@ import { payTurn } from '../task-payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';
 import { removeOrders } from './order-queue.ts';
-import { type EndedOrder, type KeptOutcomes, type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
+import {
+  type EndedOrder,
+  type KeptOutcomes,
+  type OrderStore,
+  orderStore,
+  type RunningGroup,
+  waitingOrder,
+} from './order-store.ts';
 import { advanceHead, nextRecord, type UnstagedRun, writeRecord } from './records.ts';
 import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
 

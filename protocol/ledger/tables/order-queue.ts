@@ -1,5 +1,6 @@
 /** The queue of a table's orders: who gets a place, and who is served next. */
 
+import { mark } from '../../assert.ts';
 import { byteText, sameBytes } from '../../bytes.ts';
 import {
   type OrderName,
@@ -20,8 +21,24 @@ export function queuedOrders(store: OrderStore): readonly QueuedOrder[] {
 }
 
 /** The orders that do not wait for a bulk batch of their writer. */
-export function readyOrders(store: OrderStore): readonly OrderName[] {
+export function readyOrders(store: OrderStore): readonly QueuedOrder[] {
   return queuedOrders(store).filter(({ ahead }) => ahead === 0);
+}
+
+/**
+ * The ready orders that may share a group with the first one. None overtakes an order of its writer.
+ * @see spec/protocol/orders.md Z169
+ */
+export function groupableOrders(store: OrderStore): readonly QueuedOrder[] {
+  const ready = readyOrders(store);
+  const blocked = new Set<string>();
+  return ready.filter(({ writer, half }) => {
+    if (half !== ready[0]!.half) {
+      mark('Z169');
+      blocked.add(byteText(writer));
+    }
+    return blocked.size === 0 || !blocked.has(byteText(writer));
+  });
 }
 
 export function countOwn(
@@ -88,15 +105,29 @@ export function inRotation(names: readonly OrderName[]): readonly OrderName[] {
   return rounds.flat();
 }
 
-/** The other orders of the same writers move to the back, so that a backlog cannot keep newcomers out. */
 export function removeOrders(store: OrderStore, ended: readonly OrderName[]): void {
-  if (ended.length === 0) return;
+  if (ended.length > 0) replaceOrders(store, ended, () => []);
+}
+
+/**
+ * Replaces the entries of orders that have had their turn. All orders of their writers move to the back, so
+ * that a backlog cannot keep newcomers out.
+ * @param replace - Gets an entry and its index in `names`.
+ */
+export function replaceOrders(
+  store: OrderStore,
+  names: readonly OrderName[],
+  replace: (order: QueuedOrder, index: number) => readonly QueuedOrder[],
+): void {
   const textOf = ({ writer, tag }: OrderName): string => byteText(writer) + tag;
-  const gone = new Set(ended.map(textOf));
+  const indexes = new Map(names.map((name, index) => [textOf(name), index]));
   const before = queuedOrders(store);
-  const served = new Set(ended.map(({ writer }) => byteText(writer)));
+  const served = new Set(names.map(({ writer }) => byteText(writer)));
   const isServed = ({ writer }: OrderName): boolean => served.has(byteText(writer));
-  const others = before.filter((name) => !gone.has(textOf(name)));
+  const others = before.flatMap((order) => {
+    const index = indexes.get(textOf(order));
+    return index === undefined ? [order] : replace(order, index);
+  });
   const left = [...others.filter((name) => !isServed(name)), ...others.filter(isServed)];
   for (let first = 0; first < before.length; first += orderPageCount)
     store

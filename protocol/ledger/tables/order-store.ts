@@ -5,7 +5,7 @@ import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
-  extended,
+  extendedEither,
   extendedTwice,
   list,
   nullable,
@@ -16,7 +16,7 @@ import {
 } from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
 import { addressShape, tokensShape } from '../../machine/value.ts';
-import { digestBytes, seatCountMax, timeMsMax } from '../../params.ts';
+import { digestBytes, heightMax, seatCountMax, timeMsMax } from '../../params.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
 import {
   batchTagShape,
@@ -87,8 +87,12 @@ const queuedFields = {
   /** The number of its writer's queued bulk batches that must begin first. */
   ahead: uint(queuedCountMax + 1),
 };
-/** An order without `places` takes one. */
-const queuedShape = extended(queuedFields, { places: uint(waitingOrderCountMax, 2) });
+/** An order without `places` takes one. `half` names the half of a failed group that it belongs to. */
+const queuedShape = extendedEither(
+  queuedFields,
+  { places: uint(waitingOrderCountMax, 2) },
+  { half: uint(2 * heightMax + 1) },
+);
 export type QueuedOrder = ShapeOf<typeof queuedShape>;
 
 /** @see spec/protocol/orders.md Z120 */
@@ -138,7 +142,9 @@ export const orderKeys = {
 };
 
 /** The inverse of `orderKeys.kept`; null for any other key of the state. */
-export function readKeptKey(key: Uint8Array): { readonly table: Uint8Array; readonly writer: Uint8Array } | null {
+export function readKeptKey(
+  key: Uint8Array,
+): { readonly table: Uint8Array; readonly writer: Uint8Array } | null {
   if (!keptTag.every((byte, at) => key[at] === byte)) return null;
   const writerAt = keptTag.length + digestBytes;
   return { table: key.subarray(keptTag.length, writerAt), writer: key.subarray(writerAt) };

@@ -546,7 +546,12 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   'order-room': ofOrders((store) => store.room(), waitingOrderCountMax),
   'order-page': ofOrders(
     (store) => store.page(0),
-    times(orderPageCount, { ...orderName, ahead: queuedCountMax + 1, places: 24 }),
+    times(orderPageCount, {
+      ...orderName,
+      ahead: queuedCountMax + 1,
+      places: 24,
+      half: 2 ** 49 + 1,
+    }),
   ),
   'table-group': ofOrders((store) => store.group(), {
     terms: {

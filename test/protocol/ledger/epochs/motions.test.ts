@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import { createMembership } from '../../../../node/validator/runtime/members.ts';
 import type { Action } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
+import { admissions } from '../../../../protocol/ledger/epochs/admission.ts';
 import {
   motionCountMax,
   motionLifeMs,
   motionStore,
 } from '../../../../protocol/ledger/epochs/motion-store.ts';
-import { admissions } from '../../../../protocol/ledger/epochs/admission.ts';
 import { motionCounts, pruneMotions } from '../../../../protocol/ledger/epochs/motions.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import {
@@ -26,7 +26,13 @@ import { hiddenWorld, type LedgerWorld } from '../../../support/ledger/world.ts'
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
-reachEveryLine('epochs', linesElsewhere('epochs', [[50, 56], [77, 78]]));
+reachEveryLine(
+  'epochs',
+  linesElsewhere('epochs', [
+    [50, 56],
+    [77, 78],
+  ]),
+);
 
 const restrict: Action = { kind: 'restrict' };
 const joinPrice = 5n;
@@ -217,18 +223,25 @@ test.each([
 test.each([
   [5, Array(3).fill('SEAT_UNKNOWN'), 'member', 100n, [0, 1, 2, 3, 10]],
   [6, [], 'stranger', 0n, [0, 1, 2, 3, 11]],
-])('with rules %i, a quorum votes against a waiting key', (version, refusals, after, bond, next) => {
-  const { world, key, state, send, succeed, on, epochs, role, seated } = scene(4, { version });
-  for (const who of [10, 11]) {
-    succeed(upTo(3), on('admit', who));
-    succeed([9], join(world, who, 100n, 9));
-  }
-  const before = state().tokens(key(9));
-  expect(send(upTo(3), on('expel', 10))).toEqual(refusals);
-  expect([role(10), role(11), state().tokens(key(9))]).toEqual([after, 'member', before + 100n - bond]);
-  epochs(2);
-  expect(seated()).toEqual(next);
-});
+])(
+  'with rules %i, a quorum votes against a waiting key',
+  (version, refusals, after, bond, next) => {
+    const { world, key, state, send, succeed, on, epochs, role, seated } = scene(4, { version });
+    for (const who of [10, 11]) {
+      succeed(upTo(3), on('admit', who));
+      succeed([9], join(world, who, 100n, 9));
+    }
+    const before = state().tokens(key(9));
+    expect(send(upTo(3), on('expel', 10))).toEqual(refusals);
+    expect([role(10), role(11), state().tokens(key(9))]).toEqual([
+      after,
+      'member',
+      before + 100n - bond,
+    ]);
+    epochs(2);
+    expect(seated()).toEqual(next);
+  },
+);
 
 test('a newcomer stays without a quorum, and its votes follow it into its seat', () => {
   const { world, succeed, on, epochs, role, votes } = scene(4, { version: 6 });

@@ -1,6 +1,7 @@
 // Goal: the ledger ends every order once, conserves tokens, and skips `stored` only after K + 1 votes.
 // Method: a ledger with scripted seats and writers.
 
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { offerSeat } from '../../../../protocol/account/seat.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
@@ -343,4 +344,50 @@ test('canceling an order that waits for the holders ends it at once', () => {
   expect(stage()).toBe('storing');
   world.step([1, { kind: 'cancel', table, writer: world.address(1), tag: sent[1].tag }]);
   expect([stage(), ...ends(sent)]).toEqual([undefined, 'TABLE_CANCELLED']);
+});
+
+test('the example of the specification has the numbers of the ledger', () => {
+  const page = readFileSync(
+    new URL('../../../../spec/protocol/orders.md', import.meta.url),
+    'utf8',
+  );
+  const rows = [...page.matchAll(/^\| \d \| [AB]\d \|.*/gm)].map(([line]) =>
+    line.replaceAll('`', '').slice(2, -2).split(' | '),
+  );
+  const sent = new Map(
+    rows
+      .toSorted((a, b) => a[1]!.localeCompare(b[1]!))
+      .map(([, name, message, budget]) => {
+        const lines = message === 'a deposit' ? deposit() : [['a', { kind: 'throw' }]];
+        return [name!, order(name![0] === 'A' ? 1 : 2, lines, { budget: BigInt(budget!) })];
+      }),
+  );
+  const seatTokens = () =>
+    world.rules.seats.reduce(
+      (sum, { publicKey }) => sum + new StateCursor(world.tip.map).tokens(publicKey),
+      0n,
+    );
+  const before = seatTokens();
+  world.step(...sent.values());
+  expect(world.orders(table).group().get()!.terms).toMatchObject({ price: 1n, rate: 2n });
+  ends();
+  const found = rows.map(([, name, message]) => {
+    const [account, change] = sent.get(name!)!;
+    const { place, record, cost } = world.outcome(account, change)!;
+    expect(cost.fee).toBe(4n);
+    const refund = change.budget - cost.work - cost.deposit;
+    return [
+      place,
+      name,
+      message,
+      change.budget,
+      endOf(record),
+      cost.work,
+      cost.deposit,
+      refund,
+    ].map(String);
+  });
+  expect([found.length, found]).toEqual([3, rows]);
+  expect(world.head(table)).toMatchObject({ version: 1, rows: 1, transitions: 1 });
+  expect(page).toContain(`The seats share ${seatTokens() - before} tokens.`);
 });

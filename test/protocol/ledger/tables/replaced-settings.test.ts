@@ -52,15 +52,18 @@ function setUp(version: number, genesis = {}) {
 test.each([
   [5, null, bankId, null],
   [6, changed, fixedId, 2],
-])('with rules %i, two owners seal from an old head: %s', (version, refusal, program, threshold) => {
-  const { head, send, from, terms, pending } = setUp(version);
-  send(0, from(head(), terms(2)));
-  const old = head();
-  for (const owner of [0, 1]) send(owner, from(old, { program: fixedId }));
-  const seal = from(old, terms(null));
-  expect([send(1, seal), send(2, seal), pending()]).toEqual([refusal, refusal, 0]);
-  expect(head()).toMatchObject({ program, control: { threshold } });
-});
+])(
+  'with rules %i, two owners seal from an old head: %s',
+  (version, refusal, program, threshold) => {
+    const { head, send, from, terms, pending } = setUp(version);
+    send(0, from(head(), terms(2)));
+    const old = head();
+    for (const owner of [0, 1]) send(owner, from(old, { program: fixedId }));
+    const seal = from(old, terms(null));
+    expect([send(1, seal), send(2, seal), pending()]).toEqual([refusal, refusal, 0]);
+    expect(head()).toMatchObject({ program, control: { threshold } });
+  },
+);
 
 test.each([
   [5, null, bankId],
@@ -165,7 +168,10 @@ test.each([
       threshold: controlOf(one).threshold,
     });
     const before = settingsOf(head());
-    const wanted = { ...before, ...(asked.control ? { threshold: asked.control.threshold } : asked) };
+    const wanted = {
+      ...before,
+      ...(asked.control ? { threshold: asked.control.threshold } : asked),
+    };
     const change = from(heads.at(-1 - (age! % Math.min(4, heads.length)))!, asked);
     for (let next = 0; next < before.threshold!; next++) send((owner! + next) % 3, change);
     const after = JSON.stringify(settingsOf(head()));
