@@ -3,6 +3,7 @@ import type { Action } from '../../protocol/account/transaction.ts';
 import { compareBytes, hex } from '../../protocol/bytes.ts';
 import { expelledKeys, motionStore } from '../../protocol/ledger/epochs/motion-store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { settingsId } from '../../protocol/ledger/tables/owners.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { bankId } from '../support/tables/world.ts';
 import { type Actor, featuresAtTop, isSeated, type Scene, send } from './mixed-clients.ts';
@@ -21,7 +22,15 @@ export function* coOwners(scene: Scene, accounts: readonly [number, number, numb
     [third, null, null],
   ] as const) {
     const control = { owners, threshold, reservesBulk: true };
-    const change = { kind: 'configure', table, program: bankId, writers: null, control } as const;
+    const read = featuresAtTop(scene).replacedSettings && { replaces: settingsId(table, head()!) };
+    const change = {
+      kind: 'configure',
+      table,
+      program: bankId,
+      writers: null,
+      control,
+      ...read,
+    } as const;
     yield* send(scene, account, [{ kind: 'table', change }]);
     const found = head()!.control?.threshold;
     if (found !== expected) world.checker.violate('owners', `the threshold is ${found}`);

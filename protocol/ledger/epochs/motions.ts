@@ -138,7 +138,7 @@ function dropJoins(cursor: StateCursor, isDropped: (key: Uint8Array) => boolean)
   const dropped = waitingMembers(cursor).filter(({ seat }) => isDropped(seat.publicKey));
   for (const { owner, bond } of dropped) cursor.setTokens(owner, cursor.tokens(owner) + bond);
   cursor.setChanges(
-    cursor.changes().filter((change) => change.kind !== 'join' || !dropped.includes(change.member)),
+    cursor.changes().filter((one) => one.kind !== 'join' || !isDropped(one.member.seat.publicKey)),
   );
 }
 

@@ -271,30 +271,30 @@ test('the halves of a deleted table end, and a bulk batch still waits for the or
   expect([apply(), sent.map(endOfOrder)]).toEqual([[], Array(2).fill('TABLE_DELETED')]);
 });
 
-test.each([
-  [5, 1, false],
-  ...[1, 2, 3, 4].map((seed) => [6, seed, true] as const),
-])('with rules %i and seed %i, only the bad orders fail: %s', (version, seed, isExact) => {
-  begin({ version }, formats[seed % 2 === 0 ? 2 : 1]);
-  world.lose();
-  const sent: Sent[] = [];
-  const expected: string[] = [];
-  for (let block = 0; block < 8; block++) {
-    const draws = [...hash('dev', 'mixed', seed, block).subarray(0, 5)];
-    const fresh = draws.map((draw) => (draw < 48 ? bad : good)(draw % 3));
-    expect(world.step(...fresh).filter(Boolean)).toEqual([]);
-    sent.push(...fresh);
-    expected.push(...draws.map((draw) => (draw < 48 ? failed : 'done')));
-  }
-  world.settle(world.table);
-  const ends = sent.map(endOfOrder);
-  expect([expected.includes(failed), `${ends}` === `${expected}`]).toEqual([true, isExact]);
-  expect(world.deposited()).toBe(ends.filter((end) => end === 'done').length);
-  for (const writer of [0, 1, 2]) {
-    const ranks = sent.filter(([account]) => account === writer).map(rankOf);
-    expect(ranks).toEqual(ranks.toSorted((a, b) => a - b));
-  }
-});
+test.each([[5, 1, false], ...[1, 2, 3, 4].map((seed) => [6, seed, true] as const)])(
+  'with rules %i and seed %i, only the bad orders fail: %s',
+  (version, seed, isExact) => {
+    begin({ version }, formats[seed % 2 === 0 ? 2 : 1]);
+    world.lose();
+    const sent: Sent[] = [];
+    const expected: string[] = [];
+    for (let block = 0; block < 8; block++) {
+      const draws = [...hash('dev', 'mixed', seed, block).subarray(0, 5)];
+      const fresh = draws.map((draw) => (draw < 48 ? bad : good)(draw % 3));
+      expect(world.step(...fresh).filter(Boolean)).toEqual([]);
+      sent.push(...fresh);
+      expected.push(...draws.map((draw) => (draw < 48 ? failed : 'done')));
+    }
+    world.settle(world.table);
+    const ends = sent.map(endOfOrder);
+    expect([expected.includes(failed), `${ends}` === `${expected}`]).toEqual([true, isExact]);
+    expect(world.deposited()).toBe(ends.filter((end) => end === 'done').length);
+    for (const writer of [0, 1, 2]) {
+      const ranks = sent.filter(([account]) => account === writer).map(rankOf);
+      expect(ranks).toEqual(ranks.toSorted((a, b) => a - b));
+    }
+  },
+);
 
 /** Account 2 sends bad orders in every block, and may cancel them. Returns what the other two suffer. */
 function underAttack(version: number, seed: number) {
@@ -304,10 +304,10 @@ function underAttack(version: number, seed: number) {
   let hostile: Sent[] = [];
   for (let block = 0; block < 60 || honest.some(({ delay }) => delay === undefined); block++) {
     if (block > 200) throw new Error('an honest order does not end');
-    const [count, cancels, account] = [...hash('dev', seed, block)] as number[];
-    const canceled = seed > 2 && cancels! % 2 === 0 ? hostile.splice(0) : [];
-    const fresh = Array.from({ length: 1 + (count! % 3) }, () => bad(2));
-    const writer = account! % 2;
+    const draw = (name: string) => hash('dev', seed, block, name)[0]!;
+    const canceled = seed > 2 && draw('cancel') % 2 === 0 ? hostile.splice(0) : [];
+    const fresh = Array.from({ length: 1 + (draw('count') % 3) }, () => bad(2));
+    const writer = draw('writer') % 2;
     const isWaiting = honest.some(({ sent, delay }) => sent[0] === writer && delay === undefined);
     const own = block < 60 && !isWaiting ? [good(writer), good(writer)] : [];
     honest.push(...own.map((sent) => ({ sent, jobs: world.failedJobs() })));

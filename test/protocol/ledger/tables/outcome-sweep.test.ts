@@ -154,11 +154,11 @@ function violationsOf(seed: number, alter = (map: StateMap): StateMap => map): r
   const found = new Set<string>();
   let removedCount = 0;
   for (let at = 0; at < 24; at++) {
-    const [account, count, jump] = [...hash('dev', seed, at)] as number[];
-    for (const sent of write(account! % 3, count! % 8 === 0 ? 40 : 1))
+    const draw = (name: string) => hash('dev', seed, at, name)[0]!;
+    for (const sent of write(draw('writer') % 3, draw('count') % 8 === 0 ? 40 : 1))
       ended.push({ sent, endedMs: world.tip.header.timeMs });
     const jumpsMs = [0, keptOutcomes.ms - 5_000, outcomeLifeMs / 2, outcomeLifeMs];
-    jumpTo(world.tip.header.timeMs + jumpsMs[jump! % 4]!);
+    jumpTo(world.tip.header.timeMs + jumpsMs[draw('jump') % 4]!);
     world.step();
     const store = orderStore(new StateCursor(alter(world.tip.map)), table);
     for (const { sent, endedMs } of ended) {

@@ -1,5 +1,6 @@
 // Goal: from rules 6, a change that was made from an old head restores no old settings, and seals none.
 // Method: owners copy the settings from heads that they read earlier, on a bare ledger with rules 5 and 6.
+import * as dagCbor from '@ipld/dag-cbor';
 import { expect, test } from 'vitest';
 import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
@@ -75,6 +76,12 @@ test.each([
     world.step([1, from(head(), { program: fixedId })], [2, from(head(), { writers: [] })]),
   ).toEqual([null, refusal]);
   expect(head().program).toEqual(program);
+});
+
+test('the id is the hash that the specification defines', () => {
+  const { world, table, head } = setUp(6);
+  const encoded = dagCbor.encode([2, [table, bankId, null, [[world.address(0)], 1, false]]]);
+  expect(settingsId(table, head())).toEqual(hash('table-decision', encoded, 1));
 });
 
 test('every setting is part of the id, but rows are not', () => {
@@ -156,12 +163,12 @@ test.each([
   const heads = [head()];
   const seen = { altered: 0, made: 0 };
   for (let at = 0; at < 60; at++) {
-    const [age, owner, kind, value] = [...hash('dev', 'settings', at)] as number[];
+    const draw = (name: string) => hash('dev', at, name)[0]!;
     const asked: Settings = [
-      { program: value! % 2 ? bankId : fixedId },
-      { writers: value! % 2 ? null : [world.address(1)] },
-      terms(1 + (value! % 2)),
-    ][kind! % 3]!;
+      { program: draw('value') % 2 ? bankId : fixedId },
+      { writers: draw('value') % 2 ? null : [world.address(1)] },
+      terms(1 + (draw('value') % 2)),
+    ][draw('kind') % 3]!;
     const settingsOf = (one: TableHead) => ({
       program: one.program,
       writers: one.writers,
@@ -172,8 +179,8 @@ test.each([
       ...before,
       ...(asked.control ? { threshold: asked.control.threshold } : asked),
     };
-    const change = from(heads.at(-1 - (age! % Math.min(4, heads.length)))!, asked);
-    for (let next = 0; next < before.threshold!; next++) send((owner! + next) % 3, change);
+    const change = from(heads.at(-1 - (draw('age') % Math.min(4, heads.length)))!, asked);
+    for (let next = 0; next < before.threshold!; next++) send((draw('owner') + next) % 3, change);
     const after = JSON.stringify(settingsOf(head()));
     if (after !== JSON.stringify(before))
       seen[after === JSON.stringify(wanted) ? 'made' : 'altered']++;
