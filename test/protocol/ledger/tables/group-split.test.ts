@@ -271,7 +271,7 @@ test('the halves of a deleted table end, and a bulk batch still waits for the or
   expect([apply(), sent.map(endOfOrder)]).toEqual([[], Array(2).fill('TABLE_DELETED')]);
 });
 
-test.each([[5, 1, false], ...[1, 2, 3, 4].map((seed) => [6, seed, true] as const)])(
+test.each([[5, 1, false] as const, ...[1, 2, 3, 4].map((seed) => [6, seed, true] as const)])(
   'with rules %i and seed %i, only the bad orders fail: %s',
   (version, seed, isExact) => {
     begin({ version }, formats[seed % 2 === 0 ? 2 : 1]);

@@ -98,7 +98,7 @@ test('an outcome stays for exactly 30 days, and its tag stays used until then', 
 
 test('outcomes from before the switch are removed, at most 128 in a block', () => {
   const { world, write, jumpTo, left } = setUp(5, { epochMs: 5_000, leastBond: 10n });
-  for (const account of [1, 1, 2]) write(account, 100);
+  for (const account of [1, 1, 1, 2]) write(account, 75);
   for (let block = 0; block < 20 && !isClosed(world.tip); block++) world.step();
   expect(world.block([switchItem(world, { version: 6 })])).toEqual([]);
   jumpTo(world.tip.header.timeMs + outcomeLifeMs);
