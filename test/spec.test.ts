@@ -29,6 +29,7 @@ const letters: Readonly<Record<string, string>> = {
   'peer-limits': '',
   receipt: 'V F',
   sampling: 'S F',
+  time: 'L R V',
   upgrades: 'F',
   weights: 'F',
 };

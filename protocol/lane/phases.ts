@@ -16,7 +16,7 @@ const leadersMin = 3;
 
 /**
  * Draws the next wave of a hidden lane.
- * @param timeMs - Chain time of the block that draws it.
+ * @param timeMs - Running time of the block that draws it.
  * @see spec/protocol/lanes.md H21, H23, H24
  */
 export function drawWave(

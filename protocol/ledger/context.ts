@@ -8,6 +8,8 @@ export type BlockContext = {
   readonly height: number;
   readonly view: number;
   readonly timeMs: number;
+  /** Chain time without what jumps have skipped (`time-jump.ts`). Deadlines of work use it. */
+  readonly runningMs: number;
   readonly proposer: number;
   readonly beacon: Uint8Array;
   readonly parent: {
@@ -15,6 +17,7 @@ export type BlockContext = {
     readonly height: number;
     readonly view: number;
     readonly timeMs: number;
+    readonly runningMs: number;
   };
 };
 

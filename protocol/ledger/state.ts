@@ -1,7 +1,7 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 
 import { seatShape } from '../account/seat.ts';
-import { assert } from '../assert.ts';
+import { assert, mark } from '../assert.ts';
 import { byteText, concatBytes, type Hex, utf8 } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
@@ -96,7 +96,7 @@ export const stateKeys = {
   recent: (height: number) => concatBytes(utf8('recent/'), uint64(height % recentHeightCount)),
   nonce: (submitter: Uint8Array, nonce: bigint) =>
     concatBytes(utf8('nonce/'), submitter, uint64Big(nonce)),
-  /** How many nonces expire at the end of a second, and which ones. */
+  /** How many nonces expire at the end of a second of running time, and which ones. */
   expiries: (second: number) => concatBytes(utf8('expiries/'), uint64(second)),
   expiry: (second: number, place: number) =>
     concatBytes(utf8('expiry/'), uint64(second), uint64(place)),
@@ -122,6 +122,8 @@ export const stateKeys = {
   bonds: () => utf8('bonds'),
   heard: () => utf8('heard'),
   sets: () => utf8('sets'),
+  /** From rules 6: the chain time that jumps have skipped. */
+  skipped: () => utf8('skipped'),
 };
 
 // Reading the `buffer` of each new short array would move that array out of the heap, which is slow.
@@ -190,6 +192,7 @@ export class StateCursor {
   isCareful = false;
   /** During an attempt: the previous value of each entry that the attempt changed. */
   #before: Map<string, EntryChange | undefined> | null = null;
+  #skippedMs: number | null = null;
 
   constructor(base: StateMap) {
     this.#base = base;
@@ -254,6 +257,23 @@ export class StateCursor {
     return mapKeysFrom(this.#base, path);
   }
 
+  /** The chain time that jumps have skipped (`time-jump.ts`). It is read once, and is not `work`. */
+  skippedMs(): number {
+    if (this.#skippedMs !== null) return this.#skippedMs;
+    const bytes = mapGet(this.#base, stateKeys.skipped());
+    return (this.#skippedMs = bytes === null ? 0 : read(timeCodec, bytes));
+  }
+  setSkippedMs(skippedMs: number): void {
+    assert(this.#before === null, 'a jump is never rolled back');
+    this.#skippedMs = skippedMs;
+    this.#put(timeCodec, stateKeys.skipped(), skippedMs);
+  }
+  /** Converts a chain time that is not before the last jump to running time. */
+  runningMs(timeMs: number): number {
+    mark('L66');
+    return timeMs - this.skippedMs();
+  }
+
   job(id: Uint8Array): JobRecord | null {
     return this.#get(recordCodec, stateKeys.job(id));
   }
@@ -283,7 +303,7 @@ export class StateCursor {
     this.#put(laneCodec, stateKeys.lane(id, lane), state);
   }
 
-  /** The lanes that are due for a check in a tick of chain time. */
+  /** The lanes that are due for a check in a tick of running time. */
   due(tick: number): readonly LaneRef[] {
     return this.#get(laneRefsCodec, stateKeys.due(tick)) ?? [];
   }
@@ -412,15 +432,26 @@ export class StateCursor {
   }
   useNonce(submitter: Uint8Array, nonce: bigint, untilMs: number): void {
     this.#put(timeCodec, stateKeys.nonce(submitter, nonce), untilMs);
-    const second = Math.floor(untilMs / 1000);
-    const place = this.noncesUntil(untilMs);
+    const second = this.#expirySecond(untilMs);
+    const place = this.noncesIn(second);
     const name = concatBytes(submitter, uint64Big(nonce));
     this.#put(nonceNameCodec, stateKeys.expiry(second, place), name);
     this.#put(countCodec, stateKeys.expiries(second), place + 1);
   }
   /** How many nonces expire in the same second as `untilMs`. */
   noncesUntil(untilMs: number): number {
-    return this.#get(countCodec, stateKeys.expiries(Math.floor(untilMs / 1000))) ?? 0;
+    return this.noncesIn(this.#expirySecond(untilMs));
+  }
+  noncesIn(second: number): number {
+    return this.#get(countCodec, stateKeys.expiries(second)) ?? 0;
+  }
+  /**
+   * The second of running time after which a nonce is forgotten. It ends no earlier than the second of the
+   * deadline, which expiry proofs rely on.
+   */
+  #expirySecond(untilMs: number): number {
+    mark('L67');
+    return Math.floor(untilMs / 1000) - Math.floor(this.skippedMs() / 1000);
   }
   /** What the transaction with this nonce was charged, if it failed or paid more than its `price`. */
   charge(account: Uint8Array, nonce: bigint) {
@@ -428,7 +459,7 @@ export class StateCursor {
   }
   /** Removes the nonces that expire at the end of a second, or only the last `most` of them. */
   forgetNonces(second: number, most = Number.MAX_SAFE_INTEGER): void {
-    const count = this.#get(countCodec, stateKeys.expiries(second)) ?? 0;
+    const count = this.noncesIn(second);
     const left = Math.max(0, count - most);
     for (let place = left; place < count; place++) {
       const key = stateKeys.expiry(second, place);

@@ -32,7 +32,7 @@ import { frontierRoot } from '../merkle/list.ts';
 import { mapRoot, type StateMap } from '../merkle/map.ts';
 import { blockBytesMax, blockItemCountMax } from '../params.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
-import { isKnownVersion, versionAt, versionField } from '../versions.ts';
+import { featuresOf, isKnownVersion, versionAt, versionField } from '../versions.ts';
 import { type BlockItem, blockItemCodec, decodeBody, type ItemOf, itemsRoot } from './block.ts';
 import { type ChainState, childHistory, inVersion, type LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
@@ -43,8 +43,10 @@ import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
 import { lackOfBlockRoom, withinWeight } from './item-weight.ts';
 import type { EndedJob } from './jobs/end.ts';
+import { indexEarlierTimers } from './machines/timers.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
+import { allowsJump, jumpTimeMsMax, skipTime } from './time-jump.ts';
 
 /** The part of a header that a leader chooses or proves; the rest follows from the items. */
 export type BlockSeal = {
@@ -157,7 +159,9 @@ function headerFault(parent: ChainState, header: Header, rules: LedgerRules): st
   )
     return code('L5', 'BLOCK_NOT_A_CHILD');
   const step = header.timeMs - above.timeMs;
-  if (step < stepMinMs || step > stepMaxMs) return code('L6', 'BLOCK_TIME');
+  const isTooLong =
+    step > stepMaxMs && (header.timeMs > jumpTimeMsMax || !allowsJump(parent, rules));
+  if (step < stepMinMs || isTooLong) return code('L6', 'BLOCK_TIME');
   const leader = leaderOf({
     network: rules.network,
     leaderSeed: rules.leaderSeed,
@@ -211,7 +215,12 @@ function beginBlock(
   const cursor = new StateCursor(parent.map);
   cursor.isCareful = isCareful;
   const { header } = parent;
-  if (rules.version !== versionAt(header, rules.genesis)) migrate(cursor, rules);
+  const parentVersion = versionAt(header, rules.genesis);
+  if (rules.version !== parentVersion) migrate(cursor, rules);
+  if (rules.features.timeJumps && !featuresOf(parentVersion).timeJumps)
+    indexEarlierTimers(cursor, parent.map);
+  const parentRunningMs = cursor.runningMs(header.timeMs);
+  skipTime(cursor, seal.timeMs - header.timeMs, rules);
   mark('L17');
   cursor.setRecent({
     height: header.height,
@@ -223,7 +232,8 @@ function beginBlock(
   const block: BlockContext = {
     ...seal,
     version: rules.version,
-    parent: { hash: parent.hash, ...place(header) },
+    runningMs: cursor.runningMs(seal.timeMs),
+    parent: { hash: parent.hash, ...place(header), runningMs: parentRunningMs },
   };
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);

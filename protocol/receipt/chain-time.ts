@@ -6,21 +6,37 @@
 import { mark } from '../assert.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
+import { featuresOf, versionAt } from '../versions.ts';
 
 /** How far a reader's clock may lag behind the clocks of the seats. */
 export const readerSlackMs = 5 * 60_000;
+
+/**
+ * Whether chain time can have jumped up to this header. Epoch 0 has the rules of the genesis, whatever a
+ * header claims.
+ * @see spec/protocol/time.md V108
+ */
+export function mayFollowJump(
+  header: Pick<Header, 'epoch' | 'version'>,
+  genesis: Genesis,
+): boolean {
+  mark('V108');
+  return featuresOf(header.epoch === 0 ? genesis.version : versionAt(header, genesis)).timeJumps;
+}
 
 /**
  * Why no chain from this genesis can have this header, regardless of the clock; null if it can.
  * @see spec/protocol/receipt.md V79
  */
 export function whyImpossible(
-  { height, epoch, timeMs }: Pick<Header, 'height' | 'epoch' | 'timeMs'>,
-  { timeMs: startMs, epochMs = 0, parameters }: Genesis,
+  header: Pick<Header, 'height' | 'epoch' | 'timeMs' | 'version'>,
+  genesis: Genesis,
 ): string | null {
+  const { height, epoch, timeMs } = header;
+  const { timeMs: startMs, epochMs = 0, parameters } = genesis;
   const ageMs = timeMs - startMs;
   const because =
-    ageMs > height * parameters.stepMaxMs
+    ageMs > height * parameters.stepMaxMs && !mayFollowJump(header, genesis)
       ? `has a timestamp that is too late for a chain of ${height} blocks`
       : epoch > height || epoch * epochMs > ageMs
         ? `claims epoch ${epoch}, which cannot have started by its timestamp`

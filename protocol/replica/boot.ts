@@ -119,6 +119,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     stretch: null,
     recalled: [],
     leadership: null,
+    jumpProposedMs: null,
     proposed: new Map(),
     pool: emptyPool(),
     jobs: new Map(kept.jobs.map((signed) => [hex(jobId(signed.job)), signed])),

@@ -99,7 +99,10 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
     }
     const lane = cursor.hidden(ref.job, ref.lane)!;
     if (lane.outcome !== 'open') continue;
-    const fetchUntilMs = Math.max(lastWave(lane).dueMs, timeMs + hiddenTimeoutMs);
+    const fetchUntilMs = Math.max(
+      lastWave(lane).dueMs + cursor.skippedMs(),
+      timeMs + hiddenTimeoutMs,
+    );
     for (const [wave, { base, drawId, commitClose }] of lane.waves.entries()) {
       const slots = lane.slots.filter(
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),

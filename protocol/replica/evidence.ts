@@ -1,8 +1,14 @@
 /** Submits evidence of equivocation to the ledger. */
-import { type ActionOf, type Transaction, transactionMessage } from '../account/transaction.ts';
+import {
+  type ActionOf,
+  type SignedTransaction,
+  type Transaction,
+  transactionMessage,
+} from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { type Vote, voteCodec } from '../consensus/message.ts';
+import type { SeatKeys } from '../crypto/suite.ts';
 import { type SignedStatement, signedStatementCodec } from '../job/statement.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
 import { contradicts } from '../ledger/epochs/evidence.ts';
@@ -10,7 +16,7 @@ import { type Proposal, sealedHeaderCodec } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { jobLifeMsMax } from '../params.ts';
 import type { ReplicaState } from './state.ts';
-import { insertTransaction, transactionFault } from './transaction-pool.ts';
+import { insertTransaction, removeTransaction, transactionFault } from './transaction-pool.ts';
 import { blockId } from './tree.ts';
 
 /** Accuses the seat that signed two conflicting votes. */
@@ -92,7 +98,7 @@ function accuse(
     price: 0n,
     actions: [{ kind: 'accuse', about, first: first!, second: second! }],
   };
-  const signed = { transaction, signature: keys.sign(transactionMessage(transaction)) };
+  const signed = signWith(keys, transaction);
   const fault = transactionFault(final, signed, ledger);
   // Most faults are tolerated, because the final state may not know this epoch yet. Commits are the
   // exception: they can refer to a job that never existed.
@@ -100,4 +106,30 @@ function accuse(
   // The evidence gets a reserved slot even if the final state cannot check it yet.
   const claim = { kind: 'evidence', subject: `own/${ledger.epoch}/${seat}` } as const;
   insertTransaction(transactions, signed, true, undefined, claim);
+}
+
+function signWith(keys: SeatKeys, transaction: Transaction): SignedTransaction {
+  return { transaction, signature: keys.sign(transactionMessage(transaction)) };
+}
+
+/**
+ * Gives our waiting accusations a new deadline after a jump of chain time, which would make them expire.
+ * Call it before the pool is pruned.
+ * @see spec/protocol/time.md R95
+ */
+export function renewAccusations({ rules: { keys }, final, pool }: ReplicaState): void {
+  if (keys === null) return;
+  const { transactions } = pool;
+  for (const id of [...transactions.own]) {
+    const place = transactions.places.get(id)!;
+    const { transaction } = place.signed;
+    const { reservation } = place;
+    if (reservation?.kind !== 'evidence' || !sameBytes(transaction.account, keys.publicKey))
+      continue;
+    if (transaction.latestMs > final.header.timeMs) continue;
+    mark('R95');
+    removeTransaction(transactions, place);
+    const signed = signWith(keys, { ...transaction, latestMs: final.header.timeMs + jobLifeMsMax });
+    insertTransaction(transactions, signed, true, undefined, reservation);
+  }
 }

@@ -19,7 +19,7 @@ import { isOrdered, openJobs } from './block-content.ts';
 import { askFinal, wantBlock, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
-import { checkCommitter } from './evidence.ts';
+import { checkCommitter, renewAccusations } from './evidence.ts';
 import { removeJob, removeStatement } from './mempool.ts';
 import { forgetOwnStatements } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
@@ -88,6 +88,7 @@ function advance(
   // A quorum has accepted these timestamps, so a block that our own clock held back counts as valid.
   for (const entry of own) if (!entry.validated) learn(state, entry);
   if (!last.validated) state.recalled.push(last.ref.id);
+  const hasJumped = skippedMsAt(last.chain) > skippedMsAt(state.final);
   state.final = last.chain;
   state.finalRef = last.ref;
   state.finalArrivedMs = last.arrivedMs;
@@ -117,9 +118,12 @@ function advance(
     state.rules = { ...state.rules, ledger: inVersion(ledger, version) };
   state.readiness = readinessAt(state.final, state.readiness);
   state.otherSeats = otherSeats(state.final, state.rules.ledger);
+  if (hasJumped) renewAccusations(state);
   prune(state);
   followDuties(state);
 }
+
+const skippedMsAt = ({ map }: ChainState): number => new StateCursor(map).skippedMs();
 
 function sealed({ header, signature, items }: TreeEntry): SealedBlock {
   return { header, signature, items: items! };

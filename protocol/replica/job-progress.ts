@@ -71,6 +71,7 @@ export function describeJob(
         ? describeLane(
             cursor.hidden(id, lane)!,
             rulesOfLane(id, record, rules.genesis.parameters, lane),
+            cursor.skippedMs(),
           )
         : describeLegacyLane(cursor.lane(id, lane)!, rulesOfLegacyLane(record, rules, lane)),
     );
@@ -113,7 +114,7 @@ function describeLegacyLane(
 }
 
 /** Describes a hidden lane. Its leading claim is only known once that claim can be accepted. */
-function describeLane(state: LaneState, rules: LaneRules): ProvisionalLane {
+function describeLane(state: LaneState, rules: LaneRules, skippedMs: number): ProvisionalLane {
   const { outcome, waves, slots, published } = state;
   const wave = lastWave(state);
   const isDrawing = wave.closed !== null;
@@ -142,7 +143,7 @@ function describeLane(state: LaneState, rules: LaneRules): ProvisionalLane {
     needed: laneTable(state, rules).needed(others),
     wave: waves.length - 1,
     awaited: [...new Set(slots.filter(isAwaited).map(({ seat }) => seat))],
-    untilMs: phase === 'committing' || phase === 'revealing' ? wave.dueMs : null,
+    untilMs: phase === 'committing' || phase === 'revealing' ? wave.dueMs + skippedMs : null,
     bound: votes === 0 ? one : laneBound({ seats, adversarial, votes, others }),
   };
 }

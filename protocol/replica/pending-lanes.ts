@@ -104,8 +104,8 @@ function moveOf(
   const lane = record === null ? null : cursor.hidden(job, number);
   if (lane === null || lane.outcome !== 'open') return 'none';
   const rules = rulesOfLane(job, record!, parameters, number);
-  const { height, timeMs } = chain.header;
-  const at = { height: height + 1, timeMs };
+  const timeMs = cursor.runningMs(chain.header.timeMs);
+  const at = { height: chain.header.height + 1, timeMs };
   const heard = withPendingStatements(pool, lane, rules, at);
   // Future deadlines are handled by the agenda.
   const after = endBlock(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });

@@ -13,6 +13,7 @@ import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { nextLookMs } from '../ledger/jobs/agenda.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { allowsJump, jumpTimeMsMax } from '../ledger/time-jump.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
@@ -121,10 +122,13 @@ function neededMs(state: ReplicaState, parent: BlockRef): number {
     return least;
   if (makesProgress(state, chain)) return least;
   mark('R77');
-  const look =
-    nextLooks.get(chain) ??
-    nextLookMs(new StateCursor(chain.map), parent.time, parent.time + heartbeatMs);
-  nextLooks.set(chain, look);
+  let look = nextLooks.get(chain);
+  if (look === undefined) {
+    const cursor = new StateCursor(chain.map);
+    const fromMs = cursor.runningMs(parent.time);
+    look = nextLookMs(cursor, fromMs, fromMs + heartbeatMs) + cursor.skippedMs();
+    nextLooks.set(chain, look);
+  }
   return Math.max(least, look);
 }
 
@@ -147,8 +151,8 @@ function isLate(state: ReplicaState, parent: BlockRef): boolean {
 }
 
 /**
- * The latest timestamp that we give a block. The deadlines of open jobs are in chain time. If chain time
- * caught up all at once after an outage, their waves would be over before any seat could run its lane.
+ * The latest timestamp that we give a block that is not a jump. Its step counts toward the deadlines of
+ * open jobs. If such blocks caught up quickly after an outage, the jobs' waves would be over before any seat could run its lane.
  * So while jobs are open, chain time advances about as fast as the clock, and up to twice as fast. An
  * outage counts only for as long as the views since the parent may take.
  */
@@ -167,6 +171,20 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
     return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
   const passedMs = Math.min(waitedMs, viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
+}
+
+/** A gap that exceeds the longest step by no more than this is closed by ordinary blocks. */
+const jumpGapMs = 10_000;
+/** Nobody votes for the jumps of a leader whose clock is fast, so it must not try one in every view. */
+const jumpPauseMs = 30_000;
+
+/** Whether our block on a parent is a jump to our clock. @see spec/protocol/time.md R94 */
+function isJumpDue({ now, jumpProposedMs, rules }: ReplicaState, parent: ChainState): boolean {
+  const { stepMaxMs } = rules.ledger.genesis.parameters;
+  if (now - parent.header.timeMs <= stepMaxMs + jumpGapMs || now > jumpTimeMsMax) return false;
+  mark('R94');
+  const hasPaused = jumpProposedMs === null || Math.abs(now - jumpProposedMs) >= jumpPauseMs;
+  return hasPaused && allowsJump(parent, rules.ledger);
 }
 
 /**
@@ -195,10 +213,13 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const { proof, output } = keys.vrfProve(beaconInput(parentBeacon, epoch, view));
   const beacon = nextBeacon({ parentBeacon, epoch, view, output });
   const earliest = parent.header.timeMs + ledger.genesis.parameters.stepMinMs;
-  const latest = latestMs(state, leadership);
+  const isJump = isJumpDue(state, parent);
+  if (isJump) state.jumpProposedMs = state.now;
+  const latest = isJump ? state.now : latestMs(state, leadership);
   const timeMs = Math.min(Math.max(state.now, earliest), latest);
+  const runningMs = new StateCursor(parent.map).runningMs(isJump ? earliest : timeMs);
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
-  const items = withoutEarlyClaims(state, parent, timeMs, offeredItems(state.pool, parent));
+  const items = withoutEarlyClaims(state, parent, runningMs, offeredItems(state.pool, parent));
   const offered = [...offeredSwitch(state, leadership), ...items];
   const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);

@@ -203,6 +203,8 @@ export type ReplicaState = {
   /** Blocks that we hold and that must be reported to the engine again. */
   recalled: Hex[];
   leadership: Leadership | null;
+  /** When we last proposed a jump of chain time, by our clock. */
+  jumpProposedMs: number | null;
   /** Views in which we have proposed, with the block: never two in one view. */
   readonly proposed: Map<number, Hex>;
   readonly pool: Pool;

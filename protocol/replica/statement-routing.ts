@@ -115,7 +115,8 @@ function deadlineAt(state: ReplicaState, chain: ChainState, statement: Statement
       ? Math.floor(commitWindowMs / 2)
       : revealWindowMs - Math.floor(revealWindowMs / 4);
   // Relative to a block's arrival, because chain time and our clock may differ.
-  return state.finalArrivedMs + dueMs - marginMs - state.final.header.timeMs;
+  const finalMs = new StateCursor(state.final.map).runningMs(state.final.header.timeMs);
+  return state.finalArrivedMs + dueMs - marginMs - finalMs;
 }
 
 /** A leader may hold statements until they make progress (R77), so a short wait alone proves no loss. */
@@ -134,7 +135,7 @@ function gossipAt(state: ReplicaState, sent: SentStatement, hasTip: boolean): nu
 /**
  * Removes the published claims of lanes that still wait for a name from a leader's offer. A lane with
  * spare seats would be accepted without that name, so one lost message would cost a seat its payment.
- * @param timeMs - The time of the new block.
+ * @param timeMs - The running time of the new block.
  * @param items - The result of `offeredItems`, whose statements are all about drawn, open lanes.
  * @see spec/protocol/collectors.md CL18
  */

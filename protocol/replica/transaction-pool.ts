@@ -282,7 +282,7 @@ export function insertTransaction(
   return 'kept';
 }
 
-function removeTransaction(pool: TransactionPool, place: Place): void {
+export function removeTransaction(pool: TransactionPool, place: Place): void {
   const { id, signed, account, reservation, trial } = place;
   pool.waiting.delete(id);
   pool.places.delete(id);

@@ -149,11 +149,13 @@ class Proof:
                 f'{id_of(final).hex()[:12]}{crossed}')
 
     def reached(self, headers):
-        """V79, V80"""
+        """V79, V80, V108"""
         genesis = self.genesis
         for header in headers:
             age = header.timeMs - genesis.timeMs
-            need(age <= header.height * genesis.parameters.stepMaxMs and header.epoch <= header.height
+            jumps = (self.version_at(header) if header.epoch else genesis.version) >= 6
+            need((jumps or age <= header.height * genesis.parameters.stepMaxMs)
+                 and header.epoch <= header.height
                  and header.epoch * getattr(genesis, 'epochMs', 0) <= age,
                  f'V79: no chain can have reached header {header.height}')
         times = [header.timeMs for header in headers]

@@ -215,11 +215,13 @@ export type MixedOutcome = { readonly violations: readonly string[]; readonly co
 /**
  * @param forcedLie - A planted fault that must be caught: selects the duties about which every seat
  *   lies.
+ * @param extra - Further actors, which must also finish.
  */
 export function runMixed(
   one: MixedCase,
   build: Build,
   forcedLie: (duty: Duty) => boolean = () => false,
+  extra: readonly ((scene: Scene) => Actor)[] = [],
 ): MixedOutcome {
   const host = new TableHost();
   const plan = planOf(one, build);
@@ -254,6 +256,7 @@ export function runMixed(
     },
   };
   const users = usersOf(scene, one);
+  for (const [at, actor] of extra.entries()) users.set(`extra ${at}`, actor(scene));
   const background = [flooder(scene), ...world.nodes.map((node) => holder(scene, node))];
   const isDone = (): boolean => users.size === 0 && laws.unfinished() === 0;
   while (violations.length === 0 && !isDone() && world.elapsedMs < limitMs) {

@@ -8,6 +8,7 @@ import { TrustError } from '../../../protocol/receipt/error.ts';
 import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
 import {
   confirmTrust,
+  hasOutlastedEpoch,
   otherSuccession,
   renewTrust,
 } from '../../../protocol/receipt/trust/renewal.ts';
@@ -36,13 +37,17 @@ export async function readNodeTrust(file: string, genesis: Genesis): Promise<Tru
   }
 }
 
-/** Renews the file once per epoch, keeping its policy. Returns a function that stops the renewal. */
+/** Renews the file once per epoch and after a long outage, keeping its policy. Returns a function that stops the renewal. */
 export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () => Promise<void> {
-  let known = 0;
+  let renewed = { epoch: 0, timeMs: node.rules.genesis.timeMs };
   let writing: Promise<void> | null = null;
   const unwatch = node.watch((event) => {
-    if (event.kind !== 'final' || writing !== null || event.chain.header.epoch <= known) return;
-    known = event.chain.header.epoch;
+    if (event.kind !== 'final' || writing !== null) return;
+    const { header } = event.chain;
+    const isDue =
+      header.epoch > renewed.epoch || hasOutlastedEpoch({ renewed }, header, node.rules.genesis);
+    if (!isDue) return;
+    renewed = header;
     writing = renew(node, file, log)
       .catch((reason: unknown) => {
         if (!isMissing(reason)) log.warn({ reason, file }, 'the trust file was not renewed');

@@ -11,11 +11,11 @@ const forgottenCountMax = 256;
 const nonceWeight = 30;
 
 /** Removes a limited number of expired nonces per block. @see spec/protocol/weights.md F23 */
-export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
+export function forgetNonces(cursor: StateCursor, { parent, runningMs }: BlockContext): void {
   mark('F23');
   let remaining = forgottenCountMax;
-  catchUp(behind(cursor, 'nonces'), secondOf(parent.timeMs), secondOf(timeMs), (second) => {
-    const count = cursor.noncesUntil(1_000 * second);
+  catchUp(behind(cursor, 'nonces'), secondOf(parent.runningMs), secondOf(runningMs), (second) => {
+    const count = cursor.noncesIn(second);
     const taken = Math.min(count, remaining);
     if (taken > 0) cursor.forgetNonces(second, taken);
     remaining -= taken;

@@ -17,7 +17,7 @@ import { transactionsWeightMax, transactionWeight } from '../weight.ts';
  */
 const plainFactor = 16n;
 
-/** The transaction weight that leaves the price unchanged, per block or per `typicalMs` of chain time. */
+/** The transaction weight that leaves the price unchanged, per block or per `typicalMs` of running time. */
 const targetWeight = transactionsWeightMax / 2;
 const typicalMs = 200;
 /** The price doubles with each eighth of this maximum. One eighth corresponds to 16 full blocks. */
@@ -32,9 +32,10 @@ export function excessOf(cursor: StateCursor) {
  * Tracks how far the weight of recent transactions exceeded the target. Free transactions are not
  * counted, since no price would deter them.
  */
-export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
+export function followLoad(cursor: StateCursor, { runningMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
-  const expected = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / typicalMs));
+  const expected =
+    targetWeight * Math.max(1, Math.floor((runningMs - parent.runningMs) / typicalMs));
   const after = Math.min(Math.max(before + cursor.load!.priced - expected, 0), excessMax - 1);
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }

@@ -1,4 +1,4 @@
-/** The agenda in the state: which lanes to check, and when. */
+/** The agenda in the state: which lanes to check, and when. All its times are in running time. */
 import { hex } from '../../bytes.ts';
 import { type LaneState, lastWave } from '../../lane/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
@@ -23,7 +23,7 @@ export function keepLane(
     lookAt(cursor, ref, Math.floor((dueMs + tickMs - 1) / tickMs));
 }
 
-/** Schedules a check of a lane for a tick of chain time. */
+/** Schedules a check of a lane for a tick. */
 export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
   const lanes = cursor.due(tick);
   if (cursor.load === null || lanes.length < pageLaneCount) {

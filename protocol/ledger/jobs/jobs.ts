@@ -2,7 +2,7 @@
  * Draws, advances and ends jobs.
  *
  * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
- * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
+ * agenda of lanes by *tick* of running time, so open jobs that are only waiting cost a block nothing.
  */
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
@@ -95,7 +95,7 @@ function drawJob(
     const draw = { ...named, order: cutLane(order, perLane, laneCut({ offset, lane, lanesMax })) };
     const laneRules = rulesOfLane(id, running, rules.genesis.parameters, lane);
     const ref = { job: id, lane };
-    keepLane(cursor, ref, null, drawWave(emptyLane, laneRules, draw, block.timeMs));
+    keepLane(cursor, ref, null, drawWave(emptyLane, laneRules, draw, block.runningMs));
     return ref;
   });
 }
@@ -117,7 +117,7 @@ function drawFurther(
       : freshOrder(cursor, record, lane, block, rules)),
   };
   const laneRules = rulesOfLane(ref.job, record, rules.genesis.parameters, ref.lane);
-  keepLane(cursor, ref, lane, drawWave(lane, laneRules, draw, block.timeMs));
+  keepLane(cursor, ref, lane, drawWave(lane, laneRules, draw, block.runningMs));
 }
 
 type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
@@ -192,7 +192,7 @@ function followLane(
   rules: LedgerRules,
 ): LaneState {
   mark('L45');
-  const { height, timeMs } = block;
+  const { height, runningMs: timeMs } = block;
   let isOverdue = timeMs >= lastWave(before).dueMs;
   const isOver: BlockEnd['isOver'] = ({ dueMs, since, leaders }) => {
     if (timeMs < dueMs) return false;

@@ -137,7 +137,8 @@ const orderInLane: OrderStatement = (cursor, record, signed, block, rules) => {
   const { job, lane } = statement;
   const laneRules = rulesOfLane(job, record, rules.genesis.parameters, lane);
   const before = cursor.hidden(job, lane)!;
-  const change = orderStatement(before, laneRules, statement, messageHash(signed), block);
+  const at = { height: block.height, timeMs: block.runningMs };
+  const change = orderStatement(before, laneRules, statement, messageHash(signed), at);
   if (!change.ok) return change.code;
   keepLane(cursor, { job, lane }, before, change.lane);
   if (statement.kind === 'publish' && laneRules.needsValue)

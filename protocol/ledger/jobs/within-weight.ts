@@ -18,8 +18,8 @@ const limitedPace: JobPace = {
     mark('F25');
     const load = cursor.load!;
     const limit = backlogLimit(cursor);
-    const before = Math.floor(block.parent.timeMs / tickMs);
-    const now = Math.floor(block.timeMs / tickMs);
+    const before = Math.floor(block.parent.runningMs / tickMs);
+    const now = Math.floor(block.runningMs / tickMs);
     const due: LaneRef[] = [];
     catchUp(behind(cursor, 'lanes'), before + 1, now + 1, (tick) => {
       for (let page = duePage(cursor, tick); page.length > 0; page = duePage(cursor, tick)) {

@@ -11,6 +11,7 @@ import { backlogLimit, behind, catchUp } from '../weight.ts';
 import { deliver } from './delivery.ts';
 import { dropBatch } from './faults.ts';
 import { type MachineLedger, takeBatch, waitingCountMax } from './store.ts';
+import { firstTimerSecond, setTimers } from './timers.ts';
 
 export function sendHeld(
   ledger: MachineLedger,
@@ -67,13 +68,15 @@ export function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   load.weight += drawn * answerWeight;
   const since = Math.floor(block.parent.timeMs / 1_000);
   const now = Math.floor(timeMs / 1_000);
-  catchUp(behind(cursor, 'wakes'), since, now, (second) => {
+  const serve = (second: number): boolean => {
     const due = ledger.wake(second).get() ?? [];
     const sent = due.slice(0, remaining());
-    if (sent.length > 0)
-      ledger.wake(second).set(sent.length < due.length ? due.slice(sent.length) : null);
+    if (sent.length > 0) setTimers(ledger, second, due.slice(sent.length));
     for (const answer of sent) sendOrDrop(ledger, answer, jsonValue(timeMs));
     load.weight += sent.length * answerWeight;
     return sent.length === due.length;
-  });
+  };
+  const nextFrom = (second: number): number =>
+    ledger.rules.features.timeJumps ? (firstTimerSecond(cursor) ?? now) : second;
+  catchUp(behind(cursor, 'wakes'), since, now, serve, nextFrom);
 }

@@ -38,6 +38,7 @@ import { jobEscrow } from '../jobs/order.ts';
 import { enqueue } from '../tasks/queue.ts';
 import { batchMs, finishing, taskJob } from '../tasks/task.ts';
 import { changeMachine, holdBatch, type MachineLedger, revoke, waitingCountMax } from './store.ts';
+import { setTimers } from './timers.ts';
 
 /** The deposit for a machine's record and program, which every node stores, in units of price. */
 const machineDepositPrices = 1_024n;
@@ -317,7 +318,7 @@ const clock: BuiltIn = (ledger, call) => {
   for (let second = first; second <= first + lateSecondsMax; second++) {
     const waiting = ledger.wake(second).get() ?? [];
     if (waiting.length >= waitingCountMax) continue;
-    ledger.wake(second).set([...waiting, deferAnswer(ledger, call, waiting.length)]);
+    setTimers(ledger, second, [...waiting, deferAnswer(ledger, call, waiting.length)]);
     return [];
   }
   throw new Declined('MACHINE_BUSY');

@@ -14,7 +14,7 @@ import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { epochCodec, heldEpochCount } from '../../ledger/epoch-record.ts';
 import { type Genesis, genesisCodec } from '../../ledger/genesis.ts';
-import { isFuture, whyImpossible } from '../chain-time.ts';
+import { isFuture, mayFollowJump, whyImpossible } from '../chain-time.ts';
 import type { Receipt } from '../job/receipt.ts';
 import type { Checkpoint, Renewal } from './trust.ts';
 
@@ -37,8 +37,25 @@ export function confirmedRenewal(renewed: Renewal | undefined): Renewal | undefi
 }
 
 /**
+ * Whether a header is in the checkpoint's epoch, but more than a whole epoch later. A jump of chain time
+ * extends its epoch, so the checkpoint would otherwise be stale until that epoch ends.
+ * @see spec/protocol/time.md V109
+ */
+export function hasOutlastedEpoch(
+  { renewed }: { readonly renewed?: Pick<Renewal, 'epoch' | 'timeMs'> | undefined },
+  header: SignedHistory['final'],
+  genesis: Genesis,
+): boolean {
+  const { epochMs = 0 } = genesis;
+  const { epoch, timeMs } = renewed ?? { epoch: 0, timeMs: genesis.timeMs };
+  if (epochMs === 0 || header.epoch !== epoch || !mayFollowJump(header, genesis)) return false;
+  mark('V109');
+  return header.timeMs > timeMs + epochMs;
+}
+
+/**
  * Moves a checkpoint forward to the epoch of a file. Returns the same object if that epoch is not
- * later, or cannot have begun. If the checkpoint was more than two epochs old, the renewal is
+ * later and no jump of chain time has extended it, or if it cannot have begun. If the checkpoint was more than two epochs old, the renewal is
  * unconfirmed until {@link confirmTrust} is called with a file from another source.
  * @param verified - A receipt or state proof that was verified with this checkpoint.
  * @param nowMs - The reader's clock, `Date.now()`. Without it, the time of the file is used.
@@ -50,9 +67,11 @@ export function renewTrust(
   nowMs?: number,
 ): Checkpoint {
   assert(sameBytes(verified.final.network, trust.network), 'a verified file is of this network');
-  if (verified.final.epoch <= (trust.renewed?.epoch ?? 0)) return trust;
   const { final, genesis: carried } = verified;
   const genesis = carried === undefined ? null : genesisCodec.decode(carried);
+  const isLaterEpoch = final.epoch > (trust.renewed?.epoch ?? 0);
+  if (!isLaterEpoch && (genesis === null || !hasOutlastedEpoch(trust, final, genesis)))
+    return trust;
   if (genesis !== null && (whyImpossible(final, genesis) || isFuture(final.timeMs, genesis, nowMs)))
     return trust;
   mark('V75');
@@ -79,8 +98,9 @@ export function renewTrust(
 export function confirmTrust(trust: Checkpoint, verified: SignedHistory): Checkpoint {
   assert(sameBytes(verified.final.network, trust.network), 'a verified file is of this network');
   const { epoch, timeMs } = verified.final;
-  if (trust.renewed?.confirmed === undefined || epoch <= trust.renewed.confirmed.epoch)
-    return trust;
+  if (trust.renewed?.confirmed === undefined) return trust;
+  const coversRenewal = epoch >= trust.renewed.epoch && timeMs >= trust.renewed.timeMs;
+  if (epoch <= trust.renewed.confirmed.epoch && !coversRenewal) return trust;
   mark('V97');
   const { confirmed: _, ...renewed } = trust.renewed;
   if (epoch >= renewed.epoch) return { ...trust, renewed };

@@ -21,6 +21,7 @@ import {
   machineStore,
   waitingCountMax,
 } from '../../../protocol/ledger/machines/store.ts';
+import { timerNode } from '../../../protocol/ledger/machines/timers.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   readStateKey,
@@ -378,6 +379,11 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     times(limit.openJobCountMax + heldEpochCount + 2, { seats: id, epoch }),
   ),
   switched: at(({ cursor }) => switchedIn(cursor), epoch),
+  skipped: by(
+    (c) => c.skippedMs(),
+    (c, one) => c.setSkippedMs(one),
+    timeMs,
+  ),
   admissions: at(
     ({ cursor }) => admissions(cursor),
     times(seats, { owner: id, keys: times(admittedCountMax, id) }),
@@ -466,6 +472,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   result: at((store) => store.result(id), bytes(limit.ledgerValueBytesMax)),
   queue: at((store) => store.queue(serial), id),
   wake: at((store) => store.wake(0), times(waitingCountMax, serial)),
+  timers: at(({ cursor }) => timerNode(cursor, 4, 2 ** 32 - 1), times(256, 255)),
   random: at((store) => store.random(), times(waitingCountMax, { answer: serial, height })),
   counters: at(
     ({ counts, count }) => ({

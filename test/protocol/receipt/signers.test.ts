@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Header } from '../../../protocol/ledger/header.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
-import { readerSlackMs } from '../../../protocol/receipt/chain-time.ts';
+import { readerSlackMs, whyImpossible } from '../../../protocol/receipt/chain-time.ts';
 import { signerSentences } from '../../../protocol/receipt/signers.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { type StateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
@@ -17,12 +17,19 @@ import {
   order,
   rekey,
 } from '../../support/ledger/changing-world.ts';
+import { asRelease } from '../../support/ledger/rules-switch.ts';
 import type { LedgerWorld } from '../../support/ledger/world.ts';
 import { proofOf, resigned } from '../../support/receipt/state-proof-scene.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-reachEveryLine('receipt', linesElsewhere('receipt', [[79, 80]]));
+reachEveryLine(
+  'receipt',
+  linesElsewhere('receipt', [
+    [79, 80],
+    [108, 109],
+  ]),
+);
 
 const key = stateKeys.epoch();
 const auditOf = (world: LedgerWorld, proof: StateProof, trust: Trust, nowMs?: number) =>
@@ -30,6 +37,59 @@ const auditOf = (world: LedgerWorld, proof: StateProof, trust: Trust, nowMs?: nu
     suite: world.keys.suite,
     ...(nowMs === undefined ? {} : { nowMs }),
   });
+
+describe('after a jump of chain time', () => {
+  const yearMs = 365 * 86_400_000;
+  const world = changing(4, 3, 6);
+  const trust = checkpointOf(world.genesis, devPolicy);
+  nextEpoch(world);
+  const before = proofOf(world, key);
+  world.block();
+  const soon = proofOf(world, key);
+  world.block([], { stepMs: yearMs });
+  const after = proofOf(world, key);
+  const nowMs = after.final.timeMs;
+  const impossible = { verdict: 'refuted', code: 'AUDIT_IMPOSSIBLE_HEADER' };
+
+  test('a proof is verified, and a release without rules 6 cannot tell', () => {
+    expect(auditOf(world, after, trust, nowMs).verdict).toBe('verified');
+    const earlier = asRelease('earlier', () => auditOf(world, after, trust, nowMs));
+    expect(earlier.verdict).toBe('cannot-tell');
+  });
+
+  test("a forged header still cannot be ahead of the reader's clock, by its time or its epoch", () => {
+    const future = resigned(world, { timeMs: nowMs + yearMs });
+    expect(auditOf(world, future, trust, nowMs).code).toBe('AUDIT_FUTURE');
+    expect(renewTrust(trust, future, nowMs)).toBe(trust);
+    const epoch = Math.floor((nowMs - world.genesis.timeMs) / world.genesis.epochMs!);
+    const at = (more: number) => ({ ...after.final, height: 2 ** 40, epoch: epoch + more });
+    expect(whyImpossible(at(0), world.genesis)).toBeNull();
+    expect(whyImpossible(at(1), world.genesis)).not.toBeNull();
+    expect(auditOf(world, resigned(world, { epoch }), trust, nowMs)).toMatchObject(impossible);
+  });
+
+  test('a header of rules 5 cannot have jumped, nor can epoch 0 of a network that began with them', () => {
+    const genesis = { ...world.genesis, version: 5 };
+    expect(whyImpossible(after.final, genesis)).toBeNull();
+    expect(whyImpossible({ ...after.final, version: 5 }, genesis)).not.toBeNull();
+    expect(whyImpossible({ ...after.final, epoch: 0 }, genesis)).not.toBeNull();
+    // The height never stopped a forger.
+    expect(whyImpossible({ ...after.final, version: 5, height: 2 ** 40 }, genesis)).toBeNull();
+  });
+
+  test('a trust file is renewed within the epoch, and a second source confirms it', () => {
+    const old = renewTrust(trust, before, before.final.timeMs);
+    expect(renewTrust(old, soon, nowMs)).toBe(old);
+    const renewed = renewTrust(old, after, nowMs);
+    const confirmed = { epoch: 1, timeMs: before.final.timeMs };
+    expect(renewed.renewed).toMatchObject({ epoch: 1, timeMs: nowMs, confirmed });
+    expect(confirmTrust(renewed, soon)).toBe(renewed);
+    const codeWith = (one: typeof trust) =>
+      auditOf(world, after, { ...one, policy: { ...devPolicy, recent: true } }, nowMs).code;
+    expect(codeWith(renewed)).toBe('AUDIT_TRUST_STALE');
+    expect(codeWith(confirmTrust(renewed, after))).toBeNull();
+  });
+});
 
 describe('a header forged by a quorum', () => {
   const world = changing();

@@ -56,11 +56,19 @@ export function busy(version = defaultRules): {
 
 /** The context of the next block, as the job rules see it. */
 export function nextBlock(world: LedgerWorld, stepMs = 1_000): BlockContext {
-  const { header, hash: id } = world.tip;
+  const { header, hash: id, map } = world.tip;
+  const runningMs = new StateCursor(map).runningMs(header.timeMs);
   return {
+    runningMs: runningMs + stepMs,
     ...{ height: header.height + 1, view: header.view + 1, timeMs: header.timeMs + stepMs },
     ...{ version: world.nextRules().version, proposer: 0, beacon: hash('beacon', header.height) },
-    parent: { hash: id, height: header.height, view: header.view, timeMs: header.timeMs },
+    parent: {
+      hash: id,
+      height: header.height,
+      view: header.view,
+      timeMs: header.timeMs,
+      runningMs,
+    },
   };
 }
 

@@ -168,7 +168,7 @@ export const receiptLines: Readonly<
   hidden: lines(70, 71, 72),
   epochs: lines(73, 74),
   renewal: lines(75, 76, 77, 78, 96, 97),
-  signers: lines(79, 80),
+  signers: lines(79, 80, 108, 109),
   redrawn: lines(81),
   question: lines(82, 83),
   bundle: lines(90, 91, 92, 93, 94, 95),

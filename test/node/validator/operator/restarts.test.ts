@@ -25,10 +25,18 @@ import type { AnwansiNode } from '../../../../node/validator/runtime/node-interf
 import { storeDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
 import { snapshotServer } from '../../../../node/validator/runtime/snapshots/serve.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
-import { parseStateProof } from '../../../../protocol/receipt/state/proof.ts';
-import { formatTrust, parseTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
+import { parseStateProof, stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
+import {
+  checkpointOf,
+  devPolicy,
+  formatTrust,
+  parseTrust,
+} from '../../../../protocol/receipt/trust/trust.ts';
+import { changing } from '../../../support/ledger/changing-world.ts';
 import { hiddenWorld } from '../../../support/ledger/world.ts';
 import { renewalScene } from '../../../support/receipt/renewal-scene.ts';
+import { proofOf } from '../../../support/receipt/state-proof-scene.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { openMemoryStore } from '../../../support/storage/memory-store.ts';
@@ -124,10 +132,10 @@ test.each([
   async ({ firstEpoch, confirmedEpoch }) => {
     const { paths } = await initialized();
     const { first, honest } = renewalScene();
-    const header = parseStateProof(honest.lateProof).final;
+    const { final: header, genesis } = parseStateProof(honest.lateProof);
     await writeFile(paths.trust, formatTrust(first));
     const node = {
-      rules: { network: first.network },
+      rules: { network: first.network, genesis: genesisCodec.decode(genesis) },
       history: { start: () => 1 },
       block: async () => ({ block: { header: { epoch: firstEpoch } } }),
       stateProof: async () => honest.lateProof,
@@ -141,3 +149,27 @@ test.each([
     expect([renewed?.epoch, renewed?.confirmed?.epoch]).toEqual([header.epoch, confirmedEpoch]);
   },
 );
+
+test.each([
+  { stepMs: 4_000, isRenewed: false },
+  { stepMs: 86_400_000, isRenewed: true },
+])('a trust file is renewed within its epoch only after a jump: $stepMs ms', async (one) => {
+  const { paths } = await initialized();
+  const world = changing(4, 3, 6);
+  world.block([], { stepMs: one.stepMs });
+  await writeFile(paths.trust, formatTrust(checkpointOf(world.genesis, devPolicy)));
+  const node = {
+    rules: world.rules,
+    history: { start: () => 1 },
+    block: async () => ({ block: world.tip }),
+    stateProof: async (key: Uint8Array) => stateProofCodec.encode(proofOf(world, key)),
+    watch: (listener: (event: unknown) => void) => {
+      listener({ kind: 'final', chain: world.tip });
+      return () => undefined;
+    },
+  } as unknown as AnwansiNode;
+  await keepTrustRenewed(node, paths.trust, log)();
+  const { renewed } = parseTrust(await readFile(paths.trust, 'utf8'));
+  const current = { epoch: 0, timeMs: world.tip.header.timeMs, changes: [] };
+  expect(renewed).toEqual(one.isRenewed ? current : undefined);
+});
