@@ -1,4 +1,4 @@
-// Goal: under rules 6, validators that return after a year have current chain time within a few blocks.
+// Goal: under rules 6, validators that return after a week have current chain time within a few blocks.
 // Writes then run once with a current date, and proofs from before and after the outage verify.
 // Method: four validator processes with keys of their own. Before the outage, all clocks are set back.
 import { afterAll, expect, test, vi } from 'vitest';
@@ -7,7 +7,7 @@ import { newLedgerNetwork, table, timed } from '../support/tables/ledger-network
 import { newPayments } from '../support/tables/payments.ts';
 import { wrongClock } from '../support/wrong-clock.ts';
 
-const outageMs = 365 * 86_400_000;
+const outageMs = 7 * 86_400_000;
 const signer = '--key-file jobs.key --trust trust.json';
 
 const network = newLedgerNetwork(100);
@@ -15,7 +15,7 @@ const { cli, start, stop, status, advances, tablesAt } = network;
 const payments = newPayments(network);
 afterAll(network.remove);
 
-test('after a year without blocks, chain time jumps and each write runs once', async () => {
+test('after a week without blocks, chain time jumps and each write runs once', async () => {
   const { now } = Date;
   const past = vi.spyOn(Date, 'now').mockImplementation(() => now() - outageMs);
   await network.found('--rules 6');

@@ -114,7 +114,8 @@ describe('lanes', () => {
   }
 
   function withAndWithoutJumps(seed: number, mostMs: number, twin?: LedgerWorld['transition']) {
-    const [first, second] = [chance(seed, 'steps'), chance(seed, 'steps')];
+    const first = chance(seed, 'steps');
+    const second = chance(seed, 'steps');
     const withoutJump = (stepMs: number): number => (stepMs > stepMaxMs ? stepMinMs : stepMs);
     return [
       historyOf(seed, () => drawStep(first, mostMs), twin),
