@@ -47,14 +47,14 @@ function newWorld(plan: Partial<Plan>): World {
 }
 
 /** Interrupts a world right after it has drawn a job whose lanes take 1.5 s. */
-function runOutage(world: World, outageMs: number, kind: OutageKind) {
+function runOutage(world: World, outageMs: number, kind: OutageKind, limitMs = recoveryMs) {
   const node = world.nodes[1]!;
   const signed = simulatedJob(world.network, node.state!.final.header, { slowItemMs: 250 });
   const id = jobId(signed.job);
   world.submit(1, signed, { runMs: 1_500 });
   expect(world.run(60_000, () => world.jobState(node, id)?.plan != null)).toBe(true);
   interrupt(world, outageMs, kind);
-  const isCurrent = world.run(recoveryMs, () => world.ended([id]) && lagMs(world) < 5_000);
+  const isCurrent = world.run(limitMs, () => world.ended([id]) && lagMs(world) < 5_000);
   const { state, lanes } = world.jobState(node, id)!;
   const waves = Math.max(...lanes.map((lane) => lane.waves.length));
   return { isCurrent, state, waves, violations: world.checker.violations };
@@ -63,10 +63,16 @@ function runOutage(world: World, outageMs: number, kind: OutageKind) {
 const recovered = { isCurrent: true, state: 'settled', waves: 1, violations: [] };
 
 describe.each(['restart', 'suspension'] as const)('after a %s', (kind) => {
-  test.each([3_000, 12_000, 20_000, 600_000, 2 * dayMs, yearMs])(
+  test.each([8_000, 12_000, 20_000, 600_000, 2 * dayMs, yearMs])(
     'chain time is current and an open job settles in its first wave: %i ms',
     (outageMs) => expect(runOutage(newWorld({}), outageMs, kind)).toEqual(recovered),
   );
+
+  test('a pause of three seconds needs no jump, and has the same effect as under rules 5', () => {
+    const outcome = runOutage(newWorld({}), 3_000, kind);
+    expect(outcome).toMatchObject({ isCurrent: true, state: 'settled' });
+    expect(outcome).toEqual(runOutage(newWorld({ version: 5 }), 3_000, kind));
+  });
 });
 
 test.each([1, 2, 3])(
@@ -80,8 +86,9 @@ test.each([1, 2, 3])(
   },
 );
 
-test('under rules 5, chain time is still behind after two minutes', () => {
-  expect(runOutage(newWorld({ version: 5 }), 2 * dayMs, 'restart').isCurrent).toBe(false);
+test('rules 5 are still behind when rules 6 have recovered', () => {
+  const after = (version: number) => runOutage(newWorld({ version }), 2 * dayMs, 'restart', 4_000);
+  expect([after(5), after(6)]).toEqual([{ ...recovered, isCurrent: false }, recovered]);
 });
 
 test('a network that switches from rules 5 while it is a year behind catches up', () => {
@@ -178,7 +185,7 @@ describe('tables and machines', () => {
     return cursor.open().some((id) => task(id).get()?.kind === 'group');
   };
 
-  /** Interrupts the world at a moment, and checks that the moment lasts until the jump. */
+  /** Interrupts the world at a moment, and waits until chain time has jumped. */
   const outageWhile = (isMoment: (scene: Scene) => boolean, outageMs: number, kind: OutageKind) =>
     function* (scene: Scene): Actor {
       while (!isMoment(scene)) yield;

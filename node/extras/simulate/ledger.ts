@@ -191,9 +191,16 @@ export class SimulatedLedger {
     const height = below + 1;
     const timeMs = schedule.nowMs;
     const own = { height, view: height, timeMs, proposer: height % seats };
-    const parent = { hash: zeroDigest, height: below, view: below, timeMs: before };
+    const parent = {
+      hash: zeroDigest,
+      height: below,
+      view: below,
+      timeMs: before,
+      runningMs: before,
+    };
     const block = {
       ...own,
+      runningMs: timeMs,
       parent,
       version: this.#rules.version,
       beacon: hash('dev', seed, height),

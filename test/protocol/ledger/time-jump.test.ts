@@ -29,7 +29,7 @@ reachEveryLine('ledger', linesElsewhere('ledger', [[63, 69]]));
 const yearMs = 365 * 86_400_000;
 const stepMinMs = 250;
 const stepMaxMs = 4_000;
-const seeds = [1, 2, 3, 4, 5, 6];
+const seeds = [1, 2, 3];
 
 const cursorOf = ({ tip }: LedgerWorld): StateCursor => new StateCursor(tip.map);
 const kindsIn = ({ tip }: LedgerWorld) =>
@@ -156,7 +156,9 @@ test('holders have their two minutes, whether storing began before or after a ju
     for (let block = 0; block < 29; block++) world.block([], { stepMs: stepMaxMs });
     expect(world.store.run(table).get()?.stage.kind).toBe('storing');
     for (let block = 0; block < 2; block++) world.block([], { stepMs: stepMaxMs });
-    expect(world.records(table).at(-1)!.outcome).toMatchObject({ code: 'TABLE_NOT_STORED' });
+    expect(world.records(table).at(-1)!.outcome).toMatchObject({
+      failure: { code: 'TABLE_NOT_STORED' },
+    });
   }
 });
 

@@ -277,12 +277,13 @@ describe('the draw', () => {
 /** The context of the block after a world's tip, with the fields that statements need. */
 function blockOf({ tip: { header, hash: parentHash } }: LedgerWorld): BlockContext {
   const { height, view, timeMs, proposer, beacon } = header;
-  const parent = { hash: parentHash, height, view, timeMs };
+  const parent = { hash: parentHash, height, view, timeMs, runningMs: timeMs };
   return {
     version: 1,
     height: height + 1,
     view: view + 1,
     timeMs: timeMs + 1,
+    runningMs: timeMs + 1,
     proposer,
     beacon,
     parent,
