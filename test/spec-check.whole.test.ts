@@ -300,6 +300,25 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(cases)).toEqual(['VERIFIED', refuted, refuted, 'CANNOT TELL']);
   });
 
+  test('headers after a jump of chain time, which needs rules 6', () => {
+    const cases = [5, 6].flatMap((version) => {
+      const world = switchable(version, 4);
+      nextEpoch(world);
+      const timeMs = world.tip.header.timeMs + 86_400_000;
+      return [{ timeMs }, { timeMs, epoch: 0, version: 6 }, { timeMs, epoch: 1_000 }].map(
+        (change, at): Case => [
+          `${version}/${at}`,
+          stateProofCodec.encode({
+            ...resigned(world, change),
+            version: change.version ?? version,
+          }),
+        ],
+      );
+    });
+    const refuted = 'REFUTED finality';
+    expect(compare(cases)).toEqual([refuted, refuted, refuted, 'VERIFIED', 'VERIFIED', refuted]);
+  });
+
   test('a receipt and a state proof from later epochs with different seats', () => {
     const world = devWorld(5, 2, changingGenesis(devWorld(5, 2)));
     for (const [comes, leaves] of [[7, 1] as const, [8, 2] as const]) {
