@@ -17,6 +17,7 @@ const letters: Readonly<Record<string, string>> = {
   attestations: 'O',
   epochs: 'G F',
   execution: 'X F',
+  halt: 'Y',
   job: 'J F',
   lanes: 'H A F',
   ledger: 'L F',

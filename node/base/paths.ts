@@ -29,6 +29,8 @@ export type OperatorPaths = {
   readonly ready: string;
   /** Exists while a restored validator must not sign. */
   readonly restoring: string;
+  /** The request of `node resume`, and the node's answer. */
+  readonly resume: string;
   /** Names a key that has never signed. It is outside `keys`, so that it is not backed up with them. */
   readonly unused: string;
   /** The addresses of earlier peers. */
@@ -92,6 +94,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     trust: join(data, 'trust.json'),
     ready: join(data, 'ready-rules'),
     restoring: join(data, 'restoring'),
+    resume: join(data, 'resume.json'),
     unused: join(data, 'unused'),
     peers: join(data, 'peers.txt'),
     refused: join(data, 'refused.txt'),

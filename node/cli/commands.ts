@@ -134,6 +134,7 @@ const firstWords: readonly FirstWord[] = [
       (await import('./node/expel.ts')).nodeExpel,
       (await import('./node/rules.ts')).nodeRules,
       (await import('./node/start.ts')).nodeRestore,
+      (await import('./node/resume.ts')).nodeResume,
       (await import('./node/snapshot.ts')).nodeExport,
       (await import('./node/snapshot.ts')).nodeImport,
     ],

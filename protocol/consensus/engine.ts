@@ -22,6 +22,7 @@ import { hex, unhex } from '../bytes.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
 import { parentOf, supportOf, withSkippedViews } from './chain.ts';
 import { checkLog } from './error.ts';
+import { mayHaveLostView } from './fence.ts';
 import {
   type BlockRef,
   type Certificate,
@@ -201,7 +202,7 @@ function lead(draft: EngineDraft): void {
   const { state, rules, effects } = draft;
   const { view, led } = state;
   if (rules.self === null || rules.leaderOf(view) !== rules.self) return;
-  if (ownVotes(state, view).notar !== null) return;
+  if (ownVotes(state, view).notar !== null || mayHaveLostView(rules, view)) return;
   const parent = parentOf(state);
   if (parent === null || (led?.view === view && led.parent === parent.id)) return;
   follow(draft, 'C24');

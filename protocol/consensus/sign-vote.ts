@@ -2,6 +2,7 @@
 import { assert } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { follows } from './chain.ts';
+import { mayHaveLostFinal, mayHaveLostView } from './fence.ts';
 import { type Subject, type Vote, voteMessage } from './message.ts';
 import { certificateOf, type EngineRules, type EngineState, ownVotes } from './state.ts';
 
@@ -19,6 +20,8 @@ export function signVote(state: EngineState, subject: Subject, rules: EngineRule
   assert(own[kind] === null, 'VR1: one vote of a kind in a view');
   assert(kind !== 'final' || own.skip === null, 'VR2: never Final after Skip');
   assert(kind !== 'skip' || own.final === null, 'VR2: never Skip after Final');
+  assert(kind !== 'final' || !mayHaveLostView(rules, view), 'VR2: never Final after a lost Skip');
+  assert(kind !== 'skip' || !mayHaveLostFinal(rules, view), 'VR2: never Skip after a lost Final');
   assert(
     kind !== 'notar' || mayNotarize(state, view, hex(subject.block), rules),
     'VR3: Notar only for what follows',

@@ -1,6 +1,7 @@
 /** The inputs, effects and state of the consensus engine. */
 import { type Hex, hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
+import type { FirstSafeViews } from './fence.ts';
 import type { BlockRef, Certificate, CheckRules, Vote, VoteKind } from './message.ts';
 import type { Versions } from './persistent-map.ts';
 import { emptyTally, type Tally } from './tally.ts';
@@ -29,6 +30,8 @@ export type EngineRules = CheckRules & {
   readonly heartbeatMs: number;
   /** Time without a new final block after which everything is sent again; above `heartbeatMs`. */
   readonly standstillMs: number;
+  /** Set if our seat has lost votes, and signs before the chain has moved past them. */
+  readonly firstSafeViews?: FirstSafeViews | undefined;
 };
 
 /** `now` is the host's clock in milliseconds since 1970, the clock of block times. */

@@ -2,6 +2,7 @@
 
 import { faultyMax } from '../params.ts';
 import { parentOf } from './chain.ts';
+import { mayHaveLostFinal } from './fence.ts';
 import { type EngineRules, type EngineState, ownVotes } from './state.ts';
 
 /**
@@ -41,6 +42,7 @@ export function timerStart(state: EngineState, { heartbeatMs }: EngineRules): nu
 export function skipDueAt(state: EngineState, rules: EngineRules): number | null {
   const { notar, skip, final } = ownVotes(state, state.view);
   if (rules.self === null || skip !== null || final !== null) return null;
+  if (mayHaveLostFinal(rules, state.view)) return null;
   const parts = state.absentView === state.view && notar === null ? absentTimeoutParts : 1;
   return timerStart(state, rules) + Math.floor(viewTimeout(state, rules) / parts);
 }

@@ -3,6 +3,7 @@ import { mark, unreachable } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { entered, withPossibleParent } from './chain.ts';
+import { mayHaveLostView } from './fence.ts';
 import { type Certificate, type Subject, type Vote, type VoteKind, votesOf } from './message.ts';
 import { Versions } from './persistent-map.ts';
 import { signVote } from './sign-vote.ts';
@@ -147,6 +148,7 @@ function only<K, V>(map: Versions<K, V>, keeps: (key: K, value: V) => boolean): 
 function castFinal(draft: EngineDraft, view: number, block: Digest): void {
   const { skip, final } = ownVotes(draft.state, view);
   if (draft.rules.self === null || skip !== null || final !== null) return;
+  if (mayHaveLostView(draft.rules, view)) return;
   follow(draft, 'C22');
   castVote(draft, 'final', view, block);
 }

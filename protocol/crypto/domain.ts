@@ -69,6 +69,7 @@ export type SignatureDomain =
   | 'consent'
   | 'ready'
   | 'seat-peer'
+  | 'vote-report'
   | 'gate'
   | 'forget'
   | 'forgotten'

@@ -12,6 +12,7 @@ import { proposalMessage } from '../ledger/header.ts';
 import { follow, keepCertificate } from './consensus-effects.ts';
 import { dutyKey, followDuties, startDuties } from './duty.ts';
 import { engineRules, otherSeats, rulesAfter } from './epoch.ts';
+import type { Fence } from './fence.ts';
 import { emptyPool, insertStatement } from './mempool.ts';
 import { forgetOwnStatements } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
@@ -46,6 +47,8 @@ export type Kept = {
   readonly jobs: readonly SignedJob[];
   /** Beacons of final blocks, by height, at least those of `openDrawHeights(final)`. */
   readonly beacons: ReadonlyMap<number, Uint8Array>;
+  /** Set if the seat has resumed after a halt, without the votes that it had cast before. */
+  readonly fence?: Fence;
 };
 
 /** The persisted data of a replica that starts for the first time. */
@@ -69,7 +72,8 @@ export const nothingKept: Kept = {
 export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   const final = kept.final ?? genesisChain(setup.ledger);
   const ledger = rulesAfter(final, setup.ledger);
-  const engine = engineRules(ledger, setup);
+  const fence = kept.fence ?? null;
+  const engine = engineRules(ledger, { ...setup, fence });
   // Data from an epoch that has ended is obsolete.
   const isOfNow = ({ epoch }: { readonly epoch: number }): boolean => epoch === ledger.epoch;
   // The engine needs the parent's view only to validate links above the root.
@@ -88,7 +92,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   });
   mark('R66');
   const state: ReplicaState = {
-    rules: { ...setup, ledger, engine, seat: engine.self },
+    rules: { ...setup, fence, ledger, engine, seat: engine.self },
     otherSeats: otherSeats(final, ledger),
     readiness: readinessAt(final, null),
     readyFor: null,

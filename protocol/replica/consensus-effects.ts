@@ -8,6 +8,7 @@ import { gossipBytesMax } from '../params.ts';
 import { askFinal } from './block-requests.ts';
 import { sendVote } from './collectors.ts';
 import { accuseVoter } from './evidence.ts';
+import { isFencedView } from './fence.ts';
 import { certify, seekAncestors } from './finality.ts';
 import { isCollectorSize, usesCollectors } from './presence.ts';
 import { announce, takeLead } from './propose.ts';
@@ -40,11 +41,12 @@ export function follow(
     case 'repeat':
       mark('R62');
       askFinal(state);
+      seekFencedBlock(state);
       for (const vote of effect.votes) publishBallot(state, { kind: 'vote', vote });
       for (const certificate of effect.certificates)
         publishBallot(state, { kind: 'certificate', certificate });
       for (const entry of state.tree.values())
-        if (isOwnVote(state, entry.ref.view, entry.ref.id) && isOwn(state, entry))
+        if (isOwnVote(state, entry.ref.view, entry.ref.id) && isOursToAnnounce(state, entry))
           announce(state, entry);
       return;
     case 'lead':
@@ -76,7 +78,26 @@ export function follow(
 }
 
 function isOwn({ rules }: ReplicaState, { header }: TreeEntry): boolean {
-  return header.proposer === rules.seat;
+  // A proposal from before a restore is not in our log.
+  return header.proposer === rules.seat && !isFencedView(rules.fence, header.view);
+}
+
+function isOursToAnnounce(state: ReplicaState, entry: TreeEntry): boolean {
+  const fenced = state.rules.fence?.block ?? null;
+  return isOwn(state, entry) || (fenced !== null && hex(fenced) === entry.ref.id);
+}
+
+/**
+ * Requests the block that our fence names. We can leave its view only by voting for it, and its leader may
+ * have lost it.
+ * @see spec/protocol/halt.md Y62
+ */
+function seekFencedBlock(state: ReplicaState): void {
+  const { fence, ledger } = state.rules;
+  if (fence === null || fence.block === null) return;
+  if (fence.epoch !== ledger.epoch || fence.view !== state.engine.view) return;
+  mark('Y62');
+  seek(state, fence.block as Digest, fence.view);
 }
 
 /** Whether we have voted Notar for a block. We announce our own block only after that vote. */

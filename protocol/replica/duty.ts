@@ -130,7 +130,7 @@ export function startDuties(
   chain: ChainState,
   beacons: ReadonlyMap<number, Uint8Array> | null = null,
 ): void {
-  const { keys, ledger } = state.rules;
+  const { keys, ledger, fence } = state.rules;
   const { height, timeMs, beacon: own } = chain.header;
   if (keys === null || openJobs(chain).size === 0) return;
   const cursor = new StateCursor(chain.map);
@@ -143,6 +143,11 @@ export function startDuties(
     const seats = seatsOf(cursor, record.plan!, ledger);
     const seat = seatIndex(seats, keys);
     if (seat === null || !draw.seats.includes(seat)) continue;
+    if (fence !== null && drawnHeight <= fence.height) {
+      // A second execution can end differently, and would then contradict a lost statement.
+      mark('Y63');
+      continue;
+    }
     const { job, lane } = ref;
     const key = dutyKey(drawId, job, lane);
     const signed = state.jobs.get(hex(job));

@@ -9,6 +9,7 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { isClosed, rulesOnParent } from '../ledger/epochs/epoch-change.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { firstSafeViews } from './fence.ts';
 import { renumberPresence } from './presence.ts';
 import { type ReplicaRules, type ReplicaState, resetAgenda } from './state.ts';
 
@@ -45,7 +46,7 @@ export function knownSeats(state: Pick<ReplicaState, 'rules' | 'otherSeats'>): r
 /** The constants of consensus in an epoch. */
 export function engineRules(
   ledger: LedgerRules,
-  { keys, standstillMs }: Pick<ReplicaRules, 'keys' | 'standstillMs'>,
+  { keys, fence, standstillMs }: Pick<ReplicaRules, 'keys' | 'fence' | 'standstillMs'>,
 ): EngineRules {
   const { genesis, network, leaderSeed, suite, epoch, seats } = ledger;
   const { parameters } = genesis;
@@ -74,6 +75,7 @@ export function engineRules(
     heartbeatMs: parameters.heartbeatMs,
     // A genesis may set any heartbeat, and the pause between two heartbeats is not a standstill.
     standstillMs: Math.max(standstillMs, Math.floor((3 * parameters.heartbeatMs) / 2)),
+    firstSafeViews: fence === null ? undefined : firstSafeViews(fence, epoch),
   };
 }
 

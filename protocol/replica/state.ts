@@ -13,6 +13,7 @@ import type { Header } from '../ledger/header.ts';
 import type { EndedJob } from '../ledger/jobs/end.ts';
 import type { Ready } from '../ledger/switch-certificate.ts';
 import type { Duty, Effect } from './effect.ts';
+import type { Fence } from './fence.ts';
 import type { LaneOutcome } from './input.ts';
 import type { Pool } from './mempool.ts';
 import type { SyncRequest } from './wire.ts';
@@ -23,6 +24,8 @@ export type ReplicaRules = {
   /** Our seat in this epoch, and its keys; null for an observer. */
   readonly seat: number | null;
   readonly keys: SeatKeys | null;
+  /** What our seat must never sign because it has resumed after a halt; null if it has not. */
+  readonly fence: Fence | null;
   /** Milliseconds after which items that are not yet ordered are announced again. */
   readonly repeatMs: number;
   /** Milliseconds after which a missing block or certificate is requested again. */

@@ -20,7 +20,7 @@ export type Checker = {
   readonly performed: (seat: number, effect: Effect) => void;
   /** Records an effect that was persisted but never performed, because the node crashed first. */
   readonly durable: (seat: number, effect: Effect) => void;
-  /** Records that a seat continues from a snapshot, which must be of the one chain. */
+  /** Records that a seat continues from a snapshot or from the genesis, which must be of the one chain. */
   readonly jumped: (seat: number, chain: ChainState) => void;
   /** Records a message on the wire, from any sender. */
   readonly heard: (topic: string, bytes: Uint8Array) => void;
@@ -143,7 +143,7 @@ function chainWatch(
     }
   };
   const jumped: Checker['jumped'] = (seat, { header, hash }) => {
-    if (finals.get(header.height) !== hex(hash))
+    if (header.height > 0 && finals.get(header.height) !== hex(hash))
       violate('SIM1 agreement', `seat ${seat} has a snapshot of another chain`);
     heights.set(seat, header.height);
   };

@@ -9,6 +9,7 @@ import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Kept } from '../../protocol/replica/boot.ts';
 import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
+import type { Fence } from '../../protocol/replica/fence.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 
 /**
@@ -18,6 +19,7 @@ export type Forgets = 'votes' | 'proposals' | 'statements' | 'certificates' | 'b
 
 export type Disk = {
   votes: Vote[];
+  fence: Fence | null;
   statements: SignedStatement[];
   certificates: Certificate[];
   /** The node's own proposals, and the blocks that it voted for. */
@@ -42,6 +44,7 @@ export type Disk = {
 export function emptyDisk(): Disk {
   return {
     votes: [],
+    fence: null,
     statements: [],
     certificates: [],
     blocks: [],
@@ -113,6 +116,7 @@ export function keptOn(disk: Disk, forgets: ReadonlySet<Forgets>, seat: number):
   return {
     final,
     finalCertificate,
+    ...(disk.fence && { fence: disk.fence }),
     votes: forgets.has('votes') ? [] : votes,
     statements: forgets.has('statements') ? [] : statements,
     certificates: forgets.has('certificates') ? [] : certificates,

@@ -16,7 +16,7 @@ import {
   stallMs,
 } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
-import { awaitedQuorum, spanText } from '../../base/text.ts';
+import { awaitedQuorum, seatsText, spanText } from '../../base/text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { type ClockComparison, clockWord } from '../runtime/stats/clocks.ts';
 import { rulesAheadText } from './readiness-view.ts';
@@ -82,7 +82,8 @@ export function statusOf(
       keyWarning(node, now),
       rulesWarning(node),
       damageWarning(node),
-      node.isRestoring ? reasonOf('NODE_RESTORING') : null,
+      haltWarning(node),
+      restoreWarning(node),
     ].filter((one) => one !== null),
     openJobs,
     ...(node.history.start() > 1 && { historyStart: node.history.start() }),
@@ -223,6 +224,22 @@ export function keyWarning(node: AnwansiNode, now: number): Reason | null {
   const vote = node.unknownVote();
   if (vote === null || now - vote.atMs > unknownVoteMs) return null;
   return reasonOf('KEY_SIGNS_ELSEWHERE');
+}
+
+/** A warning that too many seats are being restored for the others to have a quorum; otherwise null. */
+export function haltWarning(node: AnwansiNode): Reason | null {
+  const seats = node.halt.blockingSeats();
+  if (seats === null) return null;
+  const meaning = `The network has halted, and the halt will not end by itself: too many validators are being restored (${seatsText(seats)}).`;
+  return { ...reasonOf('NETWORK_VOTES_LOST'), meaning };
+}
+
+/** A warning that this validator does not vote yet; null unless it is being restored. */
+export function restoreWarning(node: AnwansiNode): Reason | null {
+  if (!node.isRestoring) return null;
+  const warning = reasonOf('NODE_RESTORING');
+  if (node.halt.blockingSeats() === null) return warning;
+  return { ...warning, remedy: 'Waiting does not help. See `anwansi explain NETWORK_VOTES_LOST`.' };
 }
 
 /** A warning that the network may soon switch to rules that this software lacks; otherwise null. */

@@ -11,9 +11,11 @@ import {
   clockOf,
   clockRemedy,
   damageWarning,
+  haltWarning,
   hearingOf,
   isBehindChain,
   keyWarning,
+  restoreWarning,
   rulesWarning,
 } from '../api/status-view.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
@@ -36,6 +38,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
     ...stoppedFinding(parts),
     await diskFinding(parts),
     ...damageFinding(parts),
+    ...haltFinding(parts),
     ...restoreFinding(parts),
     ...keyFinding(parts),
     ...rulesFinding(parts),
@@ -89,9 +92,18 @@ function damageFinding({ node }: FindingParts): readonly Finding[] {
   return [{ name: 'damage', state: 'warning', cause, consequence, remedy }];
 }
 
+function haltFinding({ node }: FindingParts): readonly Finding[] {
+  const warning = haltWarning(node);
+  if (warning === null) return [];
+  const { meaning: cause, remedy } = warning;
+  const consequence = 'No block becomes final, so no restore can end.';
+  return [{ name: 'halt', state: 'failed', cause, consequence, remedy }];
+}
+
 function restoreFinding({ node }: FindingParts): readonly Finding[] {
-  if (!node.isRestoring) return [];
-  const { meaning, remedy } = codeEntry('NODE_RESTORING')!;
+  const warning = restoreWarning(node);
+  if (warning === null) return [];
+  const { meaning, remedy } = warning;
   const consequence = 'Its own seat counts as missing until then.';
   return [{ name: 'restore', state: 'warning', cause: meaning, consequence, remedy }];
 }

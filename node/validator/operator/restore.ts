@@ -4,17 +4,19 @@ import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import type { Fence } from '../../../protocol/replica/fence.ts';
 import {
   nextRestoreWait,
   type RestoreWait,
   restoreStart,
 } from '../../../protocol/replica/restore.ts';
 import { fileError, removeWhole, writeWhole } from '../../base/files.ts';
-import type { Network, Store } from '../../base/interfaces.ts';
+import type { Network, Store, StoreChange } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { storeDirectoryOf } from '../runtime/resources.ts';
 import { StorageError } from '../storage/error.ts';
+import { fenceChange } from '../storage/fence.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { readKept } from '../storage/recovery.ts';
 import type { Log } from './log.ts';
@@ -24,8 +26,13 @@ const module = 'restore';
 /** The row with the public key whose votes this database has recorded. It is lost together with them. */
 const signerRow = Uint8Array.of(254);
 
-function recordSigner(store: Store, publicKey: Uint8Array): Promise<void> {
-  return store.batch([{ bucket: 'meta', key: signerRow, value: publicKey }], { durable: true });
+function recordSigner(
+  store: Store,
+  publicKey: Uint8Array,
+  more: readonly StoreChange[] = [],
+): Promise<void> {
+  const signer: StoreChange = { bucket: 'meta', key: signerRow, value: publicKey };
+  return store.batch([signer, ...more], { durable: true });
 }
 
 /**
@@ -147,13 +154,17 @@ function untilVotesAreOld(node: AnwansiNode, publicKey: Uint8Array, log: Log): P
   });
 }
 
-/** Lets the next start sign. The chain is flushed first, so that a power failure cannot roll it back. */
+/**
+ * Lets the next start sign. The chain is flushed first, so that a power failure cannot roll it back.
+ * @param fence - What the key must never sign, if the chain has not moved past its lost votes.
+ */
 export async function finishRestore(
   paths: OperatorPaths,
   network: Uint8Array,
   publicKey: Uint8Array,
+  fence: Fence | null = null,
 ): Promise<void> {
   const store = await openLevelStore({ directory: storeDirectoryOf(paths.data), network });
-  await recordSigner(store, publicKey).finally(store.close);
+  await recordSigner(store, publicKey, [fenceChange(fence)]).finally(store.close);
   await removeWhole(paths.restoring);
 }

@@ -1,9 +1,11 @@
 /** Runs a node until it is stopped, and restarts it to install a snapshot or to finish a restore. */
+import type { Fence } from '../../../protocol/replica/fence.ts';
 import { validatorWarnings } from '../../base/validator-warnings.ts';
 import type { AssembledSnapshot } from '../runtime/snapshots/assemble.ts';
 import type { SnapshotEvent } from '../runtime/snapshots/catch-up.ts';
 import type { Log } from './log.ts';
 import { finishRestore, untilSafeToSign } from './restore.ts';
+import { openResumeServer } from './resume.ts';
 import { startValidator, type Validator, type ValidatorOptions } from './start.ts';
 
 /**
@@ -16,6 +18,7 @@ export async function runValidator(
   ended: Promise<void>,
 ): Promise<void> {
   const { paths, log } = options;
+  const serveResume = await openResumeServer(paths, log);
   let downloaded: AssembledSnapshot | null = null;
   const takeDownloaded = (): AssembledSnapshot | null => {
     const snapshot = downloaded;
@@ -23,7 +26,7 @@ export async function runValidator(
     return snapshot;
   };
   for (let restore = options.restore ?? false; ; restore = false) {
-    const restart = Promise.withResolvers<'snapshot' | 'restored'>();
+    const restart = Promise.withResolvers<'snapshot' | { readonly fence: Fence | null }>();
     const report = (event: SnapshotEvent): void => {
       logSnapshot(log, event);
       if (event.kind !== 'complete') return;
@@ -40,15 +43,20 @@ export async function runValidator(
     const stopping = new AbortController();
     if (restoringKey !== null)
       untilSafeToSign(validator, restoringKey, log, stopping.signal).then(
-        () => restart.resolve('restored'),
+        () => restart.resolve({ fence: null }),
         restart.reject,
       );
+    serveResume(validator, stopping.signal).then(
+      (fence) => restart.resolve({ fence }),
+      restart.reject,
+    );
     const reason = await Promise.race([ended, validator.failed, restart.promise]).finally(() =>
       stopping.abort(),
     );
     await validator.stop();
     if (reason === undefined) return;
-    if (reason === 'restored') await finishRestore(paths, genesis.network, restoringKey!);
+    if (reason !== 'snapshot')
+      await finishRestore(paths, genesis.network, restoringKey!, reason.fence);
   }
 }
 

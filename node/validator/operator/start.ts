@@ -18,7 +18,8 @@
  * part fails to start.
  *
  * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
- *   `new-network.ts` ends that wait in a network that has yet to start.
+ *   `new-network.ts` ends that wait in a network that has yet to start, and `resume.ts` in one that
+ *   has halted.
  * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
@@ -201,7 +202,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
       warn: (text) => log.warn(text),
     }),
     onFinal: gate?.follow,
-    isRestoring: restoringKey !== null,
+    restoringKeys: restoringKey && locked.keys,
     peerProof: seatProof(networkId(genesis.genesis), direct.self, locked.keys),
     ...historyOptions(options, genesis),
   });

@@ -25,6 +25,7 @@ import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { IdKind, IndexedTransaction } from '../storage/transaction-index.ts';
 import type { DamageCounts } from './damage.ts';
 import type { ExpiryAnswer } from './expiry.ts';
+import type { HaltWatch } from './halt-watch.ts';
 import type { NodeHistory } from './history.ts';
 import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
@@ -118,6 +119,7 @@ export type AnwansiNode = {
   readonly history: Pick<NodeHistory, 'start' | 'answerSnapshot' | 'catchUp'>;
   /** Whether this is a validator that signs nothing until its restore has finished. */
   readonly isRestoring: boolean;
+  readonly halt: HaltWatch;
   readonly damage: () => DamageCounts;
   /**
    * Validates a job. An accepted job is stored durably before this resolves, and is announced until it

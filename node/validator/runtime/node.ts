@@ -13,6 +13,7 @@
  * - `seat-router.ts` carries votes and statements to particular seats in a large network.
  * - `history.ts` prunes old blocks, and serves and downloads `snapshots/`.
  * - `job-data.ts` and `forget.ts` delete the data of jobs. `members.ts` admits peers to a closed network.
+ * - `halt-watch.ts` notices a halt that cannot end by itself.
  * - `damage.ts` notices damaged data, and fetches damaged blocks again.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
@@ -37,6 +38,7 @@ import { jobFault, openJobs } from '../../../protocol/replica/block-content.ts';
 import { boot, type Kept } from '../../../protocol/replica/boot.ts';
 import type { Effect } from '../../../protocol/replica/effect.ts';
 import { knownSeats, seatIndex } from '../../../protocol/replica/epoch.ts';
+import { isFencedView } from '../../../protocol/replica/fence.ts';
 import { pooledJobCountMax } from '../../../protocol/replica/mempool.ts';
 import { isCollectorSize, presenceLifeMs } from '../../../protocol/replica/presence.ts';
 import type { Stepped } from '../../../protocol/replica/replica.ts';
@@ -49,6 +51,7 @@ import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip-judge.ts';
 import { isTableRequest } from '../network/page-requests.ts';
+import { isReportRequest } from '../network/vote-reports.ts';
 import { StorageError } from '../storage/error.ts';
 import {
   endedChanges,
@@ -70,6 +73,7 @@ import {
   judgeByChain,
   withoutGuestJobs,
 } from './gossip-admission.ts';
+import { haltCheckMs, watchHalt } from './halt-watch.ts';
 import { installHashes } from './hashes.ts';
 import { endedUseChanges } from './job-data.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
@@ -186,6 +190,12 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const router = seatRouter(network, () => driver.state().rules, listener);
   parts.tables.start(driver, (key) => finalStateProof(parts, driver, key));
   const served = servedBlobs(parts);
+  const haltWatch = watchHalt({
+    network,
+    driver,
+    keys: options.restoringKeys ?? options.keys,
+    isRestoring: options.restoringKeys != null,
+  });
   const halt = (reason: unknown): void => {
     if (parts.failure !== null) return;
     parts.failure = { reason };
@@ -211,6 +221,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
             (seats) => parts.attester?.answer(body, seats.get(from) ?? null) ?? new Uint8Array(),
           );
         if (protocol === 'places') return parts.places.answer(body);
+        if (isReportRequest(body)) return haltWatch.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
       seatPeers: () => seatPeers(parts, driver),
@@ -227,8 +238,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
   parts.jobData.start();
   const reviews = setInterval(router.review, routeReviewMs).unref();
-  const node = nodeApi(parts, driver, async () => {
+  const haltChecks = setInterval(() => track(haltWatch.check(Date.now())), haltCheckMs).unref();
+  const node = nodeApi(parts, driver, haltWatch, async () => {
     clearInterval(reviews);
+    clearInterval(haltChecks);
     await parts.attester?.stop();
     await parts.history.stop();
     await parts.damage.stop();
@@ -362,7 +375,7 @@ function gossipListener(
     heard: (topic, bytes, from, sentMs) => {
       const vote = hear(parts, driver, { topic, bytes, from, sentMs });
       if (vote !== null && vote.seat === driver.state().rules.seat)
-        track(noteUnknownVote(parts, driver.state().final, vote));
+        track(noteUnknownVote(parts, driver.state(), vote));
     },
   };
 }
@@ -525,7 +538,9 @@ function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Hear
  * another machine. The node keeps running: after a disk loss, any peer could replay such votes
  * indefinitely.
  */
-async function noteUnknownVote(parts: Parts, final: ChainState, vote: Vote): Promise<void> {
+async function noteUnknownVote(parts: Parts, state: ReplicaState, vote: Vote): Promise<void> {
+  const { final, rules } = state;
+  if (isFencedView(rules.fence, vote.view)) return;
   // Votes up to the final view may have been lost with a disk, and nobody votes in those views now.
   if (vote.view <= final.header.view || (await hasVote(parts.store, vote))) return;
   mark('B17');

@@ -29,6 +29,7 @@ import { completeId, readTransaction } from '../storage/transaction-index.ts';
 import type { Driver } from './driver.ts';
 import { expiryProofOf } from './expiry.ts';
 import { forgetEverywhere } from './forget.ts';
+import type { HaltWatch } from './halt-watch.ts';
 import { noteJob } from './job-data.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
@@ -55,7 +56,12 @@ const introductionMs = 1_000;
 const storeMsMax = 5_000;
 
 /** Creates the public interface of a running node. */
-export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>): AnwansiNode {
+export function nodeApi(
+  parts: Parts,
+  driver: Driver,
+  halt: HaltWatch,
+  stop: () => Promise<void>,
+): AnwansiNode {
   const { blobs, store, listeners, options } = parts;
   const { genesis } = options;
   const stopped = new AbortController();
@@ -81,7 +87,8 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     failure: () => parts.failure,
     state: driver.state,
     history: parts.history,
-    isRestoring: options.isRestoring ?? false,
+    isRestoring: options.restoringKeys != null,
+    halt,
     damage: () => ({ ...parts.damage.counts(), pages: parts.tables.face.health().damaged }),
     ...jobAnswers(parts, driver),
     storeRefusal: (urls, submitter) => {

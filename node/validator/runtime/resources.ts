@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
+import type { Signer } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { SignedJob } from '../../../protocol/job/job.ts';
 import { type ChainState, type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts';
@@ -67,8 +68,8 @@ export const journalShare = 1 / 4;
 export const suite = rememberingSuite(nativeSuite);
 
 export type NodeOptions = HistoryOptions & {
-  /** Whether the node runs without its keys until a restore has finished. Only reported in its status. */
-  readonly isRestoring?: boolean;
+  /** Set if the node runs without its keys until a restore has finished. They sign only reports (Y54). */
+  readonly restoringKeys?: Signer | null;
   /** Proves our seat to peers (W74), even while the node runs without its keys. */
   readonly peerProof?: Uint8Array;
   /** Gets the stored final chain before the network starts, and then each new one. */

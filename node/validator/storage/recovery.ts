@@ -24,6 +24,7 @@ import { openDrawHeights } from '../../../protocol/replica/duty.ts';
 import { type SealedBlock, sealedBlockCodec } from '../../../protocol/replica/wire.ts';
 import type { Bucket, Store } from '../../base/interfaces.ts';
 import { StorageError } from './error.ts';
+import { readFence } from './fence.ts';
 import { readFrontier } from './history.ts';
 import {
   type EpochEndProof,
@@ -69,7 +70,8 @@ export async function readKept(
       ...(await readAll(store, 'tree', sealedBlockCodec, uint64(view + 1))),
     ];
     mark('B8');
-    const above = { votes, certificates, blocks: distinct(blocks) };
+    const fence = await readFence(store);
+    const above = { votes, certificates, blocks: distinct(blocks), ...(fence && { fence }) };
     if (top === null) return { ...nothingKept, ...above };
     return { ...top, ...above, ...(await readOpenJobs(store, top.final)) };
   } catch (error) {

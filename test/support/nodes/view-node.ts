@@ -26,6 +26,9 @@ export type NodeSetup = {
   readonly unknownVote?: UnknownVote;
   readonly seat?: number | null;
   readonly startedAt?: number;
+  readonly isRestoring?: boolean;
+  /** The restored seats that keep the network halted. */
+  readonly blockingSeats?: readonly number[];
   readonly submissions?: readonly Submission[];
   /** The reason why the node cannot continue. */
   readonly failure?: NodeFailure;
@@ -60,7 +63,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
   return {
     rules,
     history: { start: () => 1, catchUp: null, answerSnapshot: async () => new Uint8Array(0) },
-    isRestoring: false,
+    isRestoring: options.isRestoring ?? false,
+    halt: { reports: async () => [], blockingSeats: () => options.blockingSeats ?? null },
     uplink: async () => null,
     damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0, folders: [] }),
     blobs: {} as AnwansiNode['blobs'],
@@ -81,6 +85,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
         receiptBefore: async () => null,
         input: async () => null,
       },
+      lost: async () => [],
       offer: async () => 'lost',
       offerWitness: async () => 'lost',
       health: () => ({

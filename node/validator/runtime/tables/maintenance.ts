@@ -13,7 +13,7 @@ import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import { wait } from '../../../base/async.ts';
 import { askedPageCountMax } from '../../network/page-requests.ts';
 import type { TrieStore } from '../../storage/trie/trie-store.ts';
-import type { TableIndex } from './catalog.ts';
+import type { ListedTable, TableIndex } from './catalog.ts';
 import { type AskSeat, classifyPages, type PageCensus } from './copies.ts';
 import type { ShareParts } from './share.ts';
 import type { TrieSurveyor } from './trie/survey.ts';
@@ -36,9 +36,14 @@ export type MaintenanceParts = ShareParts & {
   readonly signal: AbortSignal;
 };
 
+/** In format 2, `pages` counts buckets. */
+export type LostTable = Pick<ListedTable, 'address' | 'name'> & { readonly pages: number };
+
 export type PageMaintenance = {
   /** The last complete census, and the wall-clock time at which the last scrub ended (or 0). */
   readonly report: () => PageCensus & { readonly scrubbedMs: number };
+  /** Takes a census now, and returns the tables with pages that no holder has. */
+  readonly lost: (signal: AbortSignal) => Promise<readonly LostTable[]>;
   /** Resolves once the signal has stopped both loops. */
   readonly stopped: Promise<unknown>;
 };
@@ -67,7 +72,11 @@ export function startMaintenance(
       census = await takeCensus(parts);
     }),
   ]);
-  return { report: () => ({ ...census, scrubbedMs }), stopped };
+  return {
+    report: () => ({ ...census, scrubbedMs }),
+    lost: (asked) => lostTables({ ...parts, signal: AbortSignal.any([signal, asked]) }),
+    stopped,
+  };
 }
 
 /** Starts at a random element, so that a node that restarts often still reaches all of them. */
@@ -117,15 +126,31 @@ export async function scrubTable(
 export async function takeCensus(parts: MaintenanceParts): Promise<PageCensus> {
   mark('B31');
   const census = emptyCensus();
-  // A seat that hangs costs one timeout, instead of one for each table.
+  const ask = withoutSilentSeats(parts.ask);
+  await forEachTable(parts, (table) => countTable({ ...parts, ask }, table, census));
+  return census;
+}
+
+async function lostTables(parts: MaintenanceParts): Promise<readonly LostTable[]> {
+  const ask = withoutSilentSeats(parts.ask);
+  const lost: LostTable[] = [];
+  for (const { address, name } of parts.index.list()) {
+    const census = emptyCensus();
+    await countTable({ ...parts, ask }, address, census);
+    if (census.unavailable > 0) lost.push({ address, name, pages: census.unavailable });
+    await wait(tablePauseMs, parts.signal);
+  }
+  return lost;
+}
+
+/** A seat that hangs costs one timeout, instead of one for each table. */
+function withoutSilentSeats(ask: AskSeat): AskSeat {
   const silent = new Set<Hex>();
-  const ask: AskSeat = async (key, body) => {
-    const answer = silent.has(key) ? null : await parts.ask(key, body);
+  return async (key, body) => {
+    const answer = silent.has(key) ? null : await ask(key, body);
     if (answer === null) silent.add(key);
     return answer;
   };
-  await forEachTable(parts, (table) => countTable({ ...parts, ask }, table, census));
-  return census;
 }
 
 async function countTable(

@@ -45,6 +45,7 @@ export type NodeTables = {
     table: Uint8Array,
     signal: AbortSignal,
   ) => Promise<readonly TableHolding[] | null>;
+  readonly lost: PageMaintenance['lost'];
   /** Stores a page or list of an existing table if it is lost and the bytes match its id. */
   readonly offer: (
     table: Uint8Array,

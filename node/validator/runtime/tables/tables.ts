@@ -203,6 +203,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       openTrie: (asked, signal) => tries.open(trieRead(asked, signal), asked.queries),
       witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
       holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
+      lost: (signal) => maintenance.lost(signal),
       offer,
       offerWitness: tries.restore,
       health: () => ({ ...maintenance.report(), damaged }),
