@@ -185,7 +185,9 @@ describe('anwansi spec', () => {
     expect(exitCode).toBe(3);
     expect(err).toContain('Did you mean finality?');
     expect((await run('FLP')).err).toContain('See consistency, liveness.');
-    expect((await run('fork')).err, 'its plural is there').toContain('See consistency, finality.');
+    expect((await run('fork')).err, 'its plural is there').toContain(
+      'See consistency, finality, safety.',
+    );
     expect((await run('poetry')).err).toContain('No page has this word.');
   });
 });

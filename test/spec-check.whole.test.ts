@@ -17,7 +17,8 @@ import { fileKindOf } from '../node/verifier/kinds.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
-import { jobId } from '../protocol/job/job.ts';
+import { type Job, jobId } from '../protocol/job/job.ts';
+import type { Genesis } from '../protocol/ledger/genesis.ts';
 import { stateKeys } from '../protocol/ledger/state.ts';
 import { auditReceipt, concludeAudit } from '../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../protocol/receipt/job/issue.ts';
@@ -53,7 +54,7 @@ import { answerScene } from './support/receipt/answer-scene.ts';
 import { forge, mutations } from './support/receipt/forger.ts';
 import { lateLies, lies } from './support/receipt/forgeries.ts';
 import { renewalScene } from './support/receipt/renewal-scene.ts';
-import { redrawnScene, rendered, scene } from './support/receipt/scene.ts';
+import { redrawnScene, rendered, type Scene, scene } from './support/receipt/scene.ts';
 import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
 import { machineVectors } from './support/spec/vectors.ts';
 import { partScene } from './support/tables/part-proofs.ts';
@@ -158,6 +159,38 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(new Set(compare(cases, trust))).toEqual(new Set(['VERIFIED']));
     expect(new Set(compare(cases, null))).toEqual(new Set(['CANNOT TELL']));
     expect(new Set(compare(cases))).toEqual(new Set(['VERIFIED']));
+  });
+
+  test('files with the adversary quorum, and a policy that requires it', () => {
+    const ran = (seats: number, job: Partial<Job>, roles: Scene['roles'] = {}): Case => {
+      const network = () => devWorld(seats, 6);
+      const { bytes } = scene({ seats, roles, network, job: { adversary: 'quorum', ...job } });
+      return [`${seats} seats, ${JSON.stringify([job, roles])}`, bytes];
+    };
+    const { scene: table, honest, forged } = statementScene('quorum');
+    const strong = [
+      ran(4, {}, { 0: 'lie' }),
+      ...[0, 2, 4].map((seat) => ran(7, {}, { [seat]: 'silent' })),
+      ran(10, { lossExponent: 1, spare: 16 }, { 0: 'abstain', 1: 'lie', 2: 'unproven' }),
+      ...Object.entries({ ...table.honest, statement: honest.row }),
+    ];
+    expect(new Set(compare(strong))).toEqual(new Set(['VERIFIED']));
+    expect(compare(forged)).not.toContain('VERIFIED');
+
+    const file = join(folder, 'quorum.json');
+    const requiring = (genesis: Genesis): string => {
+      writeFileSync(
+        file,
+        formatTrust(checkpointOf(genesis, { ...devPolicy, adversary: 'quorum' })),
+      );
+      return file;
+    };
+    const jobs = [ran(4, {}), ran(4, { adversary: 'max' })];
+    expect(compare(jobs, requiring(devWorld(4, 6).genesis))).toEqual(['VERIFIED', 'CANNOT TELL']);
+    const verdicts = [table, tableScene('max')].flatMap(({ world, honest: { row } }) =>
+      compare([['row', row]], requiring(world.genesis)),
+    );
+    expect(verdicts).toEqual(['VERIFIED', 'CANNOT TELL']);
   });
 
   test('trust files', () => {

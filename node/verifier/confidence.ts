@@ -1,12 +1,12 @@
 /** Explains to a person how sure a result is. JSON reports have the fixed wording of `bounds.ts`. */
 import { unreachable } from '../../protocol/assert.ts';
-import { adversaryDenominator } from '../../protocol/job/job.ts';
+import { assumedAdversary } from '../../protocol/job/job.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { compare, formatRatio, one } from '../../protocol/ratio.ts';
 import { seatSetsOf } from '../../protocol/receipt/handover.ts';
 import type { Assurance } from '../../protocol/receipt/job/assurance.ts';
-import { type StateTerms, termsSentence } from '../../protocol/receipt/state/terms.ts';
-import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
+import { forkCaveat, type StateTerms, termsSentence } from '../../protocol/receipt/state/terms.ts';
+import { planFor, votesNeeded } from '../../protocol/sampling/plan.ts';
 import { counted } from '../base/text.ts';
 import { chainBound } from './bounds.ts';
 import type { ErrorBound, SignedPart } from './evidence.ts';
@@ -46,14 +46,15 @@ export function stateConfidence(terms: StateTerms, seatCounts: readonly number[]
   const plans = seatCounts.map((seats) =>
     planFor({
       seats,
-      adversarial: tolerableSeats(seats, adversaryDenominator(terms.adversary)),
+      adversarial: votesNeeded(seats, assumedAdversary(terms.adversary)) - 1,
       lossExponent: terms.lossExponent,
       skippedViews: 0,
     }),
   );
   if (!plans.every(({ certain }) => certain)) return sentence(termsSentence(terms));
   const needed = 1 + Math.min(...plans.map(({ adversarial }) => adversarial));
-  return sentence(`${terms.subject} is correct unless ${needed} or more validators colluded`);
+  const correct = `${terms.subject} is correct unless ${needed} or more validators colluded`;
+  return sentence(terms.adversary === 'quorum' ? `${correct}, ${forkCaveat}` : correct);
 }
 
 function chainConfidence(steps: readonly Assurance[], hasOtherTables: boolean): string {

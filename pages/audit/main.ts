@@ -239,9 +239,11 @@ function trustWords({ name, trust: trusted }: NonNullable<typeof trust>): string
   if (trusted.kind === 'dev') return 'Every development network, whose keys are public.';
   const { network, seats, policy, renewed } = trusted;
   const since = renewed === undefined ? '' : ` at genesis, renewed up to epoch ${renewed.epoch}`;
+  const agreed =
+    policy.adversary === 'quorum' ? 'they needed more than two thirds of the validators, and ' : '';
   return (
     `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}${since}. ` +
-    `Results are accepted if their error probability is at most ${policy.loss}.`
+    `Results are accepted if ${agreed}their error probability is at most ${policy.loss}.`
   );
 }
 

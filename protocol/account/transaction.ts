@@ -33,6 +33,7 @@ import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { possessesVrfKey } from '../crypto/vrf.ts';
 import { accept, reject, type Verdict } from '../errors.ts';
+import { knowsAdversary } from '../job/job.ts';
 import { updateShape } from '../machine/value.ts';
 import {
   actionCountMax,
@@ -156,6 +157,10 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
 }
 
 function knowsTableChange(features: RulesFeatures, change: TableChange): boolean {
+  if (change.kind === 'create' && !knowsAdversary(features, change.adversary)) {
+    mark('Z146');
+    return false;
+  }
   if ('entry' in change) return features.tableTransactions;
   if (change.kind === 'order')
     return 'fuelMax' in change

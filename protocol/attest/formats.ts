@@ -127,11 +127,16 @@ export const seatSignaturesShape = struct({
 export type SeatSignatures = ShapeOf<typeof seatSignaturesShape>;
 
 export const attestationMagic = 'anwansi-attestation';
-export const attestationVersion = 1;
+export const attestationVersions: readonly number[] = [1, 2];
+
+/** A release that cannot decode the subject must find an unknown version, and not a damaged file. */
+export function attestationVersionOf({ adversary }: Pick<AttestSubject, 'adversary'>): number {
+  return adversary === 'quorum' ? 2 : 1;
+}
 
 const attestationShape = struct({
   magic: text(attestationMagic.length),
-  version: uint(attestationVersion, attestationVersion),
+  version: uint(attestationVersions.length, 1),
   subject: subjectShape,
   statement: statementShape,
   /** The list of which the signatures are a quorum. */

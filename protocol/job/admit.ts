@@ -21,7 +21,14 @@ import {
 } from '../params.ts';
 import { adversarialSeats } from '../sampling/plan.ts';
 import { featuresOf } from '../versions.ts';
-import { adversaryDenominator, itemCount, type Job, jobCodec, type SignedJob } from './job.ts';
+import {
+  assumedAdversary,
+  itemCount,
+  type Job,
+  jobCodec,
+  knowsAdversary,
+  type SignedJob,
+} from './job.ts';
 
 /** What the admission of jobs needs to know about the network. */
 export type JobRules = {
@@ -35,12 +42,13 @@ export type JobRules = {
 /**
  * Runs the checks of a job that do not depend on the chain, and rejects with a code any job that can
  * never become valid. The ledger checks nonces, balances and time.
- * @see spec/protocol/job.md J3 to J14
+ * @see spec/protocol/job.md J3 to J14, J20
  */
 export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
   const { job } = signed;
   if (!sameBytes(job.network, rules.network)) return refuse('J3', 'JOB_OTHER_NETWORK');
-  const { tiers, epochs, paidCombines } = featuresOf(rules.version ?? 1);
+  const features = featuresOf(rules.version ?? 1);
+  const { tiers, epochs, paidCombines } = features;
   const isPaid = paidCombines && job.version === paidJobVersion;
   if (job.version !== protocolVersion && !isPaid) return refuse('J4', 'JOB_VERSION');
   const isMetered =
@@ -56,6 +64,7 @@ export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
   if ((job.input.kind === 'generated') !== (job.cut === 'generated') || !namesBlob(job.program))
     return refuse('J10', 'JOB_INPUT_MALFORMED');
   if (job.waves < waveCountMin) return refuse('J11', 'JOB_TOO_FEW_WAVES');
+  if (!knowsAdversary(features, job.adversary)) return refuse('J20', 'JOB_ADVERSARY_UNSUPPORTED');
   // If seats can change, there may be fewer by the time of the draw. In that case K falls back to f.
   if (!epochs && !adversaryFits(signed, rules.seats))
     return refuse('J12', 'JOB_ADVERSARY_TOO_LARGE');
@@ -78,7 +87,7 @@ function namesBlob(bytes: Uint8Array): boolean {
 
 function adversaryFits({ job }: SignedJob, seats: number): boolean {
   try {
-    adversarialSeats(seats, adversaryDenominator(job.adversary));
+    adversarialSeats(seats, assumedAdversary(job.adversary));
     return true;
   } catch (error) {
     if (error instanceof ProtocolError) return false;

@@ -45,6 +45,8 @@ import {
   timeMsMax,
   waveCountMax,
 } from '../params.ts';
+import type { Adversary } from '../sampling/plan.ts';
+import type { RulesFeatures } from '../versions.ts';
 
 /** Assurance tiers. `exact` is always supported, `none` only under rules with `tiers`, the rest never. */
 export const tiers = ['none', 'exact', 'proved', 'rational'] as const;
@@ -55,13 +57,20 @@ export type Tier = (typeof tiers)[number];
  */
 export const cutRules = ['lines', 'fixed', 'whole', 'generated'] as const;
 
-/** Denominators of the assumed adversarial share; 0 means the maximum that consensus tolerates. */
-export const adversaryDenominators = [0, 20, 10, 5] as const;
-export type Adversary = (typeof adversaryDenominators)[number];
-
-/** The text forms of the assumed adversarial share; `max` means f seats. */
-export const adversaryWords = ['max', '1/20', '1/10', '1/5'] as const;
+/** The text forms of the assumed adversarial share; `max` means f seats. Machines have no others. */
+export const adversaryShares = ['max', '1/20', '1/10', '1/5'] as const;
+/** From rules 6, jobs and tables can also assume that any number of seats below a quorum collude. */
+export const adversaryWords = [...adversaryShares, 'quorum'] as const;
 export type AdversaryName = (typeof adversaryWords)[number];
+
+/** From the weakest assumption to the strongest. */
+const adversaries = new Map<AdversaryName, Adversary>([
+  ['1/20', 20],
+  ['1/10', 10],
+  ['1/5', 5],
+  ['max', 0],
+  ['quorum', 'quorum'],
+]);
 
 const jobFields = {
   version: uint(255),
@@ -137,7 +146,25 @@ export function itemCount(job: Job): number {
   return job.input.items;
 }
 
-/** The denominator that sampling uses for a named adversarial share. */
-export function adversaryDenominator(name: AdversaryName): Adversary {
-  return adversaryDenominators[adversaryWords.indexOf(name)]!;
+/** A named adversary, in the form that sampling uses. */
+export function assumedAdversary(name: AdversaryName): Adversary {
+  return adversaries.get(name)!;
+}
+
+/** The inverse of {@link assumedAdversary}; undefined for a denominator that has no name. */
+export function adversaryName(adversary: Adversary): AdversaryName;
+export function adversaryName(adversary: number | 'quorum'): AdversaryName | undefined;
+export function adversaryName(adversary: number | 'quorum'): AdversaryName | undefined {
+  return adversaryWords.find((name) => assumedAdversary(name) === adversary);
+}
+
+/** Whether a result under `adversary` tolerates as many liars as one under `required`, in any network. */
+export function isAsStrong(adversary: AdversaryName, required: AdversaryName): boolean {
+  const names = [...adversaries.keys()];
+  return names.indexOf(adversary) >= names.indexOf(required);
+}
+
+/** Whether a job or a table can have this adversary under some rules. */
+export function knowsAdversary({ quorumLanes }: RulesFeatures, adversary: AdversaryName): boolean {
+  return quorumLanes || adversary !== 'quorum';
 }

@@ -2,7 +2,7 @@
 
 import { mark } from '../assert.ts';
 import { type AbstainClass, abstainClasses } from '../job/statement.ts';
-import { waveSize } from '../sampling/plan.ts';
+import { isSampled, waveSize } from '../sampling/plan.ts';
 import type { WaveDraw } from './common.ts';
 import { laneSlotCountMax, laneTable } from './common.ts';
 import { type LaneRules, type LaneState, lastWave, type Slot, type Wave } from './lane.ts';
@@ -17,7 +17,7 @@ const leadersMin = 3;
 /**
  * Draws the next wave of a hidden lane.
  * @param timeMs - Running time of the block that draws it.
- * @see spec/protocol/lanes.md H21, H23, H24
+ * @see spec/protocol/lanes.md H21, H23, H24, H28
  */
 export function drawWave(
   lane: LaneState,
@@ -44,6 +44,11 @@ export function drawWave(
   const unused = draw.order.filter((seat) => !used.has(seat));
   if (unused.length > 0) {
     mark('H23');
+    if (!isSampled(rules)) {
+      // With f seats down, the lane needs every other one.
+      mark('H28');
+      return withSeats(opened, unused);
+    }
     const size = waveSize(laneTable(opened, rules), { ...leadingVotes(lane, rules), wave: number });
     return withSeats(opened, unused.slice(0, size));
   }
@@ -213,14 +218,26 @@ function endWave(lane: LaneState, rules: LaneRules, height: number): LaneState {
  */
 const jobClasses: readonly AbstainClass[] = ['inadmissible', 'lawless'];
 
-/** The first class in which more than K distinct seats abstained. */
+type Tolerance = Pick<LaneRules, 'adversarial' | 'faulty'>;
+
+/**
+ * K, but at most f: once more than f seats have abstained, the others are too few for a quorum.
+ * @see spec/protocol/lanes.md H27
+ */
+function abstentionsTolerated({ adversarial, faulty }: Tolerance): number {
+  mark('H27');
+  return Math.min(adversarial, faulty);
+}
+
+/** The first class in which more distinct seats abstained than the lane tolerates. */
 export function abstainedWhy(
   lane: LaneState,
-  { adversarial }: Pick<LaneRules, 'adversarial'>,
+  rules: Tolerance,
   among: readonly AbstainClass[] = abstainClasses,
 ): AbstainClass | null {
+  const tolerated = abstentionsTolerated(rules);
   const isCommon = (name: AbstainClass): boolean =>
-    distinctSeats(lane, ({ abstained }) => abstained === name) > adversarial;
+    distinctSeats(lane, ({ abstained }) => abstained === name) > tolerated;
   return among.find(isCommon) ?? null;
 }
 

@@ -44,7 +44,7 @@ import {
   waveCountMax,
 } from '../params.ts';
 import { ratio } from '../ratio.ts';
-import { withoutSpare } from '../sampling/plan.ts';
+import { leastVotes, withoutSpare } from '../sampling/plan.ts';
 import { featuresOf, type RulesFeatures } from '../versions.ts';
 import { type NetworkParameters, tokensMax } from './genesis.ts';
 
@@ -234,7 +234,7 @@ export function rulesOfLane(
     hasOneOrder: featuresOfJob(record).fixedOrder,
     ...(fuelCombine === undefined ? {} : { paid: { fuelCombine, fuelFold, fuelProgram } }),
     needsValue: record.tier === 'ledger',
-    perLane: withoutSpare(plan.perLane, spare),
+    perLane: leastVotes(plan, withoutSpare(plan.perLane, spare)),
     commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
   };
 }

@@ -15,6 +15,10 @@
  * An adversary who lets views time out can choose among several beacons. The plan accounts for these
  * extra draws, so that the bound still holds. Everything is computed with exact fractions.
  *
+ * The adversary `quorum` assumes more liars than consensus tolerates. It raises the votes that a result
+ * needs (`votesNeeded`), but not the copies of a table (`holdersNeeded`): so many seats can halt the chain
+ * anyway, so only correctness can be protected against them.
+ *
  * The rules and the proof of the bound are in spec/protocol/sampling.md.
  */
 import { assert, mark } from '../assert.ts';
@@ -25,14 +29,18 @@ import { SamplingError } from './error.ts';
 
 /** The denominator of the assumed adversarial share; 0 means as many as consensus tolerates. */
 export type AdversaryDenominator = 0 | 20 | 10 | 5;
+/** A share of the seats, or any number of seats below a quorum. */
+export type Adversary = AdversaryDenominator | 'quorum';
 
 /**
- * Seats assumed adversarial: `K = ceil(seats / denominator)`, or f.
- * @throws {@link SamplingError} `SAMPLING_ADVERSARY_TOO_LARGE` if K would exceed f.
+ * Seats assumed adversarial: `K = ceil(seats / denominator)`, f, or one fewer than a quorum.
+ * @throws {@link SamplingError} `SAMPLING_ADVERSARY_TOO_LARGE` if a share would exceed f.
  * @see spec/protocol/sampling.md S6, S8; legacy.md S7
  */
-export function adversarialSeats(seats: number, denominator: AdversaryDenominator): number {
+export function adversarialSeats(seats: number, adversary: Adversary): number {
   assert(Number.isSafeInteger(seats) && seats >= 1, 'a draw is among seats');
+  if (adversary === 'quorum') return votesNeeded(seats, adversary) - 1;
+  const denominator = adversary;
   const most = faultyMax(seats);
   if (denominator === 0) {
     mark('S6');
@@ -54,7 +62,8 @@ export function adversarialSeats(seats: number, denominator: AdversaryDenominato
 }
 
 /**
- * K from version 2 on. It is capped at f, because the seat count may change before a job is drawn.
+ * K of a share, from version 2 on. It is capped at f, because the seat count may change before a job
+ * is drawn.
  * @see spec/protocol/sampling.md S26
  */
 export function tolerableSeats(seats: number, denominator: AdversaryDenominator): number {
@@ -63,6 +72,42 @@ export function tolerableSeats(seats: number, denominator: AdversaryDenominator)
   return denominator === 0
     ? most
     : Math.min(most, Math.floor((seats + denominator - 1) / denominator));
+}
+
+/**
+ * K + 1: this many matching votes include an honest one. A sampled lane may accept fewer.
+ * @see spec/protocol/sampling.md S27
+ */
+export function votesNeeded(seats: number, adversary: Adversary): number {
+  if (adversary !== 'quorum') return tolerableSeats(seats, adversary) + 1;
+  mark('S27');
+  return seats - faultyMax(seats);
+}
+
+/**
+ * The number of seats that hold each bucket of a table. A majority of them must confirm a version, so it
+ * never allows for more than f faulty seats.
+ * @see spec/protocol/table.md Z21
+ */
+export function holdersNeeded(seats: number, adversary: Adversary): number {
+  return 2 * tolerableSeats(seats, adversary === 'quorum' ? 0 : adversary) + 1;
+}
+
+type Assumption = { readonly seats: number; readonly adversarial: number };
+
+/** More than f seats can choose the draw, so no sample protects against them. */
+export function isSampled({ seats, adversarial }: Assumption): boolean {
+  return adversarial <= faultyMax(seats);
+}
+
+/**
+ * The fewest votes with which a lane accepts a value, given the number that a sample needs.
+ * @see spec/protocol/sampling.md S28
+ */
+export function leastVotes(assumption: Assumption, sampled: number): number {
+  if (isSampled(assumption)) return sampled;
+  mark('S28');
+  return assumption.adversarial + 1;
 }
 
 /** The default adversarial share: 1/5 if the network tolerates it, otherwise the maximum. */
@@ -90,7 +135,7 @@ export function drawBudget(skippedViews: readonly number[]): bigint {
 /** The submitter's requirements, and the state of the chain. */
 export type PlanQuestion = {
   readonly seats: number;
-  readonly adversary: AdversaryDenominator;
+  readonly adversary: Adversary;
   /** The loss is `10^-lossExponent` per job. */
   readonly lossExponent: number;
   /** Views that may have been skipped to force a redraw, s. */
@@ -145,10 +190,10 @@ export function planFor(question: SeatsQuestion): DrawPlan {
   assert(lossExponent >= 1, 'a loss is below 1');
   const loss = ratio(1n, 10n ** BigInt(lossExponent));
   const draws = drawBudget([skippedViews]);
-  const votes = lanePlan(seats, adversarial, loss, draws);
+  const votes = leastVotes(question, lanePlan(seats, adversarial, loss, draws));
   const perLane = spare === 0 ? votes : withSpare(question, votes, loss, draws, spare);
   const lanesMax = Math.floor(seats / perLane);
-  const least = withoutSpare(perLane, spare);
+  const least = leastVotes(question, withoutSpare(perLane, spare));
   const bound = (bad: number): Ratio =>
     jointBound(laneBound({ seats, adversarial: bad, votes: least, others: 0 }), lanesMax, draws);
   return {

@@ -34,13 +34,13 @@ export type HolderSeats = {
 const rankings = recent<readonly (readonly number[])[]>(8);
 
 /**
- * For each bucket, the indexes of the 2 K + 1 seats that hold it. A new seat takes over its share of
+ * For each bucket, the indexes of the `count` seats that hold it. A new seat takes over its share of
  * the buckets, and no other bucket moves.
  * @see spec/protocol/table.md Z21
  */
 export function holdersOf(
   { seats, seatSet }: HolderSeats,
-  adversarial: number,
+  count: number,
 ): readonly (readonly number[])[] {
   mark('Z21');
   const ranking =
@@ -52,5 +52,5 @@ export function holdersOf(
         .map(({ seat }) => seat),
     );
   rankings.set(hex(seatSet), ranking);
-  return ranking.map((order) => order.slice(0, 2 * adversarial + 1));
+  return ranking.map((order) => order.slice(0, count));
 }

@@ -229,7 +229,7 @@ def spelling_fields(key, kind):
 
 def table_row(table, head, key, value, abi, fields, adversary):
     """O16, O21"""
-    shares, value = ['1/20', '1/10', '1/5', 'max'], parsed(value)
+    shares, value = ['1/20', '1/10', '1/5', 'max', 'quorum'], parsed(value)
     named = (value if type(value) is dict else
              {str(at): one for at, one in enumerate(value)} if type(value) is list else {})
     cells = [Spelled(canonical(one)) if type(one) in (float, bool) else one

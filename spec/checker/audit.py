@@ -287,6 +287,7 @@ class Receipt(Proof):
             'J10': generated[0] == generated[1]
                    and job.program[:4] in (b'\x01\x55\x12\x20', b'\x01\x71\x12\x20'),
             'J11': job.waves >= 12,
+            'J20': job.adversary != 'quorum' or self.rules >= 6,
             'J12': adversarial(self.n, job.adversary) is not None,
             'J13': signed_by(job.submitter, message('job', self.id, encode(job.wire)),
                              signed.signature),
@@ -380,7 +381,7 @@ class Receipt(Proof):
         share = -(-told.items // plan.lanes)
         kind = Lane if self.rules == 1 else HiddenLane
         return kind(
-            job=self.job_id, n=self.n, k=self.k, loss=self.loss,
+            job=self.job_id, n=self.n, k=self.k, f=self.f, loss=self.loss,
             size=max(1, plan.perLane - self.spare), lanes_max=plan.lanesMax,
             number=number, lanes=plan.lanes, items=told.items, subtasks=told.subtasks,
             fuel_item=told.fuelItem, fuel_fold=getattr(told, 'fuelFold', 0),
@@ -513,7 +514,7 @@ def read_trust(text):
          'V8: the rules are no list of versions')
     need(type(policy.get('recent', False)) is bool, 'V8: recent is neither true nor false')
     need(type(tiers) is list and set(map(str, tiers)) <= {'none', 'exact', 'proved', 'rational'}
-         and share in ('max', '1/20', '1/10', '1/5') and type(loss) is str
+         and share in ('max', '1/20', '1/10', '1/5', 'quorum') and type(loss) is str
          and re.fullmatch(r'\d{1,40}(\.\d{1,40})?([eE][+-]?\d{1,3})?', loss)
          and Fraction(loss) <= 1, 'V8: the policy')
     renewed = confirmed = None

@@ -1,7 +1,7 @@
 """The replay of a lane that hides its claims, after lanes.md."""
 from types import SimpleNamespace
 
-from .lanes import Lane
+from .lanes import Lane, is_sampled
 from .proofs import blob_cid, tagged
 from .values import abstention, encode, need
 
@@ -69,7 +69,9 @@ class HiddenLane(Lane):
         drawn = order
         if number > 0 and len(used) < self.n:
             count = max(1, self.table().needed(len(self.slots) - votes) - votes)
-            drawn = [i for i in order if i not in used][:count if number == 1 else 2 * count]
+            drawn = [i for i in order if i not in used]
+            if is_sampled(self.n, self.k):  # H28
+                drawn = drawn[:count if number == 1 else 2 * count]
         elif number > 0:
             self.waves[-1].reopened = True
             drawn = [i for i in order if i not in heard]
@@ -126,11 +128,11 @@ class HiddenLane(Lane):
         need(name in self.names and fits(slot) and self.enough(fits), 'H11')
         self.published.append(claim)
 
-    # The end of a block (H14 to H20, H25).
+    # The end of a block (H14 to H20, H25, H27).
 
     def abstained(self):
         return {name for name in map(abstention, range(6))
-                if len({s.seat for s in self.slots if s.abstained == name}) > self.k}
+                if len({s.seat for s in self.slots if s.abstained == name}) > min(self.k, self.f)}
 
     def end_block(self, height, over):
         """`over`: whether the record says that commits, names or the lane ended here by time."""

@@ -18,15 +18,22 @@ def draws(skipped):
 
 
 def adversarial(n, word):
-    """K, or None where it would be above f (S6 to S8)."""
+    """K, or None where it would be above f (S6 to S8, S27)."""
+    if word == 'quorum':
+        return 2 * n // 3
     f = (n - 1) // 3
     k = f if word == 'max' else -(-n // int(word[2:]))
     return k if k <= f else None
 
 
+def is_sampled(n, k):
+    """S28"""
+    return k <= (n - 1) // 3
+
+
 def lane_size(n, k, loss, skipped):
-    """The seats of a lane, l (S10, S11)."""
-    for size in range(1, k + 1):
+    """The seats of a lane, l (S10, S11, S28)."""
+    for size in range(1, k + 1) if is_sampled(n, k) else ():
         if Fraction(perm(k, size), perm(n, size)) <= loss / (2 * draws([skipped]) * (n // size)):
             return size
     return k + 1
@@ -153,7 +160,8 @@ class Lane:
     def table(self):
         """S12"""
         loss = self.loss / self.paid_draws()
-        return Table(self.n, self.k, loss, min(self.size, self.k + 1))
+        least = min(self.size, self.k + 1) if is_sampled(self.n, self.k) else self.k + 1  # S28
+        return Table(self.n, self.k, loss, least)
 
     def votes(self, slot):
         return slot.claim is not None and not slot.equivocated and (slot.wave == 0 or slot.opened)

@@ -65,10 +65,14 @@ def is_statement(data):
 
 def audited_statement(data, trust):
     """As `audited`."""
-    if front(data, MAGICS)[1] != 1:
+    version = front(data, MAGICS)[1]
+    if version not in (1, 2):
         return None, [('file', 'unknown', 'Z96: another version')], 'CANNOT TELL'
     try:
         statement = Statement(types['statement of a row'].read(data), trust)
+        claim = statement.claim
+        is_later = claim.adversary == 'quorum' or hasattr(claim, 'isConversion')
+        need(version == (2 if is_later else 1), 'not the version of its claim')
     except Refused as why:
         return None, [('file', 'failed', f'Z96: {why}')], 'REFUTED'
     return run_checks(statement, [('file', 'ok', f'a statement of {len(data)} bytes')])

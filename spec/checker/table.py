@@ -8,7 +8,7 @@ from .trie import proved_range, proved_values
 from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-table-proof']
-SHARES = ['1/20', '1/10', '1/5', 'max']
+SHARES = ['1/20', '1/10', '1/5', 'max', 'quorum']
 VERSION_OF_KIND = {'row': 1, 'transition': 1, 'order': 2, 'trieRow': 4, 'range': 6, 'outcome': 7}
 CAUSES = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid']
 ROWS_PROOFS = {3: 'rows proof', 5: 'trie rows proof'}
@@ -67,6 +67,8 @@ def checked_policy(entry, version, trust):
             and Fraction(1, 10**entry.lossExponent) <= Fraction(policy['loss'])
             and SHARES.index(entry.adversary) >= SHARES.index(policy['adversary'])):
         raise Untold('Z53: weaker than the policy')
+    if entry.adversary == 'quorum':
+        return 'wrong only if more than two thirds collude; a third can fork its history'
     return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
 
 

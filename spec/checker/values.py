@@ -189,7 +189,8 @@ fuel = uint(2**63 - 1)
 tokens = uint(2**64 - 1)
 item_count, subtask_count = uint(2**20, 1), uint(2**16, 1)
 path = many(digest, 54)
-adversary = word('max', '1/20', '1/10', '1/5')
+share = word('max', '1/20', '1/10', '1/5')
+adversary = word('max', '1/20', '1/10', '1/5', 'quorum')
 statement_kind = word('commit', 'abstain', 'reveal', 'open', 'name', 'publish')
 outcome = word('open', 'accepted', 'contradiction', 'abstained', 'expired')
 abstention = word('timeout', 'killed', 'host-oom', 'unavailable', 'inadmissible', 'lawless')
@@ -450,7 +451,7 @@ statement_claim = extended(dict(
     version=count, fromMs=time, untilMs=time, count=uint(1_024, 1), root=digest),
     dict(isConversion=flag))
 row_statement = struct(
-    magic=text(17), version=uint(1, 1),
+    magic=text(17), version=uint(2, 1),
     seats=extended(dict(version=uint(2**32), genesis=data(2**20, 0), final=header,
                         votes=final_votes), handovers),
     claim=statement_claim, signatures=final_votes, leaf=data(65_536, 0), index=uint(1_023), path=path)
@@ -470,7 +471,7 @@ owned_entry = struct(value=carried_value, deposit=tokens, envelope=maybe(struct(
     from_=key, method=method, context=context, tokens=tokens, reply=maybe(capability))))
 machine = extended(dict(
     program=cid, suspended=flag, published=many(method, 16), lossExponent=uint(15, 1),
-    adversary=adversary, createdHeight=height, deposit=tokens, revision=uint(2**52),
+    adversary=share, createdHeight=height, deposit=tokens, revision=uint(2**52),
     inbox=many(struct(batch=uint(2**52), from_=key, priority=uint(3), isUpgrade=flag), 256),
     turn=maybe(digest), lastFailure=maybe(struct(code=text(64), detail=utf8(600), at=uint(63)))),
     dict(waiting=uint(2_048), hints=many(entry_key, 4), isProven=flag, isAlone=flag,

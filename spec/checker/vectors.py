@@ -229,7 +229,7 @@ FUNCTIONS = {
         'statementTree': lambda seed, lines: salted_tree(raw(seed), [line.encode() for line in lines]),
         'statementMessage': lambda network, claim: message('statement', raw(network), encode([
             raw(claim['seatSet']), raw(claim['owner']), claim['name'].encode(), claim['lossExponent'],
-            ['max', '1/20', '1/10', '1/5'].index(claim['adversary']),
+            ['max', '1/20', '1/10', '1/5', 'quorum'].index(claim['adversary']),
             claim['program'] and raw(claim['program']), claim['isEdit'],
             claim['control'] and list(claim['control'].values()), claim['version'],
             claim['fromMs'], claim['untilMs'], claim['count'], raw(claim['root'])])),

@@ -1,4 +1,4 @@
-// One lane under rules 5, from its draw to its outcome. The rules are in ../protocol/lanes.md.
+// One lane, from its draw to its outcome. The rules are in ../protocol/lanes.md.
 //
 // Seats are numbered in the lane's order (F12), so the draw decides which numbers are Byzantine. Hashes are ideal: a
 // commit consists of a claim and of whether its proof is valid. Leaders may delay, repeat or omit any statement.
@@ -19,7 +19,9 @@ module lane {
     { n: 4, k: 1, first: 3, needed: [], waves: 4 },      // a spare seat (S24)
     { n: 7, k: 2, first: 2, needed: [2], waves: 4 },     // sampled: K votes can be enough
     { n: 10, k: 1, first: 2, needed: [1, 1], waves: 3 }, // sampled with a spare seat, and K < f
-    { n: 10, k: 3, first: 3, needed: [3], waves: 2 })    // the last wave needs more leaders
+    { n: 10, k: 3, first: 3, needed: [3], waves: 2 },    // the last wave needs more leaders
+    { n: 4, k: 2, first: 3, needed: [], waves: 4 },      // the adversary quorum (S27, S28)
+    { n: 7, k: 4, first: 5, needed: [], waves: 3 })
   pure val WINDOW = { commit: 2, reveal: 3, publication: 4 }
   pure val CLAIMS = Set("true", "lie")
   pure val PERMANENT = Set("inadmissible", "lawless")
@@ -28,6 +30,7 @@ module lane {
   pure val TRUTH = { claim: "true", isProved: true }
   pure def min(a, b) = if (a < b) a else b
   pure def max(a, b) = if (a > b) a else b
+  pure def faulty(plan: Plan): int = (plan.n - 1) / 3
 
   // Counting. A set of slots is given by their places in the public order.
   pure def places(l: Lane, test: Slot => bool): Set[int] = l.slots.indices().filter(i => test(l.slots[i]))
@@ -46,7 +49,7 @@ module lane {
   pure def silent(l: Lane): Set[int] = l.places(s => l.waves[s.wave].isOpen and s.commit == NONE and s.abstained == "")
   pure def suffice(l: Lane): bool = CLAIMS.exists(claim => l.enough(l.sealed().union(l.naming(claim))))
   pure def abstains(l: Lane, classes: Set[str]): bool =
-    classes.exists(class => l.seats(l.places(s => s.abstained == class)).size() > l.plan.k)
+    classes.exists(class => l.seats(l.places(s => s.abstained == class)).size() > min(l.plan.k, l.plan.faulty()))  // H27
   pure def height(l: Lane): int = l.leaders.length() - 1
 
   // Statements.
@@ -92,7 +95,8 @@ module lane {
     if (used < l.plan.n)
       val votes = l.sealed().size() + CLAIMS.fold(0, (most, claim) =>                                 // H22
         max(most, l.seats(l.naming(claim)).size() / (if (l.ripe().contains(claim)) 2 else 1)))
-      val count = max(1, l.plan.needed(used - votes) - votes) * min(l.waves.length(), 2)              // S15, S16
+      val count = if (l.plan.k > l.plan.faulty()) l.plan.n                                            // H28
+        else max(1, l.plan.needed(used - votes) - votes) * min(l.waves.length(), 2)                   // S15, S16
       l.addWave(range(used, min(used + count, l.plan.n)))                                             // H23
     else
       val heard = l.seats(l.sealed().union(l.places(s => s.named)))                                   // H24
@@ -105,7 +109,7 @@ module lane {
   pure def endBlock(l: Lane): Lane =
     val last = l.waves[l.waves.length() - 1]
     val isLast = l.waves.length() == l.plan.waves
-    val f = (l.plan.n - 1) / 3
+    val f = l.plan.faulty()
     val leaders = if (isLast) f + 1 else min(f + 1, 3)
     def waited(count) = l.silent().forall(i => l.isOver(l.waves[l.slots[i].wave], 0, count))
     def become(isDue, outcome) = if (isDue) { ...l, outcome: outcome } else l
@@ -203,8 +207,8 @@ module lane {
   // D9: no seat commits after seeing a name of its own round.
   val blindCommits = input.kind == "commit" and refusal == "" implies
     lane.places(s => s.named and lane.waves[s.wave].round == lane.waves[lane.slots[input.place].wave].round) == Set()
-  // D9: Byzantine seats alone cannot void a job.
-  val honestAbstention = lane.outcome == "abstained" implies
+  // D9: up to f Byzantine seats alone cannot void a job.
+  val honestAbstention = lane.outcome == "abstained" and byzantine.size() <= lane.plan.faulty() implies
     not(lane.seats(lane.places(s => s.abstained != "")).subseteq(byzantine))
   // D1, D5: an accepted lane has exactly one result.
   val oneResult = accepted implies lane.published.length() == 1
@@ -216,6 +220,7 @@ module lane {
   val acceptedAfterReopening = accepted and lane.reopened
   val acceptedDespiteRival = accepted and lane.ripe().size() == 2
   val acceptedLie = accepted and lane.published == ["lie"]
+  val acceptedByQuorum = accepted and lane.plan.k > lane.plan.faulty()
   val contradiction = lane.outcome == "contradiction"
   val abstained = lane.outcome == "abstained" and lane.abstains(TEMPORARY)
   val jobRefused = lane.outcome == "abstained" and lane.abstains(PERMANENT)

@@ -17,6 +17,7 @@ export const model: Model = {
     'acceptedAfterReopening',
     'acceptedDespiteRival',
     'acceptedLie',
+    'acceptedByQuorum',
     'contradiction',
     'abstained',
     'jobRefused',
@@ -100,8 +101,14 @@ export const bugs = {
   abstention: {
     name: 'K abstentions end a lane',
     file: 'protocol/lane/phases.ts',
-    original: '> adversarial',
-    replacement: '>= adversarial',
+    original: '> tolerated',
+    replacement: '>= tolerated',
+  },
+  quorumAbstention: {
+    name: 'a lane that needs a quorum tolerates K abstentions',
+    file: 'protocol/lane/phases.ts',
+    original: 'Math.min(adversarial, faulty)',
+    replacement: 'adversarial',
   },
   ended: {
     name: 'an ended lane takes statements',

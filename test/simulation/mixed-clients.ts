@@ -10,6 +10,7 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
+import type { AdversaryName } from '../../protocol/job/job.ts';
 import { priceCount } from '../../protocol/ledger/accounts/transaction-price.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -50,6 +51,20 @@ export type Scene = {
     freeIntoFullPool: number;
   };
 };
+
+/** A scene in which nothing has happened yet. */
+export function sceneOf(parts: Omit<Scene, 'serial' | 'tables' | 'counts'>): Scene {
+  let serial = 0n;
+  const counts = {
+    rebids: 0,
+    jobs: 0,
+    seals: 0,
+    expulsions: 0,
+    paidIntoFullPool: 0,
+    freeIntoFullPool: 0,
+  };
+  return { ...parts, serial: () => ++serial, tables: [], counts };
+}
 
 /** An actor is resumed several times in each virtual second. It yields whenever it has to wait. */
 export type Actor<T = void> = Generator<void, T, void>;
@@ -183,7 +198,12 @@ function drawBatch({ below, percent }: Chance, paymentPercent: number): Asked {
 }
 
 /** Creates a table as soon as the rules have tables, and queues batches for it. */
-export function* tableOwner(scene: Scene, account: number, batches: number): Actor {
+export function* tableOwner(
+  scene: Scene,
+  account: number,
+  batches: number,
+  adversary: AdversaryName = 'max',
+): Actor {
   const { world, laws, host, pick } = scene;
   while (!featuresAtTop(scene).tables) yield;
   const { keys, rules } = world.network;
@@ -197,7 +217,7 @@ export function* tableOwner(scene: Scene, account: number, batches: number): Act
       program: bankId,
       writers: null,
       lossExponent: 9,
-      adversary: 'max',
+      adversary,
     },
   };
   for (let count = 0; count < batches; count++) {

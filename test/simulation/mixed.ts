@@ -26,6 +26,7 @@ import {
   newcomer,
   orderWriter,
   type Scene,
+  sceneOf,
   tableOwner,
   userAccounts,
 } from './mixed-clients.ts';
@@ -237,24 +238,13 @@ export function runMixed(
   const { violate, violations } = world.checker;
   const laws = new MixedLaws(world, host);
   const epochs = epochLaws(world, 1_000n);
-  let serial = 0n;
-  const scene: Scene = {
+  const scene = sceneOf({
     world,
     laws,
     host,
     pick: chance(one.seed, 'mixed actors'),
     capacity: build.capacity,
-    serial: () => ++serial,
-    tables: [],
-    counts: {
-      rebids: 0,
-      jobs: 0,
-      seals: 0,
-      expulsions: 0,
-      paidIntoFullPool: 0,
-      freeIntoFullPool: 0,
-    },
-  };
+  });
   const users = usersOf(scene, one);
   for (const [at, actor] of extra.entries()) users.set(`extra ${at}`, actor(scene));
   const background = [flooder(scene), ...world.nodes.map((node) => holder(scene, node))];

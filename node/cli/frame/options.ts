@@ -2,7 +2,7 @@
 
 import { epochMsMin, lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { compare, parseDecimal, ratio } from '../../../protocol/ratio.ts';
-import type { AdversaryDenominator } from '../../../protocol/sampling/plan.ts';
+import type { Adversary } from '../../../protocol/sampling/plan.ts';
 import {
   checkLimits,
   type FuelLimits,
@@ -35,8 +35,9 @@ export function parseLoss(text: string): number {
   );
 }
 
-/** Returns the denominator of a share such as `0.2`, `1/5` or `20%`, or 0 for `max`. @throws USAGE */
-export function parseAdversary(text: string): AdversaryDenominator {
+/** Returns the denominator of a share such as `0.2`, `1/5` or `20%`, 0 for `max`, or `quorum`. @throws USAGE */
+export function parseAdversary(text: string): Adversary {
+  if (text === 'quorum') return text;
   if (text === 'max') return 0;
   const share = parseDecimal(text);
   for (const denominator of [20, 10, 5] as const)
@@ -47,13 +48,13 @@ export function parseAdversary(text: string): AdversaryDenominator {
       return denominator;
   throw usageError(
     `--adversary ${text} is not a supported share of dishonest validators`,
-    'Expected 0.05, 0.1, 0.2, or max for as many as consensus tolerates.',
+    'Expected 0.05, 0.1, 0.2, max for as many as consensus tolerates, or quorum for up to two thirds.',
   );
 }
 
 /** Formats an adversary share as it is written on the command line. */
-export function formatAdversary(denominator: AdversaryDenominator): string {
-  return { 0: 'max', 5: '0.2', 10: '0.1', 20: '0.05' }[denominator];
+export function formatAdversary(adversary: Adversary): string {
+  return { 0: 'max', 5: '0.2', 10: '0.1', 20: '0.05', quorum: 'quorum' }[adversary];
 }
 
 const unitMs = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;

@@ -1,11 +1,7 @@
 /** Checks the options of a job command against each other. */
 
 import { rm } from 'node:fs/promises';
-import {
-  type AdversaryName,
-  adversaryDenominators,
-  adversaryWords,
-} from '../../../protocol/job/job.ts';
+import { type AdversaryName, adversaryName } from '../../../protocol/job/job.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
@@ -82,8 +78,7 @@ export function adversaryWord(
   seats: number,
   { output }: Context,
 ): AdversaryName {
-  const denominator = text === undefined ? defaultAdversary(seats) : parseAdversary(text);
-  const word = adversaryWords[adversaryDenominators.indexOf(denominator)]!;
+  const word = adversaryName(text === undefined ? defaultAdversary(seats) : parseAdversary(text));
   if (text === undefined) output.detail(`adversary ${word} (default)`);
   return word;
 }

@@ -2,7 +2,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { quorum } from '../../../protocol/consensus/seats.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import type { AdversaryName } from '../../../protocol/job/job.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
@@ -33,6 +35,8 @@ export type EmbeddedJobOptions = {
   readonly seatsCheckLaws: boolean;
   /** The version of the network's rules. Defaults to `defaultRules`. */
   readonly rules?: number | undefined;
+  /** That of the job, which decides what the faulty seats can do to it. */
+  readonly adversary?: AdversaryName;
   /** Whether the seats use libp2p, as real nodes do. By default they pass messages in memory. */
   readonly overLibp2p?: boolean;
   /** Overrides for the timeouts of a development network. */
@@ -74,8 +78,11 @@ export async function startNetwork(
     output.detail(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
   else
     output.detail(`network of ${seats} validators in this process, with public development keys`);
-  if (faulty > faultyMax(seats))
-    output.warn('too many validators are faulty, so the result may be wrong');
+  if (faulty > faultyMax(seats)) {
+    const isOutvoted = options.adversary === 'quorum' && faulty < quorum(seats);
+    const risk = isOutvoted ? 'the job may end without a result' : 'the result may be wrong';
+    output.warn(`too many validators are faulty, so ${risk}`);
+  }
   return network;
 }
 

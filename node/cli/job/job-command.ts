@@ -143,7 +143,7 @@ async function checkTargets(
 
 async function connectEmbedded(
   start: JobNetworks['start'],
-  { tier, data, stores = data?.stores ?? [] }: JobPlan,
+  { tier, adversary, data, stores = data?.stores ?? [] }: JobPlan,
   values: Pick<JobValues, 'seed' | 'rules' | 'unchecked'> & ReturnType<typeof checkFaults>,
   context: Context,
 ): Promise<JobConnection> {
@@ -158,7 +158,7 @@ async function connectEmbedded(
   // Imported late, because only an embedded network needs the code of a node.
   const { embeddedConnection } = await import('./embedded-network.ts');
   const network = await start(
-    { seats, faulty, fault, seed, seatsCheckLaws, rules, stores },
+    { seats, faulty, fault, seed, seatsCheckLaws, rules, stores, adversary },
     context,
   );
   return embeddedConnection(network, context);

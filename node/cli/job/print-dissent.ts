@@ -1,10 +1,11 @@
 /** Prints the assumptions behind a job's error bound, and how often seats have dissented. */
-import type { Job } from '../../../protocol/job/job.ts';
+import { assumedAdversary, type Job } from '../../../protocol/job/job.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
 import { type DissentRate, rateText } from '../../api-schema/dissent-view.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Context } from '../frame/command.ts';
+import { formatAdversary } from '../frame/options.ts';
 
 /** A short timeout, so that the result is not delayed by a statistic that it does not depend on. */
 const answerMsMax = 2_000;
@@ -22,7 +23,10 @@ export async function tellDissent(
   { output, signal }: Pick<Context, 'output' | 'signal'>,
 ): Promise<JobDissent | null> {
   const { seats, adversarial, perLane, skippedViews } = assurance;
-  const share = job.adversary === 'max' ? '' : ` --adversary ${1 / Number(job.adversary.slice(2))}`;
+  const share =
+    job.adversary === 'max'
+      ? ''
+      : ` --adversary ${formatAdversary(assumedAdversary(job.adversary))}`;
   const quote = `anwansi quote --seats ${seats} --loss 1e-${job.lossExponent}${share}`;
   const skipped = skippedViews === 0 ? '' : ' (for a draw without skipped views)';
   output.detail(

@@ -5,7 +5,7 @@ import { faultyMax, seatCountMax, seatCountMin } from '../../../protocol/params.
 import { formatRatio, type Ratio } from '../../../protocol/ratio.ts';
 import { SamplingError } from '../../../protocol/sampling/error.ts';
 import {
-  type AdversaryDenominator,
+  type Adversary,
   acceptedRisk,
   type DrawPlan,
   defaultAdversary,
@@ -42,7 +42,7 @@ const seatCounts = [4, 7, 13, 16, 31, 64, 128, 256, 1_024, 4_096];
 
 type Quote = {
   readonly seats: number;
-  readonly adversary: AdversaryDenominator;
+  readonly adversary: Adversary;
   /** Null if a network of this size cannot tolerate the adversary. */
   readonly plan: DrawPlan | null;
 };
@@ -94,7 +94,7 @@ export const quote = defineCommand({
       kind: 'text',
       placeholder: 'SHARE',
       describe:
-        'Share of validators assumed to collude: 0.05, 0.1, 0.2 or max ' +
+        'Share of validators assumed to collude: 0.05, 0.1, 0.2, max or quorum ' +
         `(default: ${formatAdversary(defaultAdversary(seatCountMax))} if the network tolerates it, else max).`,
     },
     rules: {
@@ -186,16 +186,12 @@ function priceOf({ plan }: Quote, estimate: Estimate | null): JobPrice | null {
   return plan === null || estimate === null ? null : jobPrice(estimate, plan);
 }
 
-function quoteOf(seats: number, share: AdversaryDenominator | null, lossExponent: number): Quote {
+function quoteOf(seats: number, share: Adversary | null, lossExponent: number): Quote {
   const adversary = share ?? defaultAdversary(seats);
   return { seats, adversary, plan: drawPlan({ seats, adversary, lossExponent, skippedViews: 0 }) };
 }
 
-function quoteOrRefusal(
-  seats: number,
-  share: AdversaryDenominator | null,
-  lossExponent: number,
-): Quote {
+function quoteOrRefusal(seats: number, share: Adversary | null, lossExponent: number): Quote {
   try {
     return quoteOf(seats, share, lossExponent);
   } catch (error) {
@@ -223,7 +219,7 @@ function boundText(plan: DrawPlan): string {
   const worst = `${formatRatio(riskOf(plan, faulty(plan)))} if ${faulty(plan)} lie`;
   if (!plan.certain) return `${formatRatio(riskOf(plan, plan.adversarial))}, ${worst}`;
   const only = `only if ${condition(plan)}`;
-  return plan.adversarial === faulty(plan) ? only : `${only}, ${worst}`;
+  return plan.adversarial >= faulty(plan) ? only : `${only}, ${worst}`;
 }
 
 /** The bound that a receipt would state for this plan, given one wave and no skipped views. */
@@ -260,7 +256,7 @@ function document({ seats, adversary, plan, price }: PricedQuote) {
   const asked = { seats, adversary: formatAdversary(adversary) };
   if (plan === null) return { ...asked, refused: 'SAMPLING_ADVERSARY_TOO_LARGE' };
   // Never show a bound of 0, because any result can be wrong if the assumption does not hold.
-  const surelyGood = plan.certain && plan.adversarial === faulty(plan);
+  const surelyGood = plan.certain && plan.adversarial >= faulty(plan);
   return {
     ...asked,
     adversarial_seats: plan.adversarial,

@@ -2,7 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
+import { adversaryName } from '../../../protocol/job/job.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isTag } from '../../api-schema/table-views.ts';
 import { codeEntry } from '../../base/codes.ts';
@@ -118,7 +118,10 @@ const create = defineCommand({
       ...textOption('P', 'Maximum error probability over the table’s lifetime.'),
       default: defaultLoss,
     },
-    adversary: textOption('SHARE', 'Share of validators that may collude: 0.05, 0.1, 0.2 or max.'),
+    adversary: textOption(
+      'SHARE',
+      'Share of validators that may collude: 0.05, 0.1, 0.2, max, or quorum (rules 6).',
+    ),
   },
   run: (context, values) =>
     withTables(context, values, 'write', async ({ tables, genesis }) => {
@@ -131,7 +134,7 @@ const create = defineCommand({
         tableFormat: values.tableFormat as NewTable['tableFormat'],
         separator: values.separator,
         lossExponent: parseLoss(values.loss),
-        adversary: adversaryWords.find((word) => adversaryDenominator(word) === share),
+        adversary: share === null ? undefined : adversaryName(share),
         writers: await writersOf(values.writers, genesis),
         program: await programOf(values.program ?? name, context).catch((error: unknown) => {
           if (values.program !== undefined || !hasCode(error, 'PROGRAM_NOT_FOUND')) throw error;

@@ -18,7 +18,7 @@ import {
   type AttestSubject,
   attestationCodec,
   attestationMagic,
-  attestationVersion,
+  attestationVersionOf,
   subjectBytesMax,
 } from '../../../protocol/attest/formats.ts';
 import {
@@ -126,7 +126,7 @@ export async function makeAttestation(
     checkControl(derived.row, await latestHead(terms, derived.row.table, trust));
   const unsigned = {
     magic: attestationMagic,
-    version: attestationVersion,
+    version: attestationVersionOf(subject),
     subject,
     statement: derived.statement,
     list: lists[0]!.list,

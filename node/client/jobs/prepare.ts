@@ -5,10 +5,11 @@ import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import {
   type AdversaryName,
-  adversaryDenominator,
+  assumedAdversary,
   type Job,
   jobCodec,
   jobId,
+  knowsAdversary,
   type SignedJob,
 } from '../../../protocol/job/job.ts';
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
@@ -20,7 +21,7 @@ import {
   subtaskCountMax,
   waveCountMin,
 } from '../../../protocol/params.ts';
-import { planFor, tolerableSeats } from '../../../protocol/sampling/plan.ts';
+import { planFor, votesNeeded } from '../../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { freshNonce } from '../../api-schema/nonce.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
@@ -160,6 +161,7 @@ export async function prepareJob(
   const given = checkParameters(options.parameters);
   // Refuse a program that the network cannot run, before anything is uploaded.
   rewriterFields(program, gateway.rules);
+  checkAdversary(options, gateway);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
   const requested = { ...options.freeFuel, ...options.fuel };
@@ -195,6 +197,12 @@ export async function prepareJob(
   return signUploaded(options, uploaded, { gateway, keys }, signal);
 }
 
+/** A node of an earlier release could only call the job malformed. @throws ClientError */
+function checkAdversary({ adversary }: JobOptions, { rules }: Gateway): void {
+  if (!knowsAdversary(featuresOf(rules), adversary))
+    throw new ClientError({ code: 'JOB_ADVERSARY_UNSUPPORTED', rules });
+}
+
 /** A program and an input that the node has, with their measurement. */
 export type UploadedJob = Pick<PreparedJob, 'measured' | 'places'> & {
   readonly programCid: Cid;
@@ -215,6 +223,7 @@ export async function signUploaded(
   { gateway, keys }: Pick<Submitter, 'gateway' | 'keys'>,
   signal: AbortSignal,
 ): Promise<PreparedJob> {
+  checkAdversary(options, gateway);
   const { program } = options;
   const {
     programCid,
@@ -340,7 +349,7 @@ export function defaultSpare(
 ): number {
   const { tiers, fixedOrder } = featuresOf(rules);
   if (!tiers || fixedOrder || tier === 'none') return 0;
-  const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
+  const adversarial = votesNeeded(seats, assumedAdversary(adversary)) - 1;
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 

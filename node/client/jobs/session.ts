@@ -2,11 +2,7 @@
 
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import {
-  type AdversaryName,
-  adversaryDenominators,
-  adversaryWords,
-} from '../../../protocol/job/job.ts';
+import { type AdversaryName, adversaryName } from '../../../protocol/job/job.ts';
 import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
@@ -28,8 +24,11 @@ export type JobSettings = {
    * the job on one seat per lane, without any check; networks with rules 1 do not support it.
    */
   readonly loss?: number | 'none' | undefined;
-  /** Share of seats that may collude (default: 0.2, in small networks `max`). */
-  readonly adversary?: 0.05 | 0.1 | 0.2 | 'max' | undefined;
+  /**
+   * Share of seats that may collude (default: 0.2, in small networks `max`). With `quorum`, which needs
+   * rules 6, more than two thirds of the seats must agree on the result.
+   */
+  readonly adversary?: 0.05 | 0.1 | 0.2 | 'max' | 'quorum' | undefined;
   /**
    * The highest fee to offer, in tokens per million units of fuel. A busy network requires a higher fee
    * (default: 8 times the network's minimum fee).
@@ -103,11 +102,10 @@ function lossExponentOf(loss: number): number {
 
 /** @throws RangeError */
 export function adversaryOf(share: JobSettings['adversary'], seats: number): AdversaryName {
-  const denominator =
-    share === undefined ? defaultAdversary(seats) : share === 'max' ? 0 : Math.round(1 / share);
-  const word = adversaryWords[(adversaryDenominators as readonly number[]).indexOf(denominator)];
+  if (share === 'max' || share === 'quorum') return share;
+  const word = adversaryName(share === undefined ? defaultAdversary(seats) : Math.round(1 / share));
   if (word !== undefined) return word;
-  throw new RangeError("adversary: expected 0.05, 0.1, 0.2 or 'max'");
+  throw new RangeError("adversary: expected 0.05, 0.1, 0.2, 'max' or 'quorum'");
 }
 
 /** Parameters as JSON text; empty if there are none. */

@@ -45,6 +45,7 @@ export type TableSettings = OwnerSettings & {
 export type NewTable = TableSettings &
   TableFormatOptions & {
     readonly lossExponent?: number | undefined;
+    /** `quorum` needs rules 6: more than two thirds of the validators must then agree on each write. */
     readonly adversary?: TableHead['adversary'] | undefined;
     /** A function is called once to check the rows, and again to send them. */
     readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;

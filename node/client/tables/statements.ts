@@ -16,7 +16,7 @@ import {
   statementFileCodec,
   statementMagic,
   statementSeedBytes,
-  statementVersion,
+  statementVersionOf,
   statementWitnessBytesMax,
 } from '../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../protocol/receipt/table/statement-audit.ts';
@@ -123,7 +123,7 @@ function signerOfGivenProofs(session: ReadSession): PageSigner {
       if (signatures.length >= needed) {
         const front = {
           magic: statementMagic,
-          version: statementVersion,
+          version: statementVersionOf(claim),
           seats,
           claim,
           signatures: signatures.slice(0, needed),

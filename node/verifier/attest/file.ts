@@ -4,7 +4,8 @@ import {
   type AttestationFile,
   attestationCodec,
   attestationMagic,
-  attestationVersion,
+  attestationVersionOf,
+  attestationVersions,
   type ResultStatement,
 } from '../../../protocol/attest/formats.ts';
 import { statementJson } from '../../../protocol/attest/messages.ts';
@@ -26,10 +27,12 @@ function isAttestable(proof: Uint8Array): boolean {
 export function readAttestation(bytes: Uint8Array): CheckOutcome<AttestationFile> {
   const version = frontVersion(bytes, attestationMagic);
   if (version === null) return cannotTell('ATTEST_KIND', 'the file is not an attestation');
-  if (version !== attestationVersion)
+  if (!attestationVersions.includes(version))
     return cannotTell('ATTEST_VERSION', `the attestation has version ${version}`);
   const file = tryDecode(attestationCodec, bytes);
-  return file !== null && isAttestable(file.subject.proof)
+  return file !== null &&
+    version === attestationVersionOf(file.subject) &&
+    isAttestable(file.subject.proof)
     ? holds('it is an attestation', file)
     : fails('ATTEST_WRONG', 'the attestation is damaged');
 }

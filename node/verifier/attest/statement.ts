@@ -17,13 +17,14 @@ import type { AttestSubject, ResultStatement } from '../../../protocol/attest/fo
 import { paramsHash } from '../../../protocol/attest/messages.ts';
 import { type RowTerms, spellingFields } from '../../../protocol/attest/row-terms.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { adversaryDenominator } from '../../../protocol/job/job.ts';
+import { assumedAdversary, isAsStrong } from '../../../protocol/job/job.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { type Signers, signerWarnings } from '../../../protocol/receipt/signers.ts';
-import { type Policy, policyAdversarial } from '../../../protocol/receipt/trust/trust.ts';
+import type { Policy } from '../../../protocol/receipt/trust/trust.ts';
+import { votesNeeded } from '../../../protocol/sampling/plan.ts';
 import { oneLine } from '../../base/text.ts';
 import { choiceCautions } from '../../engines/sql/choice-cautions.ts';
 import { hasItems } from '../../engines/sql/stages/check.ts';
@@ -154,7 +155,7 @@ function provedTables(
 /** A submitter could repeat a sampled job until the draw suits it, so no probability is small enough. */
 function checkAgreement({ assurance }: Audit, { adversary }: AttestSubject): void {
   const { seats, validators } = assurance!;
-  const needed = policyAdversarial({ ...attestPolicy, adversary }, seats) + 1;
+  const needed = votesNeeded(seats, assumedAdversary(adversary));
   const agreed = Math.min(...validators);
   if (agreed < needed)
     throw new AttestError(
@@ -187,7 +188,7 @@ function provedRow(report: VerifyReport, { abi, fields, adversary }: AttestSubje
   )
     throw notAttestable();
   const { table, head, key, value } = report.proved;
-  if (adversaryDenominator(head.adversary) > adversaryDenominator(adversary))
+  if (!isAsStrong(head.adversary, adversary))
     throw new AttestError(
       code('O21', 'ATTEST_SAMPLED'),
       `the table tolerates the adversary share ${head.adversary}, not ${adversary}`,

@@ -191,7 +191,9 @@ export function TablePage({ address, from }: { readonly address: string; readonl
                   Program: table.program === null ? 'none' : <Id id={table.program} />,
                   Format: <bdi>{oneLine(table.format)}</bdi>,
                   Size: howMany(table.bytes, 'byte'),
-                  'Error probability': `at most 1e-${table.lossExponent}`,
+                  ...(table.adversary === 'quorum'
+                    ? { Guarantee: 'correct unless more than two thirds of the validators collude' }
+                    : { 'Error probability': `at most 1e-${table.lossExponent}` }),
                   'As of': <Time ms={table.blockTimeMs} />,
                 }}
               />

@@ -56,11 +56,12 @@ const tasks = {
         .slice(0, count - rows.length);
       rows.push(...lines.map((line) => parseJson(line) as [string, unknown]));
     }
-    const { name, version, control, lossExponent } = head;
+    const { name, version, control, lossExponent, adversary } = head;
     return {
       name,
       version,
       lossExponent,
+      adversary,
       format: formatText(head),
       rowCount: head.rows,
       bytes: head.bytes,

@@ -1,9 +1,9 @@
 /** Plans the draw of a job: how many seats check it, and in which public order they are drawn. */
 
-import { adversaryDenominator } from '../../job/job.ts';
+import { assumedAdversary } from '../../job/job.ts';
 import { jobLaneCountMax } from '../../params.ts';
 import { drawId, drawSeats } from '../../sampling/draw.ts';
-import { adversarialSeats, planFor, skippedViews, tolerableSeats } from '../../sampling/plan.ts';
+import { adversarialSeats, planFor, skippedViews, votesNeeded } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { featuresOfJob, type JobPlan, type JobRecord } from '../job-record.ts';
@@ -17,13 +17,13 @@ export function planOf(
   const { adversary, lossExponent, subtasks, tier, spare = 0 } = record;
   const question = { seats, lossExponent, skippedViews: skipped };
   // Without checks, one seat per lane is enough, and any of those seats can lie.
-  const denominator = adversaryDenominator(adversary);
+  const assumed = assumedAdversary(adversary);
   const adversarial =
     tier === undefined
-      ? adversarialSeats(seats, denominator)
+      ? adversarialSeats(seats, assumed)
       : tier === 'none'
         ? 0
-        : tolerableSeats(seats, denominator);
+        : votesNeeded(seats, assumed) - 1;
   const plan = planFor({ ...question, adversarial, spare });
   const { perLane, lanesMax } = plan;
   const most = featuresOfJob(record).weights ? jobLaneCountMax : seats;

@@ -3,7 +3,7 @@
 import { mark } from '../../assert.ts';
 import { hex, sameBytes, unhex, utf8 } from '../../bytes.ts';
 import { hash } from '../../crypto/hash.ts';
-import { adversaryWords, type Job, jobId } from '../../job/job.ts';
+import { adversaryShares, jobId } from '../../job/job.ts';
 import { type BuiltInName, builtInAddress, madeBy } from '../../machine/capability.ts';
 import {
   asText,
@@ -37,7 +37,14 @@ import { logAdmin } from '../events.ts';
 import { jobEscrow } from '../jobs/order.ts';
 import { enqueue } from '../tasks/queue.ts';
 import { batchMs, finishing, taskJob } from '../tasks/task.ts';
-import { changeMachine, holdBatch, type MachineLedger, revoke, waitingCountMax } from './store.ts';
+import {
+  changeMachine,
+  holdBatch,
+  type MachineLedger,
+  type MachineRecord,
+  revoke,
+  waitingCountMax,
+} from './store.ts';
 import { setTimers } from './timers.ts';
 
 /** The deposit for a machine's record and program, which every node stores, in units of price. */
@@ -118,10 +125,10 @@ function cidOf(data: unknown, name: 'program' | 'input'): Cid {
 function assuranceOf({
   lossExponent,
   adversary,
-}: JsonFields): Pick<Job, 'lossExponent' | 'adversary'> {
+}: JsonFields): Pick<MachineRecord, 'lossExponent' | 'adversary'> {
   return {
     lossExponent: asWhole(lossExponent ?? 9, 'lossExponent', lossExponentMax, 1),
-    adversary: asWord(adversary ?? 'max', 'adversary', adversaryWords),
+    adversary: asWord(adversary ?? 'max', 'adversary', adversaryShares),
   };
 }
 

@@ -15,7 +15,7 @@ import {
   uint,
 } from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
-import { adversaryWords } from '../../job/job.ts';
+import { adversaryShares } from '../../job/job.ts';
 import { hintsShape } from '../../machine/shared-lane.ts';
 import { detailShape } from '../../machine/turn.ts';
 import type { Owner } from '../../machine/update.ts';
@@ -58,7 +58,7 @@ const machineFields = {
   published: methodsShape,
   /** Fixed for the lifetime of the machine. */
   lossExponent: uint(lossExponentMax, 1),
-  adversary: oneOf(adversaryWords),
+  adversary: oneOf(adversaryShares),
   createdHeight: uint(heightMax),
   deposit: tokensShape,
   /** Counts turns and edits. Entries that are read while it is unchanged form a consistent snapshot. */

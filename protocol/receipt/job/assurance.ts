@@ -214,7 +214,7 @@ export function assuranceSentence(assurance: Assurance): string {
   const summary =
     bound === null ? `wrong only if ${condition}` : `wrong with at most ${formatRatio(bound)}`;
   const atFaulty =
-    assurance.faulty === adversarial
+    assurance.faulty <= adversarial
       ? ''
       : boundAtFaulty === null
         ? `; or if ${assurance.faulty} collude`
@@ -244,7 +244,7 @@ export function assuranceDetails(assurance: Assurance): string {
       : `the error probability is at most ${formatRatio(probability)} if up to ${colluding} of ${seats} validators collude`;
   return [
     risk(adversarial, bound),
-    ...(faulty === adversarial ? [] : [risk(faulty, boundAtFaulty)]),
+    ...(faulty <= adversarial ? [] : [risk(faulty, boundAtFaulty)]),
     ...(blocks === null
       ? []
       : [`a colluding submitter would wait about ${blocks} blocks for a favorable selection`]),

@@ -1,6 +1,6 @@
 /** The error bound of a table's or a machine's state, and its comparison with the reader's policy. */
 import { mark } from '../../assert.ts';
-import { type AdversaryName, adversaryDenominator } from '../../job/job.ts';
+import { type AdversaryName, isAsStrong } from '../../job/job.ts';
 import { compare, formatRatio, type Ratio, ratio } from '../../ratio.ts';
 import { type Policy, policyLoss } from '../trust/trust.ts';
 import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
@@ -16,9 +16,14 @@ export type StateTerms = {
 
 const lossOf = ({ lossExponent }: StateTerms): Ratio => ratio(1n, 10n ** BigInt(lossExponent));
 
+/** Fewer seats than a quorum cannot invent a state, but they can make two valid ones final. */
+export const forkCaveat = 'but a third of the validators could have forked its history';
+
 /** The bound with its assumption, as a sentence without an initial capital or a final period. */
 export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
+  if (adversary === 'quorum')
+    return `${subject} is correct unless more than two thirds of the validators colluded, ${forkCaveat}`;
   const share =
     adversary === 'max'
       ? 'fewer than a third of the validators collude'
@@ -41,7 +46,7 @@ export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true
     compare(loss, policyLoss(policy)) <= 0
       ? []
       : [`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`],
-    adversaryDenominator(adversary) <= adversaryDenominator(policy.adversary)
+    isAsStrong(adversary, policy.adversary)
       ? []
       : [
           `the share of colluding validators tolerated is ${adversary}, but your policy requires ${policy.adversary}`,

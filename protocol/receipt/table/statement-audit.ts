@@ -29,7 +29,8 @@ import {
   statementFileCodec,
   statementMagic,
   statementSaltBytes,
-  statementVersion,
+  statementVersionOf,
+  statementVersions,
 } from './statement.ts';
 
 /** What a statement shows. `value` is JSON, or null if the version has no such row. */
@@ -93,13 +94,14 @@ export function statementTerms({
 }
 
 function readStatement(bytes: Uint8Array): CheckOutcome<StatementFile> {
-  if (frontVersion(bytes, statementMagic) !== statementVersion)
+  const version = frontVersion(bytes, statementMagic);
+  if (version === null || !statementVersions.includes(version))
     return cannotTell(
       'STATEMENT_VERSION',
       'the file is not a statement that this release can read',
     );
   const file = tryDecode(statementFileCodec, bytes);
-  return file === null
+  return file === null || version !== statementVersionOf(file.claim)
     ? fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged')
     : holds(`the file is a well-formed statement (${bytes.length} bytes)`, file);
 }

@@ -48,7 +48,7 @@ import { checkVersion, type DatedEntry, pageProofShape } from './rows-proof.ts';
 import { checkTrieRows } from './trie-rows.ts';
 
 export const statementMagic = 'anwansi-statement';
-export const statementVersion = 1;
+export const statementVersions: readonly number[] = [1, 2];
 export const statementSeedBytes = 32;
 export const statementSaltBytes = 16;
 
@@ -80,13 +80,18 @@ const claimShape = extended(claimFields, { isConversion: bool });
 export type StatementClaim = ShapeOf<typeof claimShape>;
 const claimCodec = /* @__PURE__ */ codec('claim of a statement', 512, claimShape);
 
+/** A release that cannot decode the claim must find an unknown version, and not a damaged file. */
+export function statementVersionOf({ adversary, isConversion }: StatementClaim): number {
+  return adversary === 'quorum' || isConversion !== undefined ? 2 : 1;
+}
+
 export function claimMessage(network: Uint8Array, claim: StatementClaim): Uint8Array {
   return signedMessage('statement', network, claimCodec.encode(claim));
 }
 
 const statementShape = struct({
   magic: text(statementMagic.length),
-  version: uint(statementVersion, statementVersion),
+  version: uint(statementVersions.length, 1),
   /** A final header of the seats that have signed, as in a state proof. */
   seats: extended(
     {

@@ -16,8 +16,8 @@ import { hex, sameBytes, unhex } from '../../bytes.ts';
 import type { Digest } from '../../crypto/hash.ts';
 import {
   type AdversaryName,
-  adversaryDenominator,
   adversaryWords,
+  assumedAdversary,
   type Tier,
   tiers,
 } from '../../job/job.ts';
@@ -25,13 +25,13 @@ import { type Genesis, networkId, type Seat } from '../../ledger/genesis.ts';
 import { headerHash } from '../../ledger/header.ts';
 import {
   digestBytes,
-  faultyMax,
   publicKeyBytes,
   seatCountMax,
   seatCountMin,
   vrfProofBytes,
 } from '../../params.ts';
 import { compare, one, parseDecimal, type Ratio } from '../../ratio.ts';
+import { votesNeeded } from '../../sampling/plan.ts';
 import { TrustError } from '../error.ts';
 import { devSeat, devSeatCountMax } from './dev-keys.ts';
 import { genesisHeader } from './genesis-header.ts';
@@ -41,7 +41,7 @@ export type Policy = {
   readonly tiers: readonly Tier[];
   /** Maximum loss of a job, as a decimal string such as `1e-1`. */
   readonly loss: string;
-  /** Minimum share of the seats that must have been assumed adversarial. */
+  /** The weakest adversary that a job or a table may have assumed. */
   readonly adversary: AdversaryName;
   /** In a network whose seats change, trust only seats whose bonds are still held. */
   readonly recent?: boolean;
@@ -123,13 +123,9 @@ export function policyLoss({ loss }: Policy): Ratio {
   return ratio;
 }
 
-/** The minimum number of `seats` that must have been assumed adversarial; at most f. */
+/** The minimum number of `seats` that must have been assumed adversarial. */
 export function policyAdversarial({ adversary }: Policy, seats: number): number {
-  const denominator = adversaryDenominator(adversary);
-  const most = faultyMax(seats);
-  return denominator === 0
-    ? most
-    : Math.min(most, Math.floor((seats + denominator - 1) / denominator));
+  return votesNeeded(seats, assumedAdversary(adversary)) - 1;
 }
 
 export const trustSchema = 'anwansi/trust/1';

@@ -19,7 +19,7 @@ import { timeText } from '../../../node/engines/wasi/clock.ts';
 import { parseFuel } from '../../../node/program/fuel.ts';
 import { dateText } from '../../../node/verifier/text.ts';
 import { dateText as explorerDate } from '../../../pages/explorer/date-text.ts';
-import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
+import { adversaryWords, assumedAdversary } from '../../../protocol/job/job.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -87,7 +87,7 @@ test('reads sizes, durations and shares', () => {
   expect(sizes.map(byteCount)).toEqual([2n ** 32n, 1_500_000n, 2_048n, 12_000n, null, null, null]);
   for (const ms of [90_000, 300_000, 10_800_000]) expect(durationMs(spanText(ms))).toBe(ms);
   expect(['7 days', '7 weeks'].map(durationMs)).toEqual([604_800_000, Number.NaN]);
-  for (const word of adversaryWords) expect(parseAdversary(word)).toBe(adversaryDenominator(word));
+  for (const word of adversaryWords) expect(parseAdversary(word)).toBe(assumedAdversary(word));
   expect(parseAdversary('20%')).toBe(5);
   expect(() => parseAdversary('1/3')).toThrow('not a supported share');
 });

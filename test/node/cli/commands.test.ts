@@ -60,6 +60,15 @@ describe('quote', () => {
     expect(printed).toContain(`; with at most ${atFaulty} if `);
   });
 
+  test('gives the adversary quorum one lane and no error probability', async () => {
+    const words = ['quote', '--seats', '100', '--loss', '0.1', '--adversary', 'quorum'];
+    expect((await run(words)).out).toMatch(
+      /quorum +66 +67 +1 +only if more than 66 of 100 collude\n/,
+    );
+    const [quoted] = JSON.parse((await run([...words, '--json'])).out).data.quotes;
+    expect(quoted).toMatchObject({ bound: null, bound_at_faulty: null });
+  });
+
   test('accepts --loss and --adversary, and rejects unsupported values', async () => {
     const options = ['quote', '--seats', '4096', '--adversary', 'max', '--json'];
     expect((await run(options)).document.data.quotes).toMatchObject([

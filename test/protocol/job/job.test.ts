@@ -9,9 +9,11 @@ import { hash, sha256 } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import { admitJob, lifeFits } from '../../../protocol/job/admit.ts';
 import {
-  adversaryDenominator,
-  adversaryDenominators,
+  adversaryName,
+  adversaryShares,
   adversaryWords,
+  assumedAdversary,
+  isAsStrong,
   type Job,
   jobCodec,
   jobId,
@@ -32,7 +34,7 @@ import {
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { cidOf, listCid, manifestBlockCodec, rawCid } from '../../../protocol/merkle/cid.ts';
 import { fuelCallMax, fuelFoldMax, fuelMax } from '../../../protocol/params.ts';
-import { adversarialSeats } from '../../../protocol/sampling/plan.ts';
+import { adversarialSeats, votesNeeded } from '../../../protocol/sampling/plan.ts';
 import { simulatedJob, simulatedNetwork } from '../../simulation/network.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
@@ -148,17 +150,36 @@ describe('admission', () => {
     }
   });
 
+  test('admits the adversary quorum only from rules 6', () => {
+    const verdicts = [1, 2, 3, 4, 5, 6].map((version) =>
+      admitJob(good({ adversary: 'quorum' }), { ...rules, version }),
+    );
+    const refusal = { verdict: 'reject', code: 'JOB_ADVERSARY_UNSUPPORTED' };
+    expect(verdicts).toEqual([...Array(5).fill(refusal), { verdict: 'accept' }]);
+  });
+
+  test('orders the adversaries by the votes that they need', () => {
+    const votes = (name: (typeof adversaryWords)[number]) =>
+      votesNeeded(100, assumedAdversary(name));
+    for (const name of adversaryWords) {
+      expect(adversaryName(assumedAdversary(name))).toBe(name);
+      for (const other of adversaryWords)
+        expect(isAsStrong(name, other), `${name}, ${other}`).toBe(votes(name) >= votes(other));
+    }
+  });
+
   test('rejects exactly the adversary shares that n seats cannot tolerate', () => {
     for (let seats = 4; seats <= 40; seats++)
-      for (const adversary of adversaryWords) {
-        const denominator = adversaryDenominator(adversary);
+      for (const adversary of adversaryShares) {
+        const denominator = assumedAdversary(adversary);
         const { verdict } = admitJob(good({ adversary }), { ...rules, seats });
         const fits =
-          denominator === 0 || Math.ceil(seats / denominator) <= Math.floor((seats - 1) / 3);
+          denominator === 0 ||
+          Math.ceil(seats / Number(denominator)) <= Math.floor((seats - 1) / 3);
         expect(verdict).toBe(fits ? 'accept' : 'reject');
         if (fits) expect(adversarialSeats(seats, denominator)).toBeGreaterThan(0);
       }
-    expect(adversaryWords.map(adversaryDenominator)).toEqual([...adversaryDenominators]);
+    expect(adversaryWords.map(assumedAdversary)).toEqual([0, 20, 10, 5, 'quorum']);
     expect(admitJob(good({ adversary: '1/5' }), { ...rules, seats: 6 })).toMatchObject({
       code: 'JOB_ADVERSARY_TOO_LARGE',
     });

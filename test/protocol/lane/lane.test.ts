@@ -25,6 +25,16 @@ function committed(...claims: readonly (typeof truth)[]): HiddenScene {
   return scene;
 }
 
+test('a lane that needs a quorum replaces one silent seat by all that are left', () => {
+  const slotsAfter = (adversarial: number): number => {
+    const first = [...Array(adversarial + 1).keys()];
+    const scene = new HiddenScene({ adversarial, perLane: first.length }).draw(first);
+    for (const seat of first.slice(1)) expect(scene.say(scene.commit(seat))).toBe(null);
+    return scene.end(1_000).draw().lane.slots.length - first.length;
+  };
+  expect([slotsAfter(4), slotsAfter(2)]).toEqual([2, 1]);
+});
+
 describe('a claim', () => {
   test('is named, published and accepted in the block of the last commit', () => {
     const scene = committed();

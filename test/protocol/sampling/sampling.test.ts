@@ -4,6 +4,7 @@
 // sampling-theorem.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { quorum } from '../../../protocol/consensus/seats.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import {
   compare,
@@ -31,12 +32,16 @@ import {
   defaultAdversary,
   drawBudget,
   drawPlan,
+  holdersNeeded,
+  leastVotes,
   planFor,
   skippedViews,
   skippedWaveViews,
   tolerableSeats,
+  votesNeeded,
   waveSize,
   waveTable,
+  withoutSpare,
 } from '../../../protocol/sampling/plan.ts';
 import { divide } from '../../support/divide.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
@@ -312,6 +317,32 @@ describe('the plan', () => {
     expect(waveSize(table, { votes: 14, others: 1, wave: 2 })).toBe(2 * (table.needed(1) - 14));
     expect(waveSize(table, { votes: 50, others: 0, wave: 1 })).toBe(1);
     expect(waveSize(table, { votes: 50, others: 0, wave: 7 })).toBe(2);
+  });
+});
+
+describe('the adversary quorum', () => {
+  const sizes = [...Array.from({ length: 40 }, (_, at) => at + 1), 100, 4_096];
+
+  test('needs the votes of a block for a result, and the holders of max', () => {
+    for (const seats of sizes) {
+      expect(votesNeeded(seats, 'quorum')).toBe(quorum(seats));
+      expect(holdersNeeded(seats, 'quorum')).toBe(holdersNeeded(seats, 0));
+      expect(holdersNeeded(seats, 0)).toBe(2 * votesNeeded(seats, 0) - 1);
+    }
+  });
+
+  test.each([0, 1, 16])('has one lane that is never sampled, with %i spare seats', (spare) => {
+    for (const seats of sizes) {
+      const adversarial = adversarialSeats(seats, 'quorum');
+      const plan = planFor({ seats, adversarial, lossExponent: 1, skippedViews: 0, spare });
+      const perLane = Math.min(seats, quorum(seats) + spare);
+      expect(plan).toMatchObject({ perLane, lanesMax: 1, certain: true, bound: zero });
+      const least = leastVotes(plan, withoutSpare(perLane, spare));
+      const table = waveTable({ ...plan, perLane: least, skippedViews: [0] });
+      for (const others of [0, 1, seats]) expect(table.needed(others)).toBe(quorum(seats));
+    }
+    const sampled = laneTable({ seats: 100, adversarial: 66, loss: power(2) });
+    expect(sampled.needed(0), 'the loss alone allows fewer votes').toBeLessThan(quorum(100));
   });
 });
 

@@ -175,7 +175,7 @@ describe('transitions', () => {
   test('a new seat takes its share of the buckets, and nothing else moves', () => {
     const seats = Array.from({ length: 17 }, (_, at) => publicSeat(fakeKeys(1).seat(at)));
     const [before, after] = [16, 17].map((count) =>
-      holdersOf({ seats: seats.slice(0, count), seatSet: hash('dev', 'seats', count) }, 2),
+      holdersOf({ seats: seats.slice(0, count), seatSet: hash('dev', 'seats', count) }, 5),
     );
     expect(after!.map((holders) => holders.filter((seat) => seat < 16))).toEqual(
       before!.map((holders, at) => holders.slice(0, after![at]!.includes(16) ? 4 : 5)),

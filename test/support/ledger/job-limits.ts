@@ -1,7 +1,13 @@
 /** Offers jobs with fields at their limits to a seeded ledger, and runs the jobs that it admits. */
 import { expect } from 'vitest';
 import { hash } from '../../../protocol/crypto/hash.ts';
-import { adversaryWords, type Job, jobId, type SignedJob } from '../../../protocol/job/job.ts';
+import {
+  adversaryShares,
+  adversaryWords,
+  type Job,
+  jobId,
+  type SignedJob,
+} from '../../../protocol/job/job.ts';
 import { laneItemCount } from '../../../protocol/job/split.ts';
 import { tokensMax } from '../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -52,7 +58,7 @@ function edgesOf(world: LedgerWorld, stepMs: number): Edges {
     subtasks: [counts, [limit.subtaskCountMax]],
     tier: [version === 1 ? ['exact'] : ['exact', 'exact', 'none'], ['none', 'proved', 'rational']],
     lossExponent: [[limit.lossExponentMin, 2, limit.lossExponentMax], []],
-    adversary: [adversaryWords, []],
+    adversary: features.quorumLanes ? [adversaryWords, []] : [adversaryShares, ['quorum']],
     spare: [version === 1 ? [0] : [0, 0, ...spares], [1, limit.spareCountMax + 1, 255]],
     fuelItem: calls(limit.fuelCallMax),
     fuelCombine: calls(limit.fuelCallMax),

@@ -2,7 +2,7 @@
 
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { byteText } from '../../../protocol/bytes.ts';
-import { adversaryWords } from '../../../protocol/job/job.ts';
+import { adversaryShares } from '../../../protocol/job/job.ts';
 import { tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
 import { type OrderEntry, orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
@@ -50,7 +50,7 @@ const failure = (d: Draw) => ({
   key: d.maybe(() => name(d)),
   line: d.maybe(() => d.int(2 ** 32)),
 });
-const terms = (d: Draw) => ({ lossExponent: d.int(15, 1), adversary: d.pick(adversaryWords) });
+const terms = (d: Draw) => ({ lossExponent: d.int(15, 1), adversary: d.pick(adversaryShares) });
 const identity = (d: Draw) => ({ owner: d.digest(), name: name(d), ...terms(d) });
 const settings = (d: Draw) => ({
   program: d.maybe(() => cid(d)),
@@ -249,6 +249,7 @@ export const trieTypes: readonly WireType[] = [
     tableHeadCodec,
     (d) => ({
       ...head(d),
+      adversary: d.pick(['max', 'quorum'] as const),
       pages: 0,
       bytes: d.int(2 ** 44),
       ...(d.flag() && controlled(d)),

@@ -23,7 +23,7 @@ import {
 } from '../../../protocol/crypto/signature.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { vrfProve, vrfProver, vrfVerify } from '../../../protocol/crypto/vrf.ts';
-import { type AdversaryName, adversaryDenominator, jobId } from '../../../protocol/job/job.ts';
+import { type AdversaryName, assumedAdversary, jobId } from '../../../protocol/job/job.ts';
 import { messageHash } from '../../../protocol/job/statement.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import { networkId, seatSetHash } from '../../../protocol/ledger/genesis.ts';
@@ -241,7 +241,7 @@ function samplingVectors(): Readonly<Record<string, Vectors>> {
     skippedViews: number;
   }) => ({
     ...of,
-    adversary: adversaryDenominator(of.adversary),
+    adversary: assumedAdversary(of.adversary),
   });
   const link = { parentBeacon: beacon, epoch: 0, view: 12 };
   return {
@@ -269,12 +269,18 @@ function samplingVectors(): Readonly<Record<string, Vectors>> {
       (of) => ({ order: drawSeats(of), drawId: drawId(of) }),
     ),
     plan: vectors(
-      'S6 to S11',
+      'S6 to S11, S27, S28',
       [
         { seats: 7, adversary: 'max' as const, lossExponent: 9, skippedViews: 0 },
         { seats: 64, adversary: '1/5' as const, lossExponent: 6, skippedViews: 0 },
         { seats: 64, adversary: '1/10' as const, lossExponent: 6, skippedViews: 3 },
         { seats: 1_024, adversary: '1/20' as const, lossExponent: 9, skippedViews: 0 },
+        ...[4, 5, 6, 7, 1_024].map((seats) => ({
+          seats,
+          adversary: 'quorum' as const,
+          lossExponent: 1,
+          skippedViews: 0,
+        })),
       ],
       (of) => {
         const { adversarial, perLane, lanesMax } = drawPlan(words(of));
@@ -463,7 +469,7 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
           seats: Array.from({ length: seats }, (_, at) => devSeat(at)),
           seatSet: some('seats'),
         };
-        return holdersOf(all, adversarial)[bucketOf(table, prefix)];
+        return holdersOf(all, 2 * adversarial + 1)[bucketOf(table, prefix)];
       },
     ),
     pages: vectors(

@@ -1,6 +1,7 @@
 /** A table after two transitions, with valid and forged proofs about it. */
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
+import type { AdversaryName } from '../../../protocol/job/job.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import {
   tableHeadCodec,
@@ -30,9 +31,10 @@ import { drawRows, linesOf } from './model.ts';
 import { TableWorld } from './world.ts';
 
 /** Builds the scene with the keys of a development network. */
-export function tableScene() {
-  const world = new TableWorld(4, 1, {}, devWorld(4).keys);
-  const table = world.create({ lossExponent: 6, adversary: '1/5' });
+export function tableScene(adversary: AdversaryName = '1/5') {
+  const genesis = adversary === 'quorum' ? { version: 6 } : {};
+  const world = new TableWorld(4, 1, genesis, devWorld(4).keys);
+  const table = world.create({ lossExponent: 6, adversary });
   const rows = [...drawRows(stream(hash('dev', 'table scene')), 30), ['a', { cents: 70 }]];
   world.apply(table, rows, { isEdit: true });
   const old = world.head(table);

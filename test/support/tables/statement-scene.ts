@@ -1,6 +1,7 @@
 /** Statements of the table in `scene.ts`, which the test signs itself, and forgeries of them. */
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
+import type { AdversaryName } from '../../../protocol/job/job.ts';
 import { inclusionProof, listRoot } from '../../../protocol/merkle/list.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
@@ -12,11 +13,12 @@ import {
   saltedLeaves,
   statementFileCodec,
   statementMagic,
+  statementVersionOf,
 } from '../../../protocol/receipt/table/statement.ts';
 import { tableScene } from './scene.ts';
 
-export function statementScene() {
-  const scene = tableScene();
+export function statementScene(adversary?: AdversaryName) {
+  const scene = tableScene(adversary);
   const { world, rowsProof, headState } = scene;
   const { network, seatSet } = world.rules;
   const { version, genesis, final, votes } = stateProofCodec.decode(headState);
@@ -50,9 +52,10 @@ export function statementScene() {
     key: string,
   ): StatementFile => {
     const index = leaves.findIndex((leaf) => Buffer.from(leaf).includes(`["${key}",`));
-    const front = { magic: statementMagic, version: 1, seats: { version, genesis, final, votes } };
+    const front = { magic: statementMagic, seats: { version, genesis, final, votes } };
     return {
       ...front,
+      version: statementVersionOf(request.claim),
       ...signed(request.claim),
       leaf: leaves[index]!,
       index,

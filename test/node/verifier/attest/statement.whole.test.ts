@@ -175,6 +175,26 @@ test('the ids are the same on a larger network, if enough validators agreed', as
   );
 });
 
+test('a query is attested for the adversary quorum only if a quorum agreed on each stage', async () => {
+  const items = [plan.rows.get('t')!.map((item) => blobCid(item))];
+  const asked = { items, adversary: 'quorum' } as const;
+  const on = (adversary: 'max' | 'quorum') =>
+    stagedReceipt(plan.claim, runPlanned(plan), { world: devWorld(4, 6), job: { adversary } });
+  expect(await refusal(on('max'), asked)).toBe('ATTEST_SAMPLED');
+  const proof = on('quorum');
+  const file = {
+    magic: attestationMagic,
+    subject: { ...terms, ...asked, proof },
+    statement: (await derive(proof, asked)).statement,
+    list,
+    signatures: [],
+  };
+  const reports = [1, 2].map((version) =>
+    verify(attestationCodec.encode({ ...file, version }), { trust: devTrust }),
+  );
+  expect((await Promise.all(reports)).map(({ code }) => code)).toEqual(['ATTEST_WRONG', null]);
+});
+
 test('a validator verifies the file against its own network and the job in the request', async () => {
   const asked = {
     subject: subjectCodec.encode({ ...terms, proof: honest }),

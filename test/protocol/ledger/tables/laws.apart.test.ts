@@ -53,8 +53,8 @@ vi.mock('../../../../protocol/table/call.ts', async (original) => {
 });
 vi.mock('../../../../protocol/table/holders.ts', async (original) => {
   const real = await original<typeof import('../../../../protocol/table/holders.ts')>();
-  const holdersOf: typeof real.holdersOf = (seats, bad) =>
-    real.holdersOf(seats, planted.bug === 'two holders too few' ? bad - 1 : bad);
+  const holdersOf: typeof real.holdersOf = (seats, count) =>
+    real.holdersOf(seats, planted.bug === 'two holders too few' ? count - 2 : count);
   return { ...real, holdersOf };
 });
 vi.mock('../../../../protocol/ledger/tasks/task.ts', async (original) => {
