@@ -300,7 +300,7 @@ export function runHalt(one: HaltCase, twin: HaltTwin = {}): HaltOutcome {
     world.raise(node);
   };
 
-  const target = checker.finals.size + 6;
+  let target = checker.finals.size + 6;
   const running = world.nodes.filter((node) => node !== gone);
   const isDone = (): boolean =>
     checker.violations.some(({ name }) => name !== 'SIM10 equivocation') ||
@@ -318,6 +318,8 @@ export function runHalt(one: HaltCase, twin: HaltTwin = {}): HaltOutcome {
       lossesLeft -= 1;
       seen.add('a second loss');
       lose(node, emptyDisk());
+      // The chain may have halted again, and must then be resumed again.
+      target = checker.finals.size + 6;
     }
   }
   if (!isDone()) checker.violate('progress', 'the chain has not resumed');
