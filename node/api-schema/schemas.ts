@@ -170,7 +170,7 @@ export type EpochSeat = z.infer<typeof epochSeatSchema>;
 const readinessSchema = z.object({
   /** The rules version of the last final block. */
   version: z.number().int(),
-  /** The highest version that the node's software supports. An unreleased one counts once it is chosen. */
+  /** The highest version that the node's software supports. */
   latest: z.number().int(),
   /** The first epoch that could use new rules. */
   epoch: z.number().int(),

@@ -76,7 +76,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     await once(site.listen(0, '127.0.0.1'), 'listening');
     const { port } = site.address() as AddressInfo;
     const origin = `http://localhost:${port}`;
-    const words = `dev --nodes 4 --rules 6 --api-port 0 --data-dir net --origin ${origin}`;
+    const words = `dev --nodes 4 --api-port 0 --data-dir net --origin ${origin}`;
     network = startAnwansi(words.split(' '), { place });
     const { outputFiles } = await bundle({
       stdin: { contents: "export * from 'anwansi/client';", resolveDir: import.meta.dirname },

@@ -16,7 +16,7 @@ const blocks = (language: string): string[] => codeBlocks('docs/guides/payments.
 test('a back end on a closed network applies a payment once', { timeout: 480_000 }, async () => {
   const { firms, path, start, advances, found, remove } = newConsortium();
   onTestFinished(remove);
-  await found('--closed --rules 6');
+  await found('--closed');
   await Promise.all(founders.map((name) => start(name)));
   await advances(...founders);
   const env = {

@@ -71,7 +71,7 @@ const altered = (request: SignedRequest, fields: object): SignedRequest => ({
 });
 
 beforeAll(async () => {
-  const words = `dev --rules 6 --nodes 4 --api-port 0 --json --origin ${origin}`;
+  const words = `dev --nodes 4 --api-port 0 --json --origin ${origin}`;
   dev = startAnwansi(words.split(' '), { place });
   program = await buildTableProgram(source);
   await until('it starts', () => dev.out().includes('"ready"'));

@@ -19,14 +19,14 @@ const { place, directory, bytesOf, command, startDev } = releasedPlace();
 test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
-  await until('the rules change', async () => (await client.status()).rules === 5);
+  await until('the rules change', async () => (await client.status()).rules === 6);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
-    version: 5,
-    latest: 5,
+    version: 6,
+    latest: 6,
     ready: [],
   });
   expect((await runWords(commands, words(`node rules --api ${first.api}`))).out).toContain(
-    'supports 1 to 5, not counting unreleased rules that it has not chosen',
+    'the node supports 1 to 6\n',
   );
   expect((await first.stop()).exitCode).toBe(0);
 
@@ -50,9 +50,7 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
         directory,
       })
     ).err;
-  expect((await printed(6)).match(/rules 6 are not released/g)).toHaveLength(1);
-  expect(await printed(5)).not.toContain('not released');
-  expect(await printed(7)).toContain('can change to rules 4 or 5, not to 7');
+  expect(await printed(7)).toContain('can change to rules 4 or 5 or 6, not to 7');
   expect(await rules('--ready 4')).toEqual({ own: 4 });
   for (const version of [2, 3, 7])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');

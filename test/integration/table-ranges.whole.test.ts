@@ -55,7 +55,7 @@ const answering = (changes: Partial<TableEndpoints>): TableAccount =>
   tableAccountOf({ ...session, ask: { ...session.ask, ...changes } });
 
 beforeAll(async () => {
-  dev = startAnwansi('dev --rules 6 --nodes 4 --api-port 0 --json'.split(' '), { place });
+  dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
   const program = await buildTableProgram(source);
   await until('it starts', () => dev.out().includes('"ready"'));
   api = JSON.parse(dev.out()).api;

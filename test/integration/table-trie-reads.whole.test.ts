@@ -65,7 +65,7 @@ async function stop(): Promise<void> {
 
 // `bank` has format 2. In `old`, version 2 is a payment, 3 the conversion, and 4 another payment.
 beforeAll(async () => {
-  dev = startAnwansi('dev --rules 6 --nodes 4 --api-port 0 --json'.split(' '), { place });
+  dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
   const program = await buildExample('bank');
   await until('it starts', () => dev.out().includes('"ready"'));
   api = JSON.parse(dev.out()).api;

@@ -29,7 +29,9 @@ const program = (line: string) =>
 
 let sandbox: TableSandbox;
 beforeAll(async () => {
-  expect((await program('new registry --certificates')).err).toMatch(/--separator \/.*--rules 6/s);
+  expect((await program('new registry --certificates')).err).toMatch(
+    /table create registry --separator \//,
+  );
   expect((await program('build registry')).err).not.toContain('warning');
   const executor = threadExecutor();
   const bytes = readFileSync(join(directory, 'registry/registry.wasm'));

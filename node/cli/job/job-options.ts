@@ -48,7 +48,7 @@ export const jobOptions = {
   adversary: {
     kind: 'text',
     placeholder: 'SHARE',
-    describe: 'Share of validators assumed to collude: 0.05, 0.1, 0.2, max, or quorum (rules 6).',
+    describe: 'Share of validators assumed to collude: 0.05, 0.1, 0.2, max, or quorum.',
   },
   spare: {
     kind: 'integer',

@@ -15,7 +15,6 @@ import {
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
-import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { withClosedMark } from '../../validator/operator/closed-mark.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -187,7 +186,6 @@ export const genesisNew = defineCommand({
     );
     await write(trust, new TextEncoder().encode(trustOf(genesis)));
     const network = hex(networkId(genesis));
-    warnIfUnreleased(rules, output.note);
     output.note(`made ${out}`);
     output.note(`made ${trust}: ${policyText(defaultPolicy)}`);
     if (values.contracts === 'fees' && !isFunded)

@@ -14,7 +14,7 @@ export function checkVoter({ motions, seats }: EpochView, owner: string): void {
     throw catalogued(
       'TRANSACTION_UNSUPPORTED',
       'this vote needs version 5 of the rules',
-      'Switch the network to rules 5. Until then, a closed network can list a key in network.refuse.',
+      'Switch the network to rules 5 or later. Until then, a closed network can list a key in network.refuse.',
     );
   if (!seats.some((one) => one.owner === owner && !motions.expelled.includes(one.key)))
     throw catalogued(

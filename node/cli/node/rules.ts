@@ -6,7 +6,6 @@ import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { operatorPaths } from '../../base/paths.ts';
-import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { genesisOf } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
@@ -26,7 +25,7 @@ export const nodeRules = defineCommand({
   summary: 'Show or declare readiness for a protocol upgrade.',
   examples: [
     ['anwansi node rules', 'Show the protocol version and which validators are ready to upgrade.'],
-    ['anwansi node rules --ready 4', 'Run this on the validator’s computer.'],
+    ['anwansi node rules --ready 6', 'Run this on the validator’s computer.'],
     ['anwansi node rules --ready none', 'Withdraw the declaration.'],
   ],
   options: {
@@ -53,7 +52,6 @@ export const nodeRules = defineCommand({
       return undefined;
     }
     const owner = await keepReady(directory, requested);
-    if (requested !== null) warnIfUnreleased(requested, output.note);
     const seen = await takenUp(client, owner, requested, signal);
     if (seen === null)
       output.note(
@@ -154,7 +152,7 @@ function rulesLines({ version, epoch }: SeenRules): readonly string[] {
   const requested = rules.own !== null && rules.own > version ? rules.own : null;
   const lacks = rules.ready.some((one) => one.version > rules.latest);
   return [
-    `${first}; the node supports 1 to ${rules.latest}, not counting unreleased rules that it has not chosen`,
+    `${first}; the node supports 1 to ${rules.latest}`,
     ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
     `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
     `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,

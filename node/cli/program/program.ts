@@ -68,7 +68,7 @@ export const programNew = defineCommand({
     machine: { kind: 'flag', describe: 'Create a program for a machine (ts only).' },
     forTable: {
       kind: 'flag',
-      describe: 'Create a transact function for `anwansi table` (ts only). It needs rules 6.',
+      describe: 'Create a transact function for `anwansi table` (ts only).',
     },
     forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
     ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the example ledger.' },
@@ -136,11 +136,9 @@ export const programNew = defineCommand({
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
-    if (kind === 'transact' || ledger2 || certificates)
-      output.note('transactions need a network with rules 6: anwansi dev --nodes 4 --rules 6');
     if (kind === 'transact' || ledger2) {
       const older = ledger2 ? '--ledger' : '--for-table-step';
-      output.note(`for a network with older rules, use ${older} instead`);
+      output.note(`for a network with rules 5 or earlier, use ${older} instead`);
     }
     if (table)
       output.note('this is a job over CSV files; --for-table makes the program for anwansi table');

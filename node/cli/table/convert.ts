@@ -10,7 +10,7 @@ import { batchProgress } from './progress.ts';
 export const tableConvert = defineCommand({
   name: 'table convert',
   writes: true,
-  summary: 'Convert your table to format 2, with the same rows and address. Needs rules 6.',
+  summary: 'Convert your table to format 2, with the same rows and address.',
   examples: [['anwansi table convert bank', 'This cannot be undone.']],
   arguments: { table: tableArgument },
   options: { ...tableOptions, priceLimit, receipt: fileOption('Output file for the receipt.') },

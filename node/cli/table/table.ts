@@ -106,7 +106,7 @@ const create = defineCommand({
     ...ownerOptions,
     tableFormat: countOption(
       'N',
-      'Storage format, 1 or 2. Format 2 suits small writes to a large table, and needs rules 6. A program with transact implies it.',
+      'Storage format, 1 or 2. Format 2 suits small writes to a large table. A program with transact implies it.',
       1,
       2,
     ),
@@ -120,7 +120,7 @@ const create = defineCommand({
     },
     adversary: textOption(
       'SHARE',
-      'Share of validators that may collude: 0.05, 0.1, 0.2, max, or quorum (rules 6).',
+      'Share of validators that may collude: 0.05, 0.1, 0.2, max, or quorum.',
     ),
   },
   run: (context, values) =>

@@ -21,7 +21,7 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { sealedRules } from '../../../protocol/versions.ts';
+import { latestRules } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import {
   blameOf,
@@ -64,7 +64,7 @@ const addressOf = (host: string): Uint8Array => hash('dev', 'simulated host', ho
 let knownRules: LedgerRules | undefined;
 
 function simulatedRules(): LedgerRules {
-  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: sealedRules });
+  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: latestRules() });
   return ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
 }
 

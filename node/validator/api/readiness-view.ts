@@ -1,7 +1,7 @@
 /** Which seats are ready for new rules, as the API shows it. */
 import { hex } from '../../../protocol/bytes.ts';
 import { readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
-import { rulesVersions, sealedRules } from '../../../protocol/versions.ts';
+import { latestRules } from '../../../protocol/versions.ts';
 import type { ReadinessView } from '../../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
@@ -21,10 +21,7 @@ export function readinessOf(node: AnwansiNode): ReadinessView | undefined {
     }))
     .sort((a, b) => b.keys.length - a.keys.length || a.version - b.version);
   const needed = readyQuorum(seats.length);
-  // Unreleased rules are shown only after an operator has chosen them.
-  const chosen = [version, own, ...ready.map((one) => one.version)];
-  const latest = rulesVersions.findLast((one) => one <= sealedRules || chosen.includes(one))!;
-  return { version, latest, epoch, seats: seats.length, needed, own, ready };
+  return { version, latest: latestRules(), epoch, seats: seats.length, needed, own, ready };
 }
 
 /** Describes how many seats are ready for rules that this software lacks; null if there are none. */

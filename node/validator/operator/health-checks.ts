@@ -1,6 +1,5 @@
 /** The health checks of a running node: disk, clock, peers, quorum. */
 
-import { sealedRules } from '../../../protocol/versions.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
@@ -136,7 +135,7 @@ function rulesFinding({ node }: FindingParts): readonly Finding[] {
     ];
   }
   const { version } = view.ready[0]!;
-  const isAwaited = node.seat !== null && view.own !== version && version <= sealedRules;
+  const isAwaited = node.seat !== null && view.own !== version;
   return [
     {
       name,

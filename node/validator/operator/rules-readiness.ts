@@ -7,7 +7,7 @@
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { rulesVersions, sealedRules } from '../../../protocol/versions.ts';
+import { rulesVersions } from '../../../protocol/versions.ts';
 import { readBounded, removeWhole, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
@@ -26,7 +26,7 @@ export function checkUpgrade(genesis: Genesis, to: number): void {
   if (!hasEpochs({ genesis }))
     throw new OperatorError({ code: 'NETWORK_RULES_FIXED', version: from });
   if (isUpgrade(from, to)) return;
-  const possible = rulesVersions.filter((one) => one <= sealedRules && isUpgrade(from, one));
+  const possible = rulesVersions.filter((one) => isUpgrade(from, one));
   throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
 }
 
