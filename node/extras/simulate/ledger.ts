@@ -21,7 +21,6 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { latestRules } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import {
   blameOf,
@@ -61,10 +60,15 @@ type LedgerParts = {
 };
 
 const addressOf = (host: string): Uint8Array => hash('dev', 'simulated host', host);
+/**
+ * The version is part of the network's id, and thus of every address, so changing it would change the run of
+ * every saved seed and invalidate saved snapshots. Machines behave the same under later rules.
+ */
+const simulatedVersion = 5;
 let knownRules: LedgerRules | undefined;
 
 function simulatedRules(): LedgerRules {
-  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: latestRules() });
+  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: simulatedVersion });
   return ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
 }
 
