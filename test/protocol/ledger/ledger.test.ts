@@ -124,7 +124,7 @@ describe('applying a block', () => {
       [{ seatSetHash: other }, 'BLOCK_NOT_A_CHILD'],
       [{ historyRoot: parent.header.historyRoot }, 'BLOCK_NOT_A_CHILD'],
       [{ timeMs: timeMs + 249 }, 'BLOCK_TIME'],
-      [{ timeMs: timeMs + 4_001 }, 'BLOCK_TIME'],
+      [{ timeMs: 2 ** 47 + 1 }, 'BLOCK_TIME'],
       [{ proposer: (header.proposer + 1) % 4 }, 'BLOCK_PROPOSER'],
       [{ proposer: 4_095 }, 'BLOCK_PROPOSER'],
       [{ vrfProof: new Uint8Array(80) }, 'BLOCK_VRF'],
@@ -144,6 +144,15 @@ describe('applying a block', () => {
       if (code === 'BLOCK_VRF') expect(applied.ok).toBe(true);
       else if (code !== 'BLOCK_BEACON') expect(applied).toEqual({ ok: false, code });
     }
+  });
+
+  test('under rules 5, rejects a time step above the longest', () => {
+    const { world, parent, draft } = busy(5);
+    const header = { ...draft.header, timeMs: parent.header.timeMs + 4_001 };
+    expect(applyBlock(parent, header, draft.items, world.rules)).toEqual({
+      ok: false,
+      code: 'BLOCK_TIME',
+    });
   });
 
   test('accepts the shortest and longest time steps, and any later view from its leader', () => {

@@ -91,8 +91,9 @@ describe('after a jump of chain time', () => {
   });
 });
 
-describe('a header forged by a quorum', () => {
-  const world = changing();
+// Under later rules, chain time can jump, so the height no longer limits it (V108).
+describe('a header of rules 5 that is forged by a quorum', () => {
+  const world = changing(4, 3, 5);
   nextEpoch(world);
   const { timeMs: startMs, parameters } = world.genesis;
   const { height, timeMs: nowMs } = world.tip.header;

@@ -311,11 +311,19 @@ describe('a leader', () => {
     expect(pushes({ parameters: new Uint8Array(32_000) })).toEqual([false]);
   });
 
-  test('catches chain time up in steps after an outage', () => {
-    const one = lone(lab, { seat, startMs: network.startMs + 3_600_000 });
-    const [made] = proposals(one.booted);
-    expect(made?.header.timeMs).toBe(genesis.header.timeMs + stepMaxMs);
-  });
+  test.each([
+    [5, stepMaxMs],
+    [6, 3_600_000],
+  ])(
+    'under rules %i, advances chain time by %i ms after an hour without blocks',
+    (rules, stepMs) => {
+      const paused = laboratory(4, 1, rules, { parameters: devParameters });
+      const startMs = paused.genesis.header.timeMs + 3_600_000;
+      const one = lone(paused, { seat: paused.leader(1), startMs });
+      const [made] = proposals(one.booted);
+      expect(made?.header.timeMs).toBe(paused.genesis.header.timeMs + stepMs);
+    },
+  );
 
   test('abandons a finished view, and builds on a better parent that arrives in time', () => {
     const second = lab.viewOf(seat, 2);

@@ -94,11 +94,14 @@ describe.each([
     expect(growth(live)).toBeLessThan(linear);
   });
 
-  /** Checks that all blocks are in the tree. The next leader may have proposed one more on top. */
+  /** Checks that all blocks are in the tree. The seat may have proposed others as a leader. */
   const expectAll = (one: ReturnType<typeof lone>, length: number): void => {
     const { tree } = one.state();
     expect(chain.slice(0, length).filter(({ hash }) => !tree.has(hex(hash)))).toEqual([]);
-    expect(tree.size - length).toBeLessThan(2);
+    const given = new Set(chain.map(({ hash }) => hex(hash)));
+    const others = [...tree].filter(([hash]) => !given.has(hash));
+    expect(others.length).toBeLessThan(3);
+    for (const [, other] of others) expect(other.chain.header.proposer).toBe(seat);
   };
 
   test('gets ancestors one by one while the chain grows at its end', () => {

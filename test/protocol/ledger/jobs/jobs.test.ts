@@ -226,7 +226,7 @@ test('a block that both draws more seats for a job and ends it starts no duties'
     keys: world.keys.seat(at),
   }))) {
     const state = {
-      ...{ rules: { seat, keys, ledger: world.rules }, effects: [] as Effect[] },
+      ...{ rules: { seat, keys, ledger: world.rules, fence: null }, effects: [] as Effect[] },
       ...{ jobs: new Map([[hex(id), late.signed]]), duties: new Map() },
     };
     startDuties(state as unknown as ReplicaState, world.tip);
