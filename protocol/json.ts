@@ -20,14 +20,17 @@ export function parseJson(text: string): unknown {
   );
 }
 
-/** The start and end offsets of the object keys in valid JSON. */
+/**
+ * The start and end offsets of the object keys in valid JSON. It uses no regular expression, because
+ * compiling one on a nearly full stack throws a SyntaxError, as if the text were not JSON.
+ */
 function nameSpans(text: string): readonly (readonly [number, number])[] {
   const spans: [number, number][] = [];
-  const colon = /\s*:/y;
   for (let quote = text.indexOf('"'); quote >= 0; ) {
     const end = textEnd(text, quote);
-    colon.lastIndex = end;
-    if (colon.test(text)) spans.push([quote, end]);
+    let next = end;
+    while (next < text.length && ' \t\n\r'.includes(text[next]!)) next++;
+    if (text[next] === ':') spans.push([quote, end]);
     quote = text.indexOf('"', end);
   }
   return spans;

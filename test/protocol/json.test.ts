@@ -13,6 +13,11 @@ test('a key with an escape is not confused with a key seen earlier', () => {
   }
 });
 
+test('a key with an escape can have whitespace before its colon', () => {
+  const text = '{"a\\n" \t\r\n:"b" ,"c"\n:["d" ]}';
+  expect(parseJsonText(text)).toEqual({ 'a\n': 'b', c: ['d'] });
+});
+
 test('the ledger of rules 3 does not confuse such keys either, which would fork the state', () => {
   const world = new MachineWorld();
   const program = world.program(logging);

@@ -1,6 +1,7 @@
 // Goal: the host accepts exactly the requests and outputs that the specification allows, and a call that is
 // repeated after a stack overflow (X93) gives the same result at the same price.
 // Method: functions in place of programs, because the JavaScript runtime never sends most of these.
+import { execFileSync } from 'node:child_process';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { KeyGuesser } from '../../../protocol/table/transact/look-ahead.ts';
@@ -204,4 +205,32 @@ test('a guess finds the strings of JSON text inside a string', () => {
   const guesser = new KeyGuesser(lines);
   guesser.after('p/a', 0);
   expect(guesser.after('p/b', 1)).toEqual(['p/c']);
+});
+
+test('a stack overflow at any point of a read does not make its request invalid', () => {
+  // A new process, because an engine compiles a regular expression on its first use. It reports a stack
+  // overflow during that as a SyntaxError.
+  const script = String.raw`
+    const { runMessage } = await import(process.argv[1]);
+    const terms = { input: '{}', separator: null, fuel: 9n, allowance: { fuel: 99999n, bytes: 999 } };
+    const encode = (text) => new TextEncoder().encode(text);
+    const answers = (request) => {
+      const seen = new Set();
+      runMessage(terms, { row: () => ['1', 0] }, (_input, _fuel, read) => {
+        const readBelowOverflow = () => {
+          try {
+            readBelowOverflow();
+          } catch {
+            seen.add(read(request) === null ? 'invalid' : 'answered');
+          }
+        };
+        readBelowOverflow();
+        return { kind: 'failed', class: 'trap' };
+      });
+      return [...seen];
+    };
+    console.log(['"a"', '"a\\nb"', '"a'].map(encode).flatMap(answers).join());`;
+  const source = new URL('../../../protocol/table/transact/message.ts', import.meta.url).href;
+  const printed = execFileSync(process.execPath, ['--input-type=module', '-e', script, source]);
+  expect(`${printed}`).toBe('answered,answered,invalid\n');
 });
