@@ -154,6 +154,8 @@ export function runSigned(message, db, context, handle, { passkeys, ...unknown }
   const marker = `${markerStart(request.deadlineMs)}-${id}`;
   const earlier = db.get(marker);
   if (earlier !== null) runtime.repeat(earlier);
+  if (request.deadlineMs < timeMs - markerKeptMs)
+    refuse('the request has expired, but it may have run: its outcome is kept for only an hour');
   if (request.deadlineMs < timeMs) refuse('the request has expired');
   if (request.deadlineMs > timeMs + lifetimeMsMax)
     refuse("the request's deadline is more than 24 hours ahead of the chain's time");

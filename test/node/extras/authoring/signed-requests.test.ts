@@ -288,9 +288,12 @@ test('a body has the limits of a message, and a deep one is cheap to refuse', as
 
 test('accepts deadlines from now to the cap', async () => {
   const table = await open();
+  table.timeMs += 2 * markerKeptMs;
   const sendWith = async (aheadMs: number) =>
     table.send(await table.sign(1, { deadlineMs: table.timeMs + aheadMs }));
-  expect(await sendWith(-1)).toEqual(refused('expired'));
+  for (const aheadMs of [-1, -markerKeptMs])
+    expect(await sendWith(aheadMs)).toEqual(['refused', 'the request has expired']);
+  expect(await sendWith(-markerKeptMs - 1)).toEqual(refused('expired, but it may have run'));
   expect((await sendWith(0))[0]).toBe('done');
   expect((await sendWith(requestLifetimeMsMax))[0]).toBe('done');
   expect(await sendWith(requestLifetimeMsMax + 1)).toEqual(refused('24 hours'));
@@ -316,7 +319,8 @@ test('a request whose id begins with 0 removes 32 markers, an hour after their d
   table.timeMs += 1;
   expect(await oldLeftAfter(false)).toBe(33);
   expect([await oldLeftAfter(true), await oldLeftAfter(true)]).toEqual([1, 0]);
-  for (const { outcome } of await table.run(old)) expect(outcome).toEqual(refused('expired'));
+  for (const { outcome } of await table.run(old))
+    expect(outcome).toEqual(refused('expired, but it may have run'));
 });
 
 test.each([null, '#'])('explains a table with the separator %j', async (separator) => {
