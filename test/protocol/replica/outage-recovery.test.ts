@@ -101,7 +101,7 @@ describe.each([
     const given = new Set(chain.map(({ hash }) => hex(hash)));
     const others = [...tree].filter(([hash]) => !given.has(hash));
     expect(others.length).toBeLessThan(3);
-    for (const [, other] of others) expect(other.chain.header.proposer).toBe(seat);
+    for (const [, other] of others) expect(other.chain?.header.proposer).toBe(seat);
   };
 
   test('gets ancestors one by one while the chain grows at its end', () => {

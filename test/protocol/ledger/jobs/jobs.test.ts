@@ -226,8 +226,10 @@ test('a block that both draws more seats for a job and ends it starts no duties'
     keys: world.keys.seat(at),
   }))) {
     const state = {
-      ...{ rules: { seat, keys, ledger: world.rules, fence: null }, effects: [] as Effect[] },
-      ...{ jobs: new Map([[hex(id), late.signed]]), duties: new Map() },
+      rules: { seat, keys, ledger: world.rules, fence: null },
+      effects: [] as Effect[],
+      jobs: new Map([[hex(id), late.signed]]),
+      duties: new Map(),
     };
     startDuties(state as unknown as ReplicaState, world.tip);
     expect(state.effects).toEqual([]);
