@@ -1,4 +1,4 @@
-// Goal: after an outage of more than a day, writes wait until chain time has caught up, and then run once
+// Goal: under rules 5, writes wait after a day's outage until chain time has caught up, and then run once
 // with a current date. Wrong clocks, new observers and a large file do not disturb the network afterward.
 // Method: four validator processes with keys of their own. Before the outage, all clocks are set back. The
 // tests share the network, so the observers have a long chain to fetch.
@@ -37,7 +37,7 @@ beforeAll(async () => {
   const { now } = Date;
   const past = vi.spyOn(Date, 'now').mockImplementation(() => now() - outageMs);
   writeFileSync(path('parameters.toml'), `stepMaxMs = ${stepMaxMs}\n`);
-  await network.found('--parameters parameters.toml');
+  await network.found('--rules 5 --parameters parameters.toml');
   await Promise.all(founders.map((name) => start(name, { nodeOptions: wrongClock(-outageMs) })));
   await advances(...founders);
   await network.createTable();
