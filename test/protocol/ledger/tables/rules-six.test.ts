@@ -99,6 +99,13 @@ function apply(...sent: Sent[]): string[] {
   return sent.map((one) => endOf(world.outcome(...one)!.record));
 }
 
+function expectTimeToStore(seconds: number): void {
+  world.settle(table, 'storing');
+  const { stage } = world.store.run(table).get()!;
+  const ms = 'untilMs' in stage ? stage.untilMs - world.tip.header.timeMs : 0;
+  expect(Math.abs(ms / 1_000 - seconds)).toBeLessThanOrEqual(1);
+}
+
 function setOwners(threshold: number | null): void {
   const owners = sortedAccounts([0, 1].map((at) => world.address(at)));
   const control = { owners, threshold, reservesBulk: false };
@@ -176,10 +183,25 @@ describe('format 2', () => {
     world.forge = (_, value) =>
       groupResultCodec.encode({ ...groupResultCodec.decode(value), bytes: 2 ** 40 });
     world.step(order(1, deposits(), large));
-    world.settle(table, 'storing');
-    const { stage } = world.store.run(table).get()!;
-    const seconds = ('untilMs' in stage ? stage.untilMs - world.tip.header.timeMs : 0) / 1_000;
-    expect(Math.abs(seconds - (120 + 32))).toBeLessThanOrEqual(1);
+    expectTimeToStore(120 + 32);
+  });
+
+  test('the holders of a bulk batch get time for each row, even if the batch deletes them all', () => {
+    begin({ separator: null });
+    const edit = (lines: readonly unknown[], each: string | null) =>
+      send(0, world.request(table, lines, { isEdit: true, each, budget: 10_000_000n }));
+    world.forge = ({ kind }, value) => {
+      if (kind !== 'gather') return value;
+      const size = { rows: 2 ** 20, bytes: 2 ** 24 };
+      return gatheredCodec.encode({ ...gatheredCodec.decode(value), ...size } as Gathered);
+    };
+    edit([...accounts], null);
+    expectTimeToStore(120 + 16 + 256);
+    expect(ends()).toEqual(['done']);
+    world.forge = (_, value) => value;
+    edit([], 'null');
+    expectTimeToStore(120 + 16 + 256);
+    expect([ends(), world.head(table).rows]).toEqual([['done', 'done'], 0]);
   });
 
   test('a deleted table is created again in either format, and no version has two roots', () => {
