@@ -94,7 +94,14 @@ describe('tables', () => {
       return [...found].map(([, detail]) => detail!.replace(/\$\{(\w+)\}/g, '<$1>'));
     };
     expect(
-      ['paged/gather.ts', 'messages.ts', 'trie/gather.ts', 'part.ts', 'format.ts'].map(detailsIn),
+      [
+        'paged/gather.ts',
+        'messages.ts',
+        'trie/patch.ts',
+        'trie/gather.ts',
+        'part.ts',
+        'format.ts',
+      ].map(detailsIn),
     ).toEqual([
       [
         'a table has at most <tableBytesMax> bytes in <pageCountMax> pages',
@@ -105,11 +112,8 @@ describe('tables', () => {
         'a round sends and refuses at most <roundBytesMax> bytes',
         'the messages of the batch are too long',
       ],
-      [
-        'a round changes too many rows',
-        'a table has at most <trieBytesMax> bytes',
-        'the messages of the batch are too long',
-      ],
+      ['a round changes too many rows'],
+      ['a table has at most <trieBytesMax> bytes', 'the messages of the batch are too long'],
       [
         'a round sends and refuses at most <roundBytesMax> bytes',
         'a round makes too many rows in one place',

@@ -23,7 +23,7 @@ import { bytesOfLines, InvalidRow, textAt, utf8Length } from '../row.ts';
 import { isTrieRoot, stubsOf, trieBytesMax, trieOf } from './node.ts';
 import {
   type ChangeList,
-  changeListCountMax,
+  checkListCount,
   emptyTrieRoot,
   openTrie,
   publishVersion,
@@ -32,8 +32,9 @@ import {
 } from './patch.ts';
 import { inPathOrder, prefixOfBitText, trimmedPath } from './path.ts';
 import {
+  type PartChanges,
+  partChangesCodec,
   rowWorkBytes,
-  type SteppedTriePart,
   steppedTrieCodec,
   type TriePart,
   triePartCodec,
@@ -54,7 +55,6 @@ type WorkItem = {
   readonly cost: bigint;
 };
 
-type DoneTriePart = Extract<SteppedTriePart, { kind: 'done' }>;
 export type TrieGatherInput = Required<GatherInput>;
 
 /** @see spec/protocol/trie.md Z109, Z113 */
@@ -62,20 +62,33 @@ export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWo
   const done = yield* readRound(input.values, steppedTrieCodec);
   const isConversion = !isTrieRoot(input.root);
   const root = isConversion ? emptyTrieRoot : input.root;
-  const lists = isConversion ? yield* pagesAsLists(input.root) : done.flatMap((one) => one.lists);
-  if (lists.length > changeListCountMax) throw tooLarge('a round changes too many rows');
+  const changes = yield* readPartChanges(done.map((part) => part.changes));
+  const lists = isConversion
+    ? yield* pagesAsLists(input.root)
+    : changes.flatMap((one) => one.lists);
   meter.bytes +=
     listEntryCost * lists.length + (input.batch?.bytes ?? 0) + sum(done, ({ bytes }) => bytes);
   const messages = (yield* readMessages(input.batch, done)).flat();
   const { separator, top } = yield* openTrie(root, []);
   const isLast = done.length > 0 && messages.length === 0;
   const size = isLast
-    ? yield* publishParts(separator, done, { base: root, previous: input.patch, lists })
+    ? yield* publishParts(separator, changes, { base: root, previous: input.patch, lists })
     : trieSize(separator, top);
   const round = isLast
     ? { parts: [], messages: 0, partBytes: 0 }
     : yield* divideRound({ ...input, root }, messages, lists, meter);
   return { kind: 'done', ...size, ...round, ...(yield* gatherRefusals(done)) };
+}
+
+function* readPartChanges(cids: readonly Uint8Array[]): TableWork<readonly PartChanges[]> {
+  const { bytesMax } = partChangesCodec;
+  const all: PartChanges[] = [];
+  for (const blob of yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax })) {
+    all.push(partChangesCodec.decode(blob));
+    checkListCount(sum(all, ({ lists }) => lists.length));
+    yield pause;
+  }
+  return all;
 }
 
 function* pagesAsLists(root: Uint8Array): TableWork<readonly ChangeList[]> {
@@ -88,11 +101,11 @@ function* pagesAsLists(root: Uint8Array): TableWork<readonly ChangeList[]> {
 /** @see spec/protocol/trie.md Z111 */
 function* publishParts(
   separator: string | null,
-  done: readonly DoneTriePart[],
+  parts: readonly PartChanges[],
   changes: Parameters<typeof publishVersion>[1],
 ): ReturnType<typeof publishVersion> {
   mark('Z111');
-  const pieces = done.flatMap((part) => {
+  const pieces = parts.flatMap((part) => {
     if (part.pieces === null) throw new InvalidRow('a part has no pieces');
     return stubsOf(part.pieces);
   });

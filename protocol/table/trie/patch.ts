@@ -6,6 +6,7 @@ import { bytesUpTo, list, nullable, type ShapeOf, struct, uint } from '../../cod
 import { blobBlockBytes } from '../../params.ts';
 import { bucketBits } from '../holders.ts';
 import { blobsOf, pause, stretchLineCount, type TableWork, type TrieRequest } from '../host.ts';
+import { tooLarge } from '../messages.ts';
 import { cidShape, type TableOutcomeSize } from '../round-formats.ts';
 import { bytesOfLines, linesOfBytes, textAt, utf8Length } from '../row.ts';
 import type { RowChange } from './changes.ts';
@@ -15,6 +16,12 @@ import { grains, select, spanQuery, type TrieQuery, TrieView } from './view.ts';
 import { encodeWitness, pathShape } from './witness.ts';
 
 export const changeListCountMax = 2 ** 18;
+/** Enough for that many lists with the longest paths. */
+export const patchBytesMax = 128 * 1024 * 1024;
+
+export function checkListCount(count: number): void {
+  if (count > changeListCountMax) throw tooLarge('a round changes too many rows');
+}
 
 const changeListShape = struct({
   first: pathShape,
@@ -36,7 +43,7 @@ const patchShape = struct({
 export type TablePatch = ShapeOf<typeof patchShape>;
 export const patchCodec: Codec<TablePatch> = /* @__PURE__ */ codec(
   'table patch',
-  128 * 1024 * 1024,
+  patchBytesMax,
   patchShape,
   8 * changeListCountMax,
 );
@@ -73,6 +80,7 @@ export class ChangeWriter {
 
   *#flush(): TableWork<void> {
     if (this.#lines.length === 0) return;
+    checkListCount(this.#lists.length + 1);
     const blobs = [bytesOfLines(this.#lines)];
     const [cid] = yield* blobsOf({ kind: 'write', of: 'page', blobs });
     const rows = this.#lines.length;

@@ -3,13 +3,14 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, union } from '../../codec/schema.ts';
 import { valueBytesMax } from '../../params.ts';
 import {
+  cidShape,
   failedPartShape,
   partBytesMax,
   partCountMax,
   partNumberShape,
   partOutputFields,
 } from '../round-formats.ts';
-import { changeListCountMax, changeListsShape } from './patch.ts';
+import { changeListCountMax, changeListsShape, patchBytesMax } from './patch.ts';
 import { spanFields } from './witness.ts';
 
 /** What a bulk batch pays for finding and hashing a row, as a number of bytes. */
@@ -29,15 +30,23 @@ export const triePartCodec: Codec<TriePart> = /* @__PURE__ */ codec(
   8 * changeListCountMax,
 );
 
+const changesShape = struct({
+  /** All rows of the part's span that the transition has changed so far. */
+  lists: changeListsShape,
+  /** The summaries of the new trie in that span; null if the part has sent messages. */
+  pieces: nullable(bytesUpTo(valueBytesMax)),
+});
+/** A blob of its own, because those of several parts could exceed the limit of a lane's value. */
+export type PartChanges = ShapeOf<typeof changesShape>;
+export const partChangesCodec: Codec<PartChanges> = /* @__PURE__ */ codec(
+  'trie part changes',
+  patchBytesMax,
+  changesShape,
+  8 * changeListCountMax,
+);
+
 const steppedShape = union({
-  done: struct({
-    part: partNumberShape,
-    /** All rows of the part's span that the transition has changed so far. */
-    lists: changeListsShape,
-    /** The summaries of the new trie in that span; null if the part has sent messages. */
-    pieces: nullable(bytesUpTo(valueBytesMax)),
-    ...partOutputFields,
-  }),
+  done: struct({ part: partNumberShape, changes: cidShape, ...partOutputFields }),
   failed: failedPartShape,
 });
 export type SteppedTriePart = ShapeOf<typeof steppedShape>;
@@ -45,5 +54,4 @@ export const steppedTrieCodec: Codec<readonly SteppedTriePart[]> = /* @__PURE__ 
   'trie parts',
   valueBytesMax,
   list(steppedShape, partCountMax, 1),
-  2 ** 22,
 );

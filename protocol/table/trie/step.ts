@@ -13,6 +13,7 @@ import { valueOfLine } from './overlay.ts';
 import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
 import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
 import {
+  partChangesCodec,
   rowWorkBytes,
   type SteppedTriePart,
   type TriePart,
@@ -64,7 +65,9 @@ export function* stepTriePart(
     }
   const lists = yield* step.writer.finish();
   const pieces = tally.sent.length === 0 ? yield* piecesAfter(step, part, lists) : null;
-  return { lists, pieces, ...(yield* writeOutput(tally)) };
+  const blobs = [partChangesCodec.encode({ lists, pieces })];
+  const [changes] = yield* blobsOf({ kind: 'write', of: 'other', blobs });
+  return { changes: changes!, ...(yield* writeOutput(tally)) };
 }
 
 /** Returns a function that takes the next entries of a sorted list, up to a path. */

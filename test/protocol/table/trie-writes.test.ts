@@ -21,7 +21,11 @@ import { runTransition, type TransitionInput } from '../../../protocol/table/tab
 import { TrieNode } from '../../../protocol/table/trie/node.ts';
 import { emptyTrieRoot, patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { trimmedPath } from '../../../protocol/table/trie/path.ts';
-import { triePartCodec } from '../../../protocol/table/trie/round-formats.ts';
+import {
+  partChangesCodec,
+  steppedTrieCodec,
+  triePartCodec,
+} from '../../../protocol/table/trie/round-formats.ts';
 import { grains, spanQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { isLong, rounds } from '../../support/effort.ts';
@@ -63,6 +67,9 @@ const deposit = (key: string, cents = 50) => [key, { kind: 'deposit', cents }] a
 /** With the keys of `drawKey`, these make no partition, one large one, and several small ones. */
 const separators: readonly Separator[] = [null, 'k', '1'];
 const usual = { table: zero, writer: zero, timeMs: 0, each: null, isEdit: false, fuel: 10_000n };
+
+const rowCountOf = (input: Uint8Array): number =>
+  new TextDecoder().decode(input).split('\n=').length - 1;
 
 function hostWith(rows: AnyRows, separator: Separator = null) {
   const host = new TableHost();
@@ -231,6 +238,50 @@ describe('bulk batches', () => {
       undefined,
     ]);
   });
+
+  test('one lane can run all parts, even if each of them ends at a deep row', () => {
+    // With 65 chains, the summaries of the parts are larger than the value of a lane can be.
+    const fronts = Array.from({ length: isLong ? 65 : 2 }, (_, at) =>
+      String.fromCharCode(0x3f + at),
+    );
+    const { key, rows } = deepChain();
+    const keys = [...rows.keys()].filter((one) => one.length < 200);
+    const chains = fronts.flatMap((front) => keys.map((one) => [front + one, 1] as const));
+    const { host, root } = hostWith(new Map(chains), '/');
+    host.program = (input) => ({
+      kind: 'ok',
+      value: utf8('=1\n'.repeat(rowCountOf(input))),
+      fuel: 7n,
+    });
+    const lines = fronts.map((front) => [front + key.slice(0, -1), 0]);
+    const parts = firstGather(host, root, lines).parts.map((cid, part) => ({ part, cid }));
+    const { value } = host.run(
+      stepParts(parts, { ...usual, round: 1, root, fuel: messageFuelMax }),
+    );
+    const end = firstGather(host, root, [], { values: [host.put(value)] });
+    expect('failure' in end ? end.failure : end.rows).toBe(chains.length + fronts.length);
+    expect(parts).toHaveLength(Math.min(64, fronts.length));
+    expect(value.length).toBeLessThan(64 * parts.length);
+  });
+
+  test.runIf(isLong)(
+    'a round may write 2^18 lists in all of its parts together, and no more',
+    () => {
+      const host = new TableHost();
+      const list = { first: '', cid: emptyTrieRoot, rows: 1, bytes: 1 };
+      const value = (part: number, count: number) => {
+        const lists = new Array(count).fill(list);
+        const changes = host.put(partChangesCodec.encode({ lists, pieces: new Uint8Array() }));
+        const done = { kind: 'done', part, changes, sent: null, refused: null, bytes: 0 } as const;
+        return host.put(steppedTrieCodec.encode([done]));
+      };
+      const full = value(0, 2 ** 18);
+      const end = (count: number) =>
+        firstGather(host, emptyTrieRoot, [], { values: [full, value(1, count)] });
+      expect(end(1)).toMatchObject({ failure: { code: 'TABLE_TOO_LARGE' } });
+      expect(end(0)).toMatchObject({ kind: 'done' });
+    },
+  );
 
   test('a conversion gives the root of the same rows', () => {
     const wide = numberedRows(rounds(40_000, 3_000), 'x'.repeat(90));
@@ -440,8 +491,6 @@ describe.each([1, 2])('a large order on format %i', (format) => {
     return codesOf(groupResultCodec.decode(groupResultCodec.encode(result)));
   }
   const answer = (text: string, fuel = 1n) => ({ kind: 'ok', value: utf8(text), fuel }) as const;
-  const rowCountOf = (input: Uint8Array): number =>
-    new TextDecoder().decode(input).split('\n=').length - 1;
 
   test('may use the fuel that it declares, and no more', () => {
     const declared = [2n ** 28n, 2n ** 29n].map((fuelMax) => orderOf([['a', 0]], { fuelMax }));

@@ -24,7 +24,11 @@ import {
 } from '../../../protocol/table/round-formats.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { patchCodec } from '../../../protocol/table/trie/patch.ts';
-import { steppedTrieCodec, triePartCodec } from '../../../protocol/table/trie/round-formats.ts';
+import {
+  partChangesCodec,
+  steppedTrieCodec,
+  triePartCodec,
+} from '../../../protocol/table/trie/round-formats.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { type Draw, type WireType, wireType } from './wire-cases.ts';
 
@@ -291,6 +295,7 @@ export const trieTypes: readonly WireType[] = [
     lists: changeLists(d),
   })),
   wireType(triePartCodec, (d) => ({ ...span(d), messages: d.bytes(8), lists: changeLists(d) })),
+  wireType(partChangesCodec, (d) => ({ lists: changeLists(d), pieces: d.maybe(() => d.bytes(8)) })),
   wireType(steppedTrieCodec, (d) =>
     d.many(
       3,
@@ -298,7 +303,7 @@ export const trieTypes: readonly WireType[] = [
         const part = stepped(d);
         if (part.kind === 'failed') return part;
         const { pages: _, ...output } = part;
-        return { ...output, lists: changeLists(d), pieces: d.maybe(() => d.bytes(8)) };
+        return { ...output, changes: cid(d) };
       },
       1,
     ),
