@@ -20,6 +20,7 @@ import { openProject } from '../../node/extras/authoring/project.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import type { TableMessage } from '../../node/verifier/tables/batch.ts';
+import { hex } from '../../protocol/bytes.ts';
 import type { TableChange } from '../../protocol/table/change.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { testApi } from '../support/nodes/api.ts';
@@ -67,10 +68,12 @@ beforeAll(async () => {
     key: `a${at}`,
     value: { cents: startCents },
   }));
+  const program = await throwingBank();
   await tables.create('bank', {
-    program: await throwingBank(),
+    program,
     rows: [...rows, { key: 'broken', value: { cents: 'none' } }],
   });
+  await tables.create('bank2', { program, rows, tableFormat: 2 });
 });
 afterAll(async () => {
   await api?.stop();
@@ -78,13 +81,13 @@ afterAll(async () => {
 });
 
 /** Payments of one cent from many accounts to a new one. */
-function payments(count: number) {
+function payments(count: number, table = 'bank') {
   const to = randomBytes(8).toString('hex');
   const messages = Array.from(
     { length: count },
     (_, at): TableMessage => ({ key: `a${at % accountCount}`, message: { to, cents: 1 } }),
   );
-  const paid = async () => (await tables.get<{ cents: number }>('bank', to)).value?.cents ?? 0;
+  const paid = async () => (await tables.get<{ cents: number }>(table, to)).value?.cents ?? 0;
   return { messages, paid };
 }
 
@@ -129,15 +132,30 @@ test.each([
   [30, ['large']],
   [900, ['large']],
   [1_500, ['bulk']],
-])('a batch of %i payments goes as %j', async (count, kinds) => {
-  const { messages, paid } = payments(count);
-  expect((await counted(() => tables.apply('bank', { messages }))).kinds).toEqual(kinds);
+])('in format 2, a batch of %i payments goes as %j', async (count, kinds) => {
+  const { messages, paid } = payments(count, 'bank2');
+  expect((await counted(() => tables.apply('bank2', { messages }))).kinds).toEqual(kinds);
   expect(await paid()).toBe(count);
 });
 
-test('a batch that exceeds a small order goes as a large one', async () => {
+test.each([
+  [12, ['small']],
+  [30, ['small', 'bulk']],
+  [100, ['bulk']],
+])(
+  'in format 1, a batch of %i payments goes as %j, and has its own record',
+  async (count, kinds) => {
+    const { messages, paid } = payments(count);
+    const { kinds: sent, result } = await counted(() => tables.apply('bank', { messages }));
+    expect([sent, await paid()]).toEqual([kinds, count]);
+    const { transition } = await tables.receipt('bank', result.number);
+    expect(transition).toMatchObject({ writer: hex(tables.account), tag: result.tag });
+  },
+);
+
+test('in format 2, a batch that exceeds a small order goes as a large one', async () => {
   const messages = [{ key: 'a0', message: { kind: 'work', turns: 400_000 } }];
-  expect((await counted(() => tables.apply('bank', { messages }))).kinds).toEqual([
+  expect((await counted(() => tables.apply('bank2', { messages }))).kinds).toEqual([
     'small',
     'large',
   ]);
