@@ -59,7 +59,7 @@ test('with rules 6, three of four owners expel an admitted key', async () => {
     await prints(`require-admission --key-file ${owner}.key`, /admission/);
   await prints(`admit ${key} --key-file 3.key`, /1 of/);
   await prints(`expel ${key.slice(0, 8)} --key-file 0.key`, /1 of the 3 votes/);
-  await prints(`expel ${key} --key-file 1.key --json`, /"passed": ?false/);
+  await prints(`expel ${key} --key-file 1.key --json`, /"passed": ?false,\s*"refused": ?false/);
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
   await prints(`expel ${key} --key-file 2.key`, /is expelled: it has lost its admissions/);
   await prints(`expel ${key} --key-file 3.key`, /SEAT_UNKNOWN/);

@@ -125,17 +125,18 @@ async function vote(key: string, session: SeatState): Promise<Expulsion> {
   // An expulsion forgets a key that the seat had only requested.
   const keys = session.epoch.motions!.expel.find((one) => one.keys.includes(key))?.keys ?? [key];
   const passed = keys.some((one) => expelled.includes(one));
+  const data = { ...document, key, passed, refused: false, seats, needed };
   // The ledger forgets a newcomer as soon as it is expelled.
   const isDropped = !passed && seats === null && !isListed(key, epoch);
   if (isDropped) {
     const text = `the key ${shortened(key)} is expelled: it has lost its admissions and any request to join; ${cost}`;
-    return { data: { ...document, key, passed: true, seats, needed, leaves: null }, text, keys };
+    return { data: { ...data, passed: true, leaves: null }, text, keys };
   }
   const leaves = epoch.seats.findLast((one) => keys.includes(one.key))?.leaves ?? null;
   const text = passed
     ? `seat ${shortened(key)} is expelled${leaves === null ? '' : `, and ends ${turnText(leaves)}`}; ${cost}`
     : `expelling seat ${shortened(key)} has ${seats ?? 0} of the ${needed} votes that it needs; ${cost}\nthe other owners vote with: anwansi node expel ${key}`;
-  return { data: { ...document, key, passed, seats, needed, leaves }, text, keys };
+  return { data: { ...data, leaves }, text, keys };
 }
 
 /** Without a vote, each node has to refuse the key itself. */
