@@ -290,6 +290,7 @@ export class TableWorld extends LedgerWorld {
 
   override claimOf(...all: Parameters<LedgerWorld['execute']>): ReturnType<LedgerWorld['claimOf']> {
     const [id, record, lane, , drawId, lie] = all;
+    if (this.jobs.has(hex(id))) return super.claimOf(...all);
     const task = machineStore(new StateCursor(this.tip.map)).task(id).get() as TableTask;
     const name = `${hex(id)}/${lane}`;
     const honest = this.#results.get(name) ?? this.#compute(task, lane, record.plan!.lanes);
