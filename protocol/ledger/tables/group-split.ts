@@ -12,18 +12,9 @@ import type { TaskLedger } from '../tasks/store.ts';
 import { replaceOrders } from './order-queue.ts';
 import { type OrderName, orderStore } from './order-store.ts';
 
-/**
- * The reasons for a job without a result that one order can cause. A job that expires is not among them:
- * its seats are down, and each half would wait as long again.
- */
-const orderReasons: readonly string[] = [
-  'INPUT_UNAVAILABLE',
-  'PROGRAM_TOO_SLOW',
-  'PROGRAM_UNRUNNABLE',
-];
-
+/** Even a job that expires counts: a quorum has made blocks meanwhile, so its seats were not down. */
 function mayStemFromOneOrder({ code, detail }: TableFailure): boolean {
-  if (code === 'TABLE_JOB_FAILED') return orderReasons.includes(detail);
+  if (code === 'TABLE_JOB_FAILED') return detail !== 'PROGRAM_INADMISSIBLE';
   return code === 'TABLES_FULL' || code === 'TABLE_DAMAGED';
 }
 

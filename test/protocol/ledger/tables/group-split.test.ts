@@ -1,12 +1,12 @@
 // Goal: from rules 6, an order that fails its group ends alone, and costs the other writers a bounded
-// number of jobs. An outage costs no more than before.
+// number of jobs.
 // Method: a ledger whose scripted seats abstain if their computation asks for a lost page.
 import { afterEach, describe, expect, test } from 'vitest';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import type { SignedStatement } from '../../../../protocol/job/statement.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
-import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
+import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import type { TableChangeOf } from '../../../../protocol/table/change.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
@@ -32,7 +32,8 @@ const failed = 'TABLE_JOB_FAILED';
 /** A world with one table, in which no seat has the page of `lostKey` once `lose` was called. */
 class LossyWorld extends TableWorld {
   table: Uint8Array = new Uint8Array();
-  excuse: Abstention['class'] = 'unavailable';
+  /** With null, the seats never answer, as if the order were too slow. */
+  excuse: Abstention['class'] | null = 'unavailable';
   /** Keys on other pages. */
   safeKeys: readonly string[] = [];
   #restore = (): void => {};
@@ -75,6 +76,8 @@ class LossyWorld extends TableWorld {
     } catch (error) {
       if (!(error instanceof LostPage)) throw error;
     }
+    const { excuse } = this;
+    if (excuse === null) return [];
     const cursor = new StateCursor(this.tip.map);
     const job = cursor.open()[0]!;
     const { slots, waves } = cursor.hidden(job, 0)!;
@@ -82,7 +85,7 @@ class LossyWorld extends TableWorld {
       .filter(({ seat, abstained }) => abstained === null && this.roles.get(seat) !== 'silent')
       .map(({ seat, wave }) => {
         const { drawId } = waves[wave]!;
-        return this.sign({ kind: 'abstain', seat, job, lane: 0, wave, drawId, class: this.excuse });
+        return this.sign({ kind: 'abstain', seat, job, lane: 0, wave, drawId, class: excuse });
       });
   }
 
@@ -212,15 +215,23 @@ test.each([
   expect(apply(good(1), bad(2))).toEqual(['done', failed]);
 });
 
-test('a group whose seats are down fails after one job', () => {
-  begin({ version: 6 });
-  for (const seat of [0, 1, 2]) world.roles.set(seat, 'silent');
-  const sent = [0, 1, 1, 2].map((account) => deposit(account, 'k1'));
-  expect([apply(...sent), world.failedJobs()]).toEqual([Array(4).fill(failed), 1]);
-  expect(world.outcome(...sent[0]!)!.record.outcome).toMatchObject({
-    failure: { detail: 'JOB_OUT_OF_WAVES' },
-  });
-});
+test.each([
+  [5, 'max', failed, 1],
+  [6, 'max', 'done', 2],
+  [6, 'quorum', 'done', 2],
+] as const)(
+  'with rules %i and the adversary %s, an order whose job expires leaves the other order %s',
+  (version, adversary, other, jobs) => {
+    begin({ version, parameters: quickParameters }, { adversary });
+    world.lose();
+    world.excuse = null;
+    const sent = [bad(1), good(2)];
+    expect([apply(...sent), world.failedJobs()]).toEqual([[failed, other], jobs]);
+    expect(world.outcome(...sent[0]!)!.record.outcome).toMatchObject({
+      failure: { detail: 'JOB_OUT_OF_WAVES' },
+    });
+  },
+);
 
 test('a group whose holders are down is not split', () => {
   begin({ version: 6 }, { lossExponent: 1 }, 40);
