@@ -157,6 +157,7 @@ const kinds = {
   queue: [number],
   wake: [number],
   timers: [number, number],
+  'timer-scan': [],
   random: [],
   counters: [],
   switched: [],

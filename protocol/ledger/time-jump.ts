@@ -16,7 +16,8 @@ import { timeMsMax } from '../params.ts';
 import { featuresOf, versionAt } from '../versions.ts';
 import type { ChainState, LedgerRules } from './chain.ts';
 import { isClosed } from './epochs/epoch-change.ts';
-import type { StateCursor } from './state.ts';
+import { hasTimerIndex } from './machines/timers.ts';
+import { StateCursor } from './state.ts';
 
 /**
  * The latest time of a jump, in the year 6429. A replica applies a block before it consults its clock, so
@@ -26,13 +27,15 @@ export const jumpTimeMsMax = timeMsMax / 2;
 
 /**
  * Whether a child of `parent` in the epoch of `rules` may be a jump. A block after the end of its epoch
- * cannot record skipped time, because it leaves the state unchanged.
+ * cannot record skipped time, because it leaves the state unchanged. Without the index of timers, a block
+ * would have to visit every second that it skips.
  * @see spec/protocol/time.md L63
  */
 export function allowsJump(parent: ChainState, { genesis, epoch }: LedgerRules): boolean {
   mark('L63');
   const isOverrun = epoch === parent.header.epoch && isClosed(parent);
-  return featuresOf(versionAt(parent.header, genesis)).timeJumps && !isOverrun;
+  const features = featuresOf(versionAt(parent.header, genesis));
+  return !isOverrun && hasTimerIndex(new StateCursor(parent.map), features);
 }
 
 /**

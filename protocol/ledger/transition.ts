@@ -217,8 +217,7 @@ function beginBlock(
   const { header } = parent;
   const parentVersion = versionAt(header, rules.genesis);
   if (rules.version !== parentVersion) migrate(cursor, rules);
-  if (rules.features.timeJumps && !featuresOf(parentVersion).timeJumps)
-    indexEarlierTimers(cursor, parent.map);
+  if (rules.features.timeJumps) indexEarlierTimers(cursor, !featuresOf(parentVersion).timeJumps);
   const parentRunningMs = cursor.runningMs(header.timeMs);
   skipTime(cursor, seal.timeMs - header.timeMs, rules);
   mark('L17');

@@ -11,7 +11,7 @@ import { backlogLimit, behind, catchUp } from '../weight.ts';
 import { deliver } from './delivery.ts';
 import { dropBatch } from './faults.ts';
 import { type MachineLedger, takeBatch, waitingCountMax } from './store.ts';
-import { firstTimerSecond, setTimers } from './timers.ts';
+import { firstTimerSecond, hasTimerIndex, setTimers } from './timers.ts';
 
 export function sendHeld(
   ledger: MachineLedger,
@@ -77,6 +77,6 @@ export function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
     return sent.length === due.length;
   };
   const nextFrom = (second: number): number =>
-    ledger.rules.features.timeJumps ? (firstTimerSecond(cursor) ?? now) : second;
+    hasTimerIndex(cursor, ledger.rules.features) ? (firstTimerSecond(cursor) ?? now) : second;
   catchUp(behind(cursor, 'wakes'), since, now, serve, nextFrom);
 }

@@ -7,17 +7,24 @@
  * @see spec/protocol/time.md L68, L69
  */
 import { mark } from '../../assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
+import { concatBytes, utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
-import { list, uint } from '../../codec/schema.ts';
-import { uint64 } from '../../crypto/hash.ts';
-import { mapEntries, type StateMap } from '../../merkle/map.ts';
+import { fixedBytes, list, uint } from '../../codec/schema.ts';
+import { uint64, zeroDigest } from '../../crypto/hash.ts';
+import { mapPath } from '../../merkle/map.ts';
+import { digestBytes } from '../../params.ts';
+import type { RulesFeatures } from '../../versions.ts';
 import type { StateCursor } from '../state.ts';
-import { type MachineLedger, machineKeys } from './store.ts';
+import type { MachineLedger } from './store.ts';
 
 const radix = 256;
 const levelCount = 5;
 const nodeCodec = codec('timers', 1_024, list(uint(radix - 1), radix, 1));
+const pathCodec = codec('timer scan', 64, fixedBytes(digestBytes));
+const wakeTag = utf8('wake/');
+
+/** The most keys that a block visits after a switch, and the most seconds that it indexes. */
+export const scanLimits = { keys: 4_096, seconds: 128 } as const;
 
 /** @param prefix - The first `level` bytes of the seconds below the node, as a number. */
 export function timerNode(cursor: StateCursor, level: number, prefix: number) {
@@ -55,13 +62,39 @@ export function firstTimerSecond(cursor: StateCursor): number | null {
   return prefix;
 }
 
-/** Indexes the timers of earlier rules. The state is ordered by hash, so this reads every key. */
-export function indexEarlierTimers(cursor: StateCursor, map: StateMap): void {
+/** The path from which the next block looks for timers of earlier rules; null once all are indexed. */
+export function timerScan(cursor: StateCursor) {
+  return cursor.place(pathCodec, utf8('timer-scan'));
+}
+
+export function hasTimerIndex(cursor: StateCursor, { timeJumps }: RulesFeatures): boolean {
+  return timeJumps && timerScan(cursor).get() === null;
+}
+
+/** The second of a key of `wake/`; null for any other key of the state. */
+function readWakeKey(key: Uint8Array): number | null {
+  if (!wakeTag.every((byte, at) => key[at] === byte)) return null;
+  return key.subarray(-levelCount).reduce((sum, digit) => sum * radix + digit, 0);
+}
+
+/** Indexes the next few timers of earlier rules. The state is ordered by hash, so all keys must be read. */
+export function indexEarlierTimers(cursor: StateCursor, isSwitch: boolean): void {
+  const place = timerScan(cursor);
+  const from = isSwitch ? zeroDigest : place.get();
+  if (from === null) return;
   mark('L69');
-  const { length } = machineKeys.wake(0);
-  for (const { key } of mapEntries(map)) {
-    if (key.length !== length) continue;
-    const second = key.subarray(-levelCount).reduce((sum, digit) => sum * radix + digit, 0);
-    if (sameBytes(key, machineKeys.wake(second))) indexSecond(cursor, second, true);
+  let visited = 0;
+  let indexed = 0;
+  for (const key of cursor.baseKeysFrom(from)) {
+    const second = readWakeKey(key);
+    if (second !== null) {
+      indexSecond(cursor, second, true);
+      indexed += 1;
+    }
+    if (++visited === scanLimits.keys || indexed === scanLimits.seconds) {
+      place.set(mapPath(key));
+      return;
+    }
   }
+  place.set(null);
 }

@@ -21,7 +21,7 @@ import {
   machineStore,
   waitingCountMax,
 } from '../../../protocol/ledger/machines/store.ts';
-import { timerNode } from '../../../protocol/ledger/machines/timers.ts';
+import { timerNode, timerScan } from '../../../protocol/ledger/machines/timers.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   readStateKey,
@@ -473,6 +473,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   queue: at((store) => store.queue(serial), id),
   wake: at((store) => store.wake(0), times(waitingCountMax, serial)),
   timers: at(({ cursor }) => timerNode(cursor, 4, 2 ** 32 - 1), times(256, 255)),
+  'timer-scan': at(({ cursor }) => timerScan(cursor), id),
   random: at((store) => store.random(), times(waitingCountMax, { answer: serial, height })),
   counters: at(
     ({ counts, count }) => ({

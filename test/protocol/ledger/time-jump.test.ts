@@ -3,15 +3,21 @@
 // Method: bare ledgers with seeded steps, compared with a chain without jumps or with a model. A ledger
 // whose deadlines follow the clock must fail. Visiting each second of the longest jumps would never end.
 import { describe, expect, test } from 'vitest';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { secondOf } from '../../../protocol/ledger/accounts/nonces.ts';
-import { firstTimerSecond } from '../../../protocol/ledger/machines/timers.ts';
-import { StateCursor } from '../../../protocol/ledger/state.ts';
+import {
+  firstTimerSecond,
+  indexEarlierTimers,
+  scanLimits,
+  timerScan,
+} from '../../../protocol/ledger/machines/timers.ts';
+import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import { readStateKey } from '../../../protocol/ledger/state-entry.ts';
 import { jumpTimeMsMax } from '../../../protocol/ledger/time-jump.ts';
 import { applyBlock, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { behind } from '../../../protocol/ledger/weight.ts';
-import { mapEntries } from '../../../protocol/merkle/map.ts';
+import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { timeMsMax } from '../../../protocol/params.ts';
 import { loadTwin } from '../../simulation/mutant.ts';
 import { type Chance, chance } from '../../simulation/random.ts';
@@ -232,6 +238,45 @@ describe('timers', () => {
       expect(world.fate(message)).toBe(times.find((one) => secondOf(one) > secondOf(timeMs)));
     expect(kindsIn(world)).not.toContain('timers');
     world.restartEverywhere();
+  });
+
+  test('of earlier rules are indexed over several blocks, which cannot jump and miss none', () => {
+    const world = new MachineWorld(4, 1, { version: 5, epochMs: 10_000 });
+    const firstMs = world.tip.header.timeMs + 86_400_000;
+    const late = Array.from({ length: 300 }, (_, at) => wake(world, firstMs + at * 3_600_000));
+    for (let at = 0; at < late.length; at += 20)
+      expect(world.step([0, { sends: late.slice(at, at + 20) }])).toEqual([null]);
+    const soonMs = world.tip.header.timeMs + 1_000;
+    const times = Array.from({ length: 20 }, (_, at) => soonMs + 1_000 * at);
+    const soon = times.map((timeMs) => wake(world, timeMs));
+    expect(world.step([0, { sends: soon }])).toEqual([null]);
+    closeEpoch(world);
+    world.block([switchItem(world, { version: 6 })]);
+    expect(refusalOf(world, stepMaxMs + 1)).toBe('BLOCK_TIME');
+    world.block([], { stepMs: stepMaxMs });
+    expect(refusalOf(world, stepMaxMs + 1)).toBe('BLOCK_TIME');
+    world.block([], { stepMs: stepMaxMs });
+    world.block([], { stepMs: yearMs });
+    const blockTimes = world.chains.map(({ header }) => header.timeMs);
+    expect(soon.map((message) => world.fate(message))).toEqual(
+      times.map((timeMs) => blockTimes.find((one) => secondOf(one) > secondOf(timeMs))),
+    );
+    expect(kindsIn(world).filter((kind) => /^(timer|wake)/.test(kind))).toEqual([]);
+  });
+
+  test('are looked for among a limited number of keys in each block', () => {
+    const entries = Array.from({ length: 2 * scanLimits.keys }, (_, at) => ({
+      key: stateKeys.job(hash('dev', at)),
+      value: Uint8Array.of(1),
+    }));
+    let map = mapUpdate(emptyMap, entries);
+    const unfinished = [true, false, false].map((isSwitch) => {
+      const cursor = new StateCursor(map);
+      indexEarlierTimers(cursor, isSwitch);
+      map = cursor.finish();
+      return timerScan(new StateCursor(map)).get() !== null;
+    });
+    expect(unfinished).toEqual([true, true, false]);
   });
 
   test('that one jump passes are spread over blocks, in order', () => {
