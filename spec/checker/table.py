@@ -68,7 +68,7 @@ def checked_policy(entry, version, trust):
             and SHARES.index(entry.adversary) >= SHARES.index(policy['adversary'])):
         raise Untold('Z53: weaker than the policy')
     if entry.adversary == 'quorum':
-        return 'wrong only if more than two thirds collude; a third can fork its history'
+        return 'wrong only if more than two thirds of some epoch collude; a third can fork its history'
     return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
 
 

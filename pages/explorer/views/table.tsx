@@ -192,7 +192,10 @@ export function TablePage({ address, from }: { readonly address: string; readonl
                   Format: <bdi>{oneLine(table.format)}</bdi>,
                   Size: howMany(table.bytes, 'byte'),
                   ...(table.adversary === 'quorum'
-                    ? { Guarantee: 'correct unless more than two thirds of the validators collude' }
+                    ? {
+                        Guarantee:
+                          'correct unless more than two thirds of the validators of some epoch collude; a third can fork its history',
+                      }
                     : { 'Error probability': `at most 1e-${table.lossExponent}` }),
                   'As of': <Time ms={table.blockTimeMs} />,
                 }}

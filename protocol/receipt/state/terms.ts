@@ -22,8 +22,9 @@ export const forkCaveat = 'but a third of the validators could have forked its h
 /** The bound with its assumption, as a sentence without an initial capital or a final period. */
 export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
+  // On a fork, colluders can remove honest seats, so a share of today's validators would promise too much.
   if (adversary === 'quorum')
-    return `${subject} is correct unless more than two thirds of the validators colluded, ${forkCaveat}`;
+    return `${subject} is correct unless more than two thirds of the validators of some epoch colluded, ${forkCaveat}`;
   const share =
     adversary === 'max'
       ? 'fewer than a third of the validators collude'

@@ -66,7 +66,9 @@ describe('a table', () => {
     for (const file of filesOf(strong)) {
       const report = await verify(file, { trust });
       expect(report.verdict).toBe('verified');
-      expect(JSON.stringify(report.findings)).toMatch(/unless more than two thirds.*forked/);
+      expect(JSON.stringify(report.findings)).toMatch(
+        /unless more than two thirds.* of some epoch .*forked/,
+      );
     }
     for (const file of filesOf(weak))
       expect((await verify(file, { trust })).code).toBe('AUDIT_POLICY');
