@@ -91,7 +91,8 @@ afterAll(async () => {
 });
 
 test('a write that ended before a jump, or was still in transit, is applied at most once', async () => {
-  const [ended, late] = [pay('ended'), pay('late')];
+  const ended = pay('ended');
+  const late = pay('late');
   const calls = [await interrupt(ended, 'answer'), await interrupt(late, 'transaction')];
   await until('the order has ended', () => entryOf('ended')?.kind === 'ended');
   await jump(hourMs);
@@ -101,7 +102,8 @@ test('a write that ended before a jump, or was still in transit, is applied at m
 });
 
 test('a write whose outcome a jump removes is not repeated, and one that waits is finished', async () => {
-  const [removed, waiting] = [pay('removed'), pay('waiting')];
+  const removed = pay('removed');
+  const waiting = pay('waiting');
   const first = await interrupt(removed, 'answer');
   await until('the order has ended', () => entryOf('removed')?.kind === 'ended');
   const gate = Promise.withResolvers<void>();
