@@ -77,7 +77,7 @@ function nextSeats({ map }: ChainState): readonly Seat[] {
 
 /**
  * @param state - The state of the restored node, which follows the chain without its keys.
- * @param received - Verified reports of other processes, made after the key's previous process ended.
+ * @param received - Verified reports, made after the key's previous process ended.
  * @see spec/protocol/halt.md Y58, Y59
  */
 export function planResumption(
@@ -86,7 +86,10 @@ export function planResumption(
   received: readonly VoteReport[],
 ): Resumption {
   mark('Y58');
-  if (received.some(({ key }) => sameBytes(key, ownKey))) return { kind: 'key-in-use' };
+  // Any peer can send our request back to us, and so obtain a report that we are restoring.
+  const signsElsewhere = ({ key, votes }: VoteReport): boolean =>
+    sameBytes(key, ownKey) && votes !== 'restoring';
+  if (received.some(signsElsewhere)) return { kind: 'key-in-use' };
   const { epoch, seats } = state.rules.ledger;
   const parent = parentOf(state.engine);
   const tip = parent && chainAt(state, parent.id);
