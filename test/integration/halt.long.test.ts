@@ -64,6 +64,6 @@ test.each([5, 6])('a halted network of rules %i is resumed by its operators', as
       await rm(join(directory(seat), folder), { recursive: true, force: true });
   await Promise.all(seats.map(fleet.start));
   expect(await resume(0)).toMatchObject({
-    data: { resumed: false, lostTables: [{ name: 'kept', pages: 1 }] },
+    data: { resumed: false, lostTables: [{ name: 'kept', rows: 1 }] },
   });
 });

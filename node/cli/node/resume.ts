@@ -104,14 +104,17 @@ function printVoting({ output }: Context, step: Extract<ResumeStep, { kind: 'vot
     ...(silent.length > 0 ? [`No answer from ${seatsText(silent)}.`] : []),
     ...(lostTables?.length === 0 ? ['No table has lost rows.'] : []),
     ...(lostTables ?? []).map(
-      ({ address, name, pages }) =>
-        `Table ${quotedName(name)} (${address}) has lost the rows of ${counted(pages, 'page')}.`,
+      ({ address, name, rows }) =>
+        `Table ${quotedName(name)} (${address}) has lost up to ${counted(rows, 'row')}.`,
     ),
   ];
   output.result({ voting: true, ...facts }, lines.join('\n'));
-  if (lostTables === null) output.warn('the tables could not be checked; see the log of the node');
+  if (lostTables === null)
+    output.warn(
+      'the tables have not been checked for lost rows; run the command again when the network has new final blocks',
+    );
   else if (lostTables.length > 0)
     output.warn(
-      'no holder that answers has these rows; bring them back from an export with `anwansi table restore`',
+      'no validator that answers has these rows; bring them back from an export with `anwansi table restore`',
     );
 }

@@ -13,7 +13,7 @@ import { utf8Text } from '../../base/text.ts';
 const fileBytesMax = 32 * 1024 * 1024;
 
 const seats = z.array(z.number()).readonly();
-const lostTables = z.array(z.object({ address: z.string(), name: z.string(), pages: z.number() }));
+const lostTables = z.array(z.object({ address: z.string(), name: z.string(), rows: z.number() }));
 
 const stepSchema = z.discriminatedUnion('kind', [
   // The node has yet to finish these three. After `resumed`, it restarts and checks the tables.
@@ -27,7 +27,7 @@ const stepSchema = z.discriminatedUnion('kind', [
     restoring: seats,
     silent: seats,
     hasQuorum: z.boolean(),
-    /** Null if the tables could not be checked. */
+    /** Null if the network is still halted, or the check has failed. */
     lostTables: lostTables.readonly().nullable(),
   }),
 ]);

@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { quorum } from '../../../protocol/consensus/seats.ts';
-import type { Fence } from '../../../protocol/replica/fence.ts';
+import { type Fence, isFencedView } from '../../../protocol/replica/fence.ts';
 import { planResumption, seatsReporting } from '../../../protocol/replica/resume.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
-import { poll } from '../../base/async.ts';
+import { poll, wait } from '../../base/async.ts';
 import { removeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
@@ -18,6 +18,10 @@ const module = 'restore';
 const intervalMs = 500;
 /** How long a node waits for its peers to connect, and for itself to catch up. */
 const defaultSettleMs = 15_000;
+/** The wait for the first final block lasts this many times as long, because views may time out. */
+const restartSettleCount = 8;
+
+type SettleLimits = { readonly settleMs: number; readonly signal: AbortSignal };
 
 type ResumingNode = {
   readonly node: AnwansiNode;
@@ -42,11 +46,11 @@ export async function openResumeServer(
   let hasWarnedOfKey = false;
 
   const attempt = async (node: AnwansiNode, key: Uint8Array, signal: AbortSignal) => {
-    const plan = await settled(settleMs, signal, async () => {
-      const reports = await node.halt.reports();
-      const value = planResumption(node.state(), key, reports);
-      return { value, isFinal: value.kind !== 'behind' && value.kind !== 'too-few-witnesses' };
-    });
+    const plan = await settled(
+      () => node.halt.reports().then((reports) => planResumption(node.state(), key, reports)),
+      ({ kind }) => kind !== 'behind' && kind !== 'too-few-witnesses',
+      { settleMs, signal },
+    );
     if (plan.kind !== 'fence' || hasWarnedOfKey || !isHeard(node, key)) return plan;
     hasWarnedOfKey = true;
     return { kind: 'key-heard' } as const;
@@ -58,7 +62,7 @@ export async function openResumeServer(
     if (request.kind === 'requested') await writeResumeStep(paths, { kind: 'started' });
     const outcome =
       restoringKey === null
-        ? await inspect(node, request.kind === 'resumed', { log, settleMs, signal })
+        ? await inspect(node, request.kind === 'resumed', log, { settleMs, signal })
         : await attempt(node, restoringKey, signal);
     signal.throwIfAborted();
     if (outcome.kind !== 'fence') return void (await writeResumeStep(paths, outcome));
@@ -84,20 +88,15 @@ export async function openResumeServer(
 
 /** Repeats an attempt until its value is final or the time is up. Returns the last value. */
 async function settled<T>(
-  timeoutMs: number,
-  signal: AbortSignal,
-  attempt: () => Promise<{ readonly value: T; readonly isFinal: boolean }>,
+  attempt: () => Promise<T>,
+  isFinal: (value: T) => boolean,
+  { settleMs, signal }: SettleLimits,
 ): Promise<T> {
-  let last: T;
-  await poll(
-    async () => {
-      const { value, isFinal } = await attempt();
-      last = value;
-      return isFinal || undefined;
-    },
-    { intervalMs, timeoutMs, signal },
-  );
-  return last!;
+  const untilMs = performance.now() + settleMs;
+  for (; ; await wait(intervalMs, signal)) {
+    const value = await attempt();
+    if (isFinal(value) || performance.now() >= untilMs) return value;
+  }
 }
 
 /** Whether votes of a key have arrived lately. A running process repeats its votes during a halt. */
@@ -111,26 +110,43 @@ function isHeard(node: AnwansiNode, key: Uint8Array): boolean {
 async function inspect(
   node: AnwansiNode,
   resumed: boolean,
-  { log, settleMs, signal }: { log: Log; settleMs: number; signal: AbortSignal },
+  log: Log,
+  limits: SettleLimits,
 ): Promise<ResumeStep> {
-  // The pages of a holder that has not reconnected yet would look lost.
-  const { restoring, silent } = await settled(settleMs, signal, async () => {
-    const reports = await node.halt.reports();
-    const { seats } = node.rules;
-    const present = new Set([node.seat, ...seatsReporting(seats, reports, () => true)]);
-    const value = {
-      restoring: seatsReporting(seats, reports, ({ votes }) => votes === 'restoring'),
-      silent: [...seats.keys()].filter((seat) => !present.has(seat)),
-    };
-    return { value, isFinal: value.silent.length === 0 };
-  });
-  const { length } = node.rules.seats;
-  const hasQuorum = length - restoring.length - silent.length >= quorum(length);
-  const lost = await node.tables.lost(signal).catch((reason: unknown) => {
+  const { settleMs, signal } = limits;
+  const seats = await settled(
+    () => askSeats(node),
+    ({ silent }) => silent.length === 0,
+    limits,
+  );
+  // The blocks that were under way at the loss can still lead to rows that only the lost disks had.
+  const isPastFence = (): true | undefined => {
+    const { rules, finalRef } = node.state();
+    return !isFencedView(rules.fence, finalRef.view) || undefined;
+  };
+  const timeoutMs = restartSettleCount * settleMs;
+  if (!seats.hasQuorum || !(await poll(isPastFence, { intervalMs, timeoutMs, signal })))
+    return { kind: 'voting', resumed, ...seats, lostTables: null };
+  // A holder may still be reconnecting, or applying the latest patch.
+  const lost = await settled(
+    () => node.tables.lost(signal),
+    ({ length }) => length === 0,
+    limits,
+  ).catch((reason: unknown) => {
     signal.throwIfAborted();
     log.warn({ module, reason }, 'cannot check the tables for lost rows');
     return null;
   });
   const lostTables = lost?.map((one) => ({ ...one, address: hex(one.address) })) ?? null;
-  return { kind: 'voting', resumed, restoring, silent, hasQuorum, lostTables };
+  return { kind: 'voting', resumed, ...seats, lostTables };
+}
+
+async function askSeats(node: AnwansiNode) {
+  const reports = await node.halt.reports();
+  const { seats } = node.rules;
+  const present = new Set([node.seat, ...seatsReporting(seats, reports, () => true)]);
+  const silent = [...seats.keys()].filter((seat) => !present.has(seat));
+  const restoring = seatsReporting(seats, reports, ({ votes }) => votes === 'restoring');
+  const hasQuorum = seats.length - restoring.length - silent.length >= quorum(seats.length);
+  return { restoring, silent, hasQuorum };
 }

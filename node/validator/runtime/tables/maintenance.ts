@@ -9,6 +9,7 @@ import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../../protocol/merkle/blob.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
+import { sum } from '../../../../protocol/table/messages.ts';
 import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import { wait } from '../../../base/async.ts';
 import { askedPageCountMax } from '../../network/page-requests.ts';
@@ -28,7 +29,7 @@ const tablePauseMs = 20;
 const fetchTimeoutMs = 1_000;
 
 export type MaintenanceParts = ShareParts & {
-  readonly tries: Pick<TrieSurveyor, 'scrub' | 'count'> & Pick<TrieStore, 'has'>;
+  readonly tries: Pick<TrieSurveyor, 'scrub' | 'count' | 'lostRows'> & Pick<TrieStore, 'has'>;
   readonly index: Pick<TableIndex, 'list' | 'store'>;
   readonly ask: AskSeat;
   /** Called after pages of a table were released. */
@@ -36,13 +37,13 @@ export type MaintenanceParts = ShareParts & {
   readonly signal: AbortSignal;
 };
 
-/** In format 2, `pages` counts buckets. */
-export type LostTable = Pick<ListedTable, 'address' | 'name'> & { readonly pages: number };
+/** `rows` is an upper bound: all rows of a page or a bucket count, or of the table if its outline is lost. */
+export type LostTable = Pick<ListedTable, 'address' | 'name'> & { readonly rows: number };
 
 export type PageMaintenance = {
   /** The last complete census, and the wall-clock time at which the last scrub ended (or 0). */
   readonly report: () => PageCensus & { readonly scrubbedMs: number };
-  /** Takes a census now, and returns the tables with pages that no holder has. */
+  /** Asks the seats now, and returns the tables with rows that none of them has. */
   readonly lost: (signal: AbortSignal) => Promise<readonly LostTable[]>;
   /** Resolves once the signal has stopped both loops. */
   readonly stopped: Promise<unknown>;
@@ -135,12 +136,25 @@ async function lostTables(parts: MaintenanceParts): Promise<readonly LostTable[]
   const ask = withoutSilentSeats(parts.ask);
   const lost: LostTable[] = [];
   for (const { address, name } of parts.index.list()) {
-    const census = emptyCensus();
-    await countTable({ ...parts, ask }, address, census);
-    if (census.unavailable > 0) lost.push({ address, name, pages: census.unavailable });
+    const rows = await lostRows({ ...parts, ask }, address);
+    if (rows > 0) lost.push({ address, name, rows });
     await wait(tablePauseMs, parts.signal);
   }
   return lost;
+}
+
+async function lostRows(
+  { supply, tries, index, final, ask, signal }: MaintenanceParts,
+  table: Uint8Array,
+): Promise<number> {
+  const head = index.store().head(table).get()!;
+  if (head.rows === 0) return 0;
+  if (formatOf(head) === 2) return tries.lostRows(table, ask);
+  const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
+  if (listing === null) return head.rows;
+  const survey = { table, adversary: head.adversary, rules: final().rules, ask };
+  const { none = [] } = await classifyPages({ ...survey, pages: listing.pages, isSampled: false });
+  return sum(none, ({ rows }) => rows);
 }
 
 /** A seat that hangs costs one timeout, instead of one for each table. */

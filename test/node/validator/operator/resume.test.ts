@@ -62,8 +62,9 @@ function report(seat: number, change: Partial<VoteReport> = {}): VoteReport {
 const witnesses = [1, 2, 3].map((seat) => report(seat));
 const plan = (...reports: VoteReport[]) => planResumption(state, keys(0).publicKey, reports);
 
+const fence = { epoch: 0, view, height: state.finalRef.height, block: null };
+
 describe('the decision', () => {
-  const fence = { epoch: 0, view, height: state.finalRef.height, block: null };
   const voted = (seat: number) => report(seat, { block: blockA });
 
   test('names a block only if its voters and the unknown seats are a quorum', () => {
@@ -87,6 +88,7 @@ describe('the decision', () => {
 
   test.each([
     ['key-in-use', [report(0)]],
+    ['key-in-use', [report(0, { votes: 'resumed' })]],
     ['behind', [report(4, { view: view + 1 })]],
     ['behind', [report(4, { epoch: 1, votes: 'restoring' })]],
     ['unneeded', [report(4), report(5, { votes: 'resumed' })]],
@@ -186,6 +188,15 @@ describe('reports', () => {
     expect(await collectReports(network, rules)).toEqual([report(1)]);
   });
 
+  test('a peer that sends the request back to its sender does not prevent the step', async () => {
+    const request: Network['request'] = (peer, _protocol, body) =>
+      watchOf(peer === 'stranger' ? 0 : Number(peer), [0]).answer(body);
+    const peers = () => ['1', '2', '3', 'stranger'];
+    const reports = await collectReports({ peers, request }, rules);
+    expect(reports.at(-1)).toMatchObject({ key: keys(0).publicKey });
+    expect(plan(...reports).kind).toBe('fence');
+  });
+
   test('an answer has the specified encoding', () => {
     const signer = { publicKey: blockA, sign: () => new Uint8Array(64) };
     const said = { key: blockA, votes: 'restoring', epoch: 3, view: 4, block: null } as const;
@@ -228,10 +239,15 @@ describe('reports', () => {
 });
 
 describe('the request', () => {
-  async function served(heard: readonly number[], before: string | null = null) {
+  async function served(
+    heard: readonly number[],
+    before: string | null = null,
+    change: (node: AnwansiNode) => Partial<AnwansiNode> = () => ({}),
+    settleMs = 0,
+  ) {
     const paths = await operatorPaths(temporaryFolder('resume'));
     if (before !== null) await writeFile(paths.resume, before);
-    const serve = await openResumeServer(paths, log, 0);
+    const serve = await openResumeServer(paths, log, settleMs);
     const stopped = new AbortController();
     onTestFinished(() => {
       stopped.abort();
@@ -243,7 +259,7 @@ describe('the request', () => {
       halt: { reports: async () => witnesses, blockingSeats: () => null },
     };
     const start = (restoringKey: Uint8Array | null) => {
-      const fence = serve({ node, restoringKey }, stopped.signal);
+      const fence = serve({ node: { ...node, ...change(node) }, restoringKey }, stopped.signal);
       fence.catch(() => undefined);
       return fence;
     };
@@ -272,6 +288,40 @@ describe('the request', () => {
     expect(await fence).toMatchObject({ view });
     start(null);
     expect(await answer()).toMatchObject({ kind: 'voting', resumed: true, hasQuorum: false });
+  });
+
+  const fenced = { ...state, rules: { ...state.rules, fence } };
+  const everyone = [...Array(7).keys()].map((seat) => report(seat));
+  const lostRow = { address: blockA, name: 't', rows: 1 };
+
+  test.each([
+    ['no final block has passed the fence', fenced, everyone, null],
+    ['no quorum votes', state, witnesses, null],
+    ['the network runs', state, everyone, [{ ...lostRow, address: hex(blockA) }]],
+  ])('the report of lost rows while %s', async (_title, own, reports, lostTables) => {
+    const { start, ask, answer } = await served([], null, (node) => ({
+      state: () => own,
+      halt: { ...node.halt, reports: async () => reports },
+      tables: { ...node.tables, lost: async () => [lostRow] },
+    }));
+    await ask();
+    start(null);
+    expect(await answer()).toMatchObject({ kind: 'voting', lostTables });
+  });
+
+  test('the tables are checked after the first final block, and again if a holder is late', async () => {
+    const states = [fenced];
+    const findings = [[lostRow]];
+    const change = (node: AnwansiNode): Partial<AnwansiNode> => ({
+      state: () => states.shift() ?? state,
+      halt: { ...node.halt, reports: async () => everyone },
+      tables: { ...node.tables, lost: async () => findings.shift() ?? [] },
+    });
+    const { start, ask, answer } = await served([], null, change, 600_000);
+    await ask();
+    start(null);
+    expect(await answer()).toMatchObject({ hasQuorum: true, lostTables: [] });
+    expect([states, findings]).toEqual([[], []]);
   });
 
   test('the fence is stored until another restore ends', async () => {

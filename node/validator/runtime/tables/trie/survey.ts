@@ -9,7 +9,10 @@ import { type Hex, hex, sameBytes, unhex } from '../../../../../protocol/bytes.t
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { type TableHead, tableStore } from '../../../../../protocol/ledger/tables/store.ts';
 import { seatIndex } from '../../../../../protocol/replica/epoch.ts';
+import { sum } from '../../../../../protocol/table/messages.ts';
 import { formatOf } from '../../../../../protocol/table/round-formats.ts';
+import { bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
+import { grains, spanQuery } from '../../../../../protocol/table/trie/view.ts';
 import { poll, wait } from '../../../../base/async.ts';
 import { encodeClaimRequest, readClaim } from '../../../network/trie-requests.ts';
 import { LostChunk } from '../../../storage/trie/chunks.ts';
@@ -41,6 +44,8 @@ export type TrieSurveyor = {
   readonly holdings: (table: Uint8Array, ask?: AskSeat) => Promise<readonly TableHolding[]>;
   /** Adds a table's buckets to a census. */
   readonly count: (table: Uint8Array, ask: AskSeat, census: PageCensus) => Promise<void>;
+  /** The rows of the head's buckets that no seat has; all rows if nobody has the outline either. */
+  readonly lostRows: (table: Uint8Array, ask: AskSeat) => Promise<number>;
   /** Reads every chunk of the buckets that this node keeps, and compacts them. */
   readonly scrub: (table: Uint8Array) => Promise<void>;
   readonly drained: () => Promise<unknown>;
@@ -156,6 +161,21 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       ).length;
       census.unavailable += filled.filter(({ having }) => having.length === 0).length;
       census.handingOver += leaving.length;
+    },
+    lostRows: async (table, ask) => {
+      const view = final();
+      const head = headIn(view, table);
+      const claims = await claimsFor(parts, ask, view, table, head);
+      // A holder can copy a bucket from any seat, and most seats keep all of a small table.
+      const isLost = (bucket: number): boolean => !claims.some((claim) => claim?.[bucket]);
+      const query = spanQuery(grains.buckets);
+      const state = tableStore(new StateCursor(view.chain.map));
+      const read = { table, root: head.root, state, signal, fetchTimeoutMs: lagMs };
+      const outline = await keeper.open(read, [query]);
+      if (outline === null) return head.rows;
+      return sum(outline.pieces(query), ({ prefix, rows }) =>
+        isLost(bucketIndexOf(prefix)) ? rows : 0,
+      );
     },
     scrub: async (table) => {
       const versions = await keeper.versionsOf(table);
