@@ -11,6 +11,7 @@ import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { openJobs } from '../../protocol/replica/block-content.ts';
 import type { Fence } from '../../protocol/replica/fence.ts';
 import type { Input, Topic } from '../../protocol/replica/input.ts';
 import { nextRestoreWait, type RestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
@@ -30,7 +31,9 @@ export type HaltCase = {
   readonly seats: number;
   readonly version: number;
   readonly hasEpochs: boolean;
-  /** Whether to go on until the seats that did not resume have finished their restores. */
+  /** Whether the operators are ready for rules 6, so that the halt can meet the switch. */
+  readonly isSwitching?: boolean;
+  /** Whether to go on until all jobs have ended, and the other seats have finished their restores. */
   readonly isThorough?: boolean;
 };
 
@@ -72,7 +75,8 @@ function isAboutFinality(input: Input): boolean {
   return (ballot.kind === 'vote' ? ballot.vote : ballot.certificate).kind === 'final';
 }
 
-function sceneOf({ seed, seats, version, hasEpochs }: HaltCase, inner: Machine): Scene {
+function sceneOf(one: HaltCase, inner: Machine): Scene {
+  const { seed, seats, version, hasEpochs } = one;
   const pick = chance(seed, `halt/${seats}/${version}/${hasEpochs}`);
   const cut = new Set<string>();
   const executed = new Set<string>();
@@ -90,6 +94,12 @@ function sceneOf({ seed, seats, version, hasEpochs }: HaltCase, inner: Machine):
   };
   const machine: Machine = {
     ...inner,
+    boot: (setup, kept, now) => {
+      const booted = inner.boot(setup, kept, now);
+      if (!one.isSwitching) return booted;
+      const { state, effects } = inner.step(booted.state, { kind: 'ready', now, version: 6 });
+      return { state, effects: [...booted.effects, ...effects] };
+    },
     step: (state, input) => inner.step(state, distorted(state, input)),
   };
   const weather = weatherNames[pick.below(weatherNames.length)]!;
@@ -155,7 +165,9 @@ function work({ world, pick }: Scene, hasEpochs: boolean): void {
   const anchor = genesisChain(world.network.rules).header;
   for (let nonce = 1n; nonce <= 3n; nonce++) {
     const change = { nonce, subtasks: 2, input: { kind: 'generated', items: 4 } } as const;
-    const job = simulatedJob(world.network, anchor, { ...change, adversary: 'max' });
+    // Such a lane cannot do without the restored seats.
+    const adversary = nonce === 3n && world.network.rules.features.quorumLanes ? 'quorum' : 'max';
+    const job = simulatedJob(world.network, anchor, { ...change, adversary });
     world.submit(0, job, { runMs: pick.below(400) }, pick.below(hasEpochs ? 7_000 : 2_500));
   }
   const wanted =
@@ -258,6 +270,8 @@ export function runHalt(one: HaltCase, twin: HaltTwin = {}): HaltOutcome {
   world.run(pick.below(1_500), () => false);
   const backups = doomed.map(({ disk }) => (pick.percent(40) ? backupOf(disk) : emptyDisk()));
   world.run(pick.below(one.hasEpochs ? 7_000 : 1_500), () => false);
+  // The backups differ in age.
+  if (backups[0]!.final !== null) backups[0] = backupOf(doomed[0]!.disk);
   if (one.hasEpochs && pick.percent(70)) untilEpochCloses(world);
   strike(scene, doomed);
   const others = world.nodes.filter((node) => !doomed.includes(node));
@@ -267,6 +281,8 @@ export function runHalt(one: HaltCase, twin: HaltTwin = {}): HaltOutcome {
     seen.add('a final block that no witness knows');
   if (doomed.some(({ disk }) => disk.votes.some(({ epoch }) => epoch > knownEpoch)))
     seen.add('lost votes in the next epoch');
+  const versions = (): number[] => others.flatMap(({ state }) => state?.rules.ledger.version ?? []);
+  const haltedVersion = Math.max(...versions());
   for (const [at, node] of doomed.entries()) lose(node, backups[at]!);
   if (backups.some(({ final }) => final !== null)) seen.add('a backup');
   // The witness that has heard the most may be out of reach for a while, except for its reports.
@@ -326,6 +342,11 @@ export function runHalt(one: HaltCase, twin: HaltTwin = {}): HaltOutcome {
   const areRestored = (): boolean => running.every(({ isRestoring }) => !isRestoring);
   if (one.isThorough && !one.hasEpochs && !world.run(600_000, areRestored))
     checker.violate('progress', 'a restore has not ended');
+  const isIdle = (): boolean =>
+    others.every(({ state }) => state && openJobs(state.final).size === 0);
+  if (one.isThorough && !world.run(600_000, isIdle))
+    checker.violate('progress', 'a job has not ended');
+  if (Math.max(...versions()) > haltedVersion) seen.add('a switch of rules after the halt');
   if (!finalVotes.certified().every(finalVotes.isKept))
     checker.violate('finality', 'a block with a quorum of Final votes is not in the chain');
   return { violations: checker.violations.map(({ name, detail }) => `${name}: ${detail}`), seen };

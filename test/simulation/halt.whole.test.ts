@@ -1,7 +1,8 @@
 // Goal: operators can resume a chain that has halted because too many seats lost their disks. No key signs
 // two conflicting messages, no block with a quorum of Final votes is lost, and the chain continues.
-// Method: seeded worlds of `halt.ts` with 4 and 7 seats, rules 2, 5 and 6, and fixed or changing seats. The
-// twins end the wait without a fence, or weaken one part of it. SEED=… runs a single seed.
+// Method: seeded worlds of `halt.ts` with 4 and 7 seats, rules 2, 5 and 6, a switch of rules, and fixed or
+// changing seats. The twins end the wait without a fence, or weaken one part of it.
+// SEED=… runs a single seed.
 import { expect, test } from 'vitest';
 import { rounds } from '../support/effort.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';
@@ -15,17 +16,19 @@ if (only === undefined) reachEveryLine('sync', linesElsewhere('sync', [[58, 63]]
 const seedsUpTo = (count: number): number[] =>
   only === undefined ? [...Array(count).keys()] : [Number(only)];
 
+const versions = [2, 5, 6];
 const groups = [
-  { seats: 4, hasEpochs: false, count: rounds(300, 12) },
-  { seats: 7, hasEpochs: false, count: rounds(100, 3) },
-  { seats: 4, hasEpochs: true, count: rounds(200, 6) },
-  { seats: 7, hasEpochs: true, count: rounds(50, 1) },
+  { seats: 4, hasEpochs: false, versions, count: rounds(300, 12) },
+  { seats: 7, hasEpochs: false, versions, count: rounds(100, 3) },
+  { seats: 4, hasEpochs: true, versions, count: rounds(200, 6) },
+  { seats: 7, hasEpochs: true, versions, count: rounds(50, 1) },
+  { seats: 4, hasEpochs: true, isSwitching: true, versions: [5], count: rounds(200, 4) },
 ];
 
 test('a halted chain resumes without evidence or a lost block', () => {
   const seen = new Set<string>();
-  for (const { count, ...group } of groups)
-    for (const version of [2, 5, 6])
+  for (const { count, versions, ...group } of groups)
+    for (const version of versions)
       for (const seed of seedsUpTo(count)) {
         const one: HaltCase = { ...group, seed, version, isThorough: seed % 10 === 0 };
         const outcome = runHalt(one);
@@ -41,6 +44,7 @@ test('a halted chain resumes without evidence or a lost block', () => {
       'a final block that no witness knows',
       'a seat that is gone',
       'a second loss',
+      'a switch of rules after the halt',
       'lost votes in the next epoch',
       'restored without the step',
       'too-few-witnesses',
