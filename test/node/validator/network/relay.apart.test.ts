@@ -8,10 +8,12 @@ import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-f
 import { encodePageRequest } from '../../../../node/validator/network/page-requests.ts';
 import { withRelays } from '../../../../node/validator/network/relay.ts';
 import { isRoute } from '../../../../node/validator/network/route.ts';
+import { collectReports, signReport } from '../../../../node/validator/network/vote-reports.ts';
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { accept } from '../../../../protocol/errors.ts';
 import { type Cid, rawCid } from '../../../../protocol/merkle/cid.ts';
+import { simulatedNetwork } from '../../../simulation/network.ts';
 import { createMemoryNetworks } from '../../../support/network/memory-network.ts';
 import { openMemoryBlobs } from '../../../support/storage/memory-blobs.ts';
 
@@ -92,6 +94,20 @@ test('places and blob batches are relayed, even when four direct peers lack them
   const cids = [(await b.store.put(utf8('small'))) as Cid];
   await fetchBatch({ ...a, cids, peers: a.network.peers(), unfit: new Set(), signal: never });
   expect(await a.store.has(cids[0]!)).toBe(true);
+});
+
+test('a seat that is not connected reports its votes through a relay', async () => {
+  const { rules, keys } = simulatedNetwork(4, 1);
+  const report = { key: keys(1).publicKey, votes: 'kept', epoch: 0, view: 1, block: null } as const;
+  const member = star();
+  const [a, hub] = [await member('a'), await member('hub')];
+  await member('b', {
+    answer: async (_, body) => signReport(rules.network, body, report, keys(1)),
+  });
+  await settle();
+  expect(await collectReports(a.network, rules)).toEqual([report]);
+  await hub.network.stop();
+  expect(await collectReports(a.network, rules)).toEqual([]);
 });
 
 test('routes appear and disappear as their targets and relays connect and disconnect', async () => {
