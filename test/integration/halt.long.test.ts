@@ -1,12 +1,14 @@
 // Goal: after two of four validators have lost their disks, every node names the halt, and `node resume`
 // ends it without losing a block. The command reports lost rows, and refuses without a witness.
-// Method: four processes. One loses its database, and one goes back to a backup.
-import { cp, rm } from 'node:fs/promises';
+// Method: four processes. One loses its database, and one goes back to a backup. In a closed network,
+// two lose all their data, and one of them refuses to connect to a witness.
+import { cp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openTables } from '../../node/client/tables/tables.ts';
 import { storeDirectoryOf } from '../../node/validator/runtime/resources.ts';
 import { anwansi, documentOf, newPlace } from '../support/cli/anwansi-process.ts';
+import { founders, newConsortium } from '../support/nodes/consortium.ts';
 import { inspect, startFleet } from '../support/nodes/process-network.ts';
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 150_000, interval: 250 });
@@ -66,4 +68,43 @@ test.each([5, 6])('a halted network of rules %i is resumed by its operators', as
   expect(await resume(0)).toMatchObject({
     data: { resumed: false, lostTables: [{ name: 'kept', rows: 1 }] },
   });
+});
+
+test('a closed network with epochs is resumed although a witness answers only through a relay', async () => {
+  const { firms, path, cli, json, client, start, stop, height, advances, found, remove } =
+    newConsortium();
+  onTestFinished(remove, 60_000);
+  await found('--admit --epoch 15s');
+  const flags = ['--closed'];
+  await Promise.all(founders.map((name) => start(name, { flags })));
+  await advances(...founders);
+  await writeFile(path('rows.csv'), 'id,cents\nx,5\ny,7\n');
+  const access = '--key-file jobs.key --trust trust.json';
+  await cli('a', `table create bank --from rows.csv --key id ${access}`);
+
+  await Promise.all(['c', 'd'].map((name) => stop(name, 'SIGKILL')));
+  for (const name of ['c', 'd'])
+    for (const folder of ['store', 'tables', 'journal', 'blobs'])
+      await rm(path(name, folder), { recursive: true, force: true });
+  await Promise.all([start('c', { flags, network: { refuse: [firms.b!.key] } }), start('d')]);
+  const codes = async (name: string) =>
+    (await client(name).status()).warnings!.map(({ code }) => code);
+  for (const name of founders) await soon(() => codes(name)).toContain('NETWORK_VOTES_LOST');
+  const { data: peers } = await client('c').peers();
+  expect(
+    peers
+      .filter(({ connected }) => connected)
+      .map(({ id }) => id)
+      .sort(),
+  ).toEqual([firms.a!.peerId, firms.d!.peerId].sort());
+  const halted = await height('a');
+
+  expect(await json('c', 'node resume')).toMatchObject({
+    resumed: true,
+    silent: [],
+    hasQuorum: true,
+    lostTables: [],
+  });
+  expect(await height('c')).toBeGreaterThan(halted);
+  expect((await cli('c', `table get bank y ${access}`)).out).toContain('7');
 });
