@@ -200,6 +200,9 @@ module lane {
   val isBadDraw = lane.plan.fillsPrefix(byzantine)
   // D9, theorem 4: a lie is published only after a bad draw, and never in a reopened lane.
   val correctResult = lane.published.select(claim => claim == "lie") != [] implies isBadDraw and not(lane.reopened)
+  // D9, theorem 7: with the adversary quorum, a published claim has the votes of a quorum, and is true.
+  val quorumResult = lane.plan.k > lane.plan.faulty() implies lane.published.select(claim =>
+    claim == "lie" or lane.seats(lane.voting(claim)).size() <= 2 * lane.plan.n / 3) == []
   // D9: seats that merely repeat a name do not help to publish its claim.
   val independentVotes = lane.published.indices().forall(p =>
     lane.seats(lane.places(s => s.named and s.commit == { claim: lane.published[p], isProved: true })).size()

@@ -11,6 +11,9 @@ export const model: Model = {
     'atomicChange',
     'drawnAsPlanned',
     'switchIsSupported',
+    'fullEpochs',
+    'boundedSteps',
+    'expelledStayOut',
   ],
   witnesses: [
     'seatsChangedTwice',
@@ -20,6 +23,9 @@ export const model: Model = {
     'rivalClosingBlocks',
     'twoEpochsBehind',
     'retiredQuorumSigned',
+    'jumpAfterSwitch',
+    'admittedKeyExpelled',
+    'waitingKeyExpelled',
   ],
   weakenedRules: [
     {
@@ -69,6 +75,30 @@ export const model: Model = {
       original: 'and 6 * ready >= 5 * seats.size()',
       replacement: '',
       violates: 'switchIsSupported',
+    },
+    {
+      name: 'a jump does not postpone the end of its epoch (L65)',
+      original: 'parent.endTime + skipped',
+      replacement: 'parent.endTime',
+      violates: 'fullEpochs',
+    },
+    {
+      name: 'a trailing block jumps (L63)',
+      original: 'isFirst or parent.closed == OPEN,',
+      replacement: '',
+      violates: 'boundedSteps',
+    },
+    {
+      name: 'an expelled key keeps waiting (G78)',
+      original: ', waiting: b.waiting.exclude(key)',
+      replacement: '',
+      violates: 'expelledStayOut',
+    },
+    {
+      name: 'an expelled key stays admitted (G78)',
+      original: 'b.barred.union(key), admitted: b.admitted.exclude(key)',
+      replacement: 'b.barred.union(key)',
+      violates: 'expelledStayOut',
     },
   ],
   steps: 60,

@@ -6,6 +6,7 @@ export const model: Model = {
   name: 'lane',
   invariants: [
     'correctResult',
+    'quorumResult',
     'independentVotes',
     'blindCommits',
     'honestAbstention',
@@ -36,6 +37,12 @@ export const model: Model = {
       original: 'l.plan.fillsPrefix(slots)',
       replacement: 'slots.size() >= l.plan.needed(0)',
       violates: 'correctResult',
+    },
+    {
+      name: 'a lane with the adversary quorum is sampled (S28)',
+      original: 'k: 2, first: 3, needed: []',
+      replacement: 'k: 2, first: 2, needed: [2]',
+      violates: 'quorumResult',
     },
     {
       name: 'a name counts without its proof (H4)',

@@ -8,8 +8,11 @@ import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { queuedOrders } from '../../protocol/ledger/tables/order-queue.ts';
 import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import { sweepPlace } from '../../protocol/ledger/tables/outcome-sweep.ts';
+import { settingsId } from '../../protocol/ledger/tables/owners.ts';
 import { epochMsMin } from '../../protocol/params.ts';
 import type { TableChange } from '../../protocol/table/change.ts';
+import { formatOf } from '../../protocol/table/round-formats.ts';
 import { fakeKeys } from '../support/ledger/world.ts';
 import { bankId, endOf, TableWorld } from '../support/tables/world.ts';
 import { type Comparison, firstMismatch } from './compare-states.ts';
@@ -20,7 +23,14 @@ const messages = {
   deposit: { kind: 'deposit', cents: 20 },
   pay: { cents: 10, to: 'b' },
   bounce: { cents: 13, to: 'b' },
+  // The seats abstain instead of running it.
+  unrunnable: { kind: 'touch' },
+  convert: null,
 };
+/** An outcome is kept for more than one period, and less than two. */
+const periodMs = 16 * 86_400_000;
+/** The class in which the seats of a job abstain. Only `killed` splits a group (Z168). */
+const abstentions = { endJob: null, failJob: 'inadmissible', unrunnable: 'killed' } as const;
 
 type Request = {
   writer: number;
@@ -31,15 +41,16 @@ type Request = {
 };
 type Outcome = { request: Request; code: string };
 type Change = {
-  kind: 'order' | 'apply' | 'cancel' | 'open' | 'restrict' | 'delete' | 'create';
+  kind: 'order' | 'apply' | 'convert' | 'cancel' | 'open' | 'restrict' | 'delete' | 'create';
   request: Request;
+  replaces: { isPublic: boolean; creation: number }[];
 };
 type Input = {
   kind:
     | 'init'
     | 'changes'
-    | 'endJob'
-    | 'failJob'
+    | keyof typeof abstentions
+    | 'jump'
     | 'replaceSeat'
     | 'timeout'
     | 'current'
@@ -66,18 +77,29 @@ type Table = {
   records: { tag: number; version: number; code: string }[];
   outcomes: Outcome[];
   answers: string[];
+  format: number;
+  halves: number[][];
+  period: number;
+  sent: Request[];
+  entries: { request: Request }[];
+  removed: number[];
 };
 export type TableTrace = Trace<{ table: Table; input: Input }>;
 
 const short = (code: string): string => code.replace('TABLE_', '');
 const tags = (requests: readonly { tag: number | bigint }[]) =>
   requests.map(({ tag }) => Number(tag));
+/** The model and the code number halves differently, so each half is named by its first place in the queue. */
+const placesOfHalves = (halves: readonly number[]): number[] =>
+  halves.map((half) => (half < 0 ? half : halves.indexOf(half)));
 
 /** Blocks take a millisecond, so epochs end and deadlines pass only when the trace says so. */
 class ReplayWorld extends TableWorld {
   readonly table: Uint8Array;
   /** Every order that was submitted. */
   readonly #orders: Request[] = [];
+  /** The heights at which the table was created. */
+  readonly #creations = new Set<number>();
   #nextSeat = 4;
 
   constructor() {
@@ -85,6 +107,7 @@ class ReplayWorld extends TableWorld {
     const funded = [keys.account(0), keys.account(1), keys.account(2), keys.seat(3)];
     super(4, 1, {
       accounts: funded.map(({ publicKey }) => ({ key: publicKey, tokens: 10n ** 12n })),
+      version: 6,
       epochMs: epochMsMin,
       parameters: { ...devParameters, stepMinMs: 1, stepMaxMs: 600_000, commitWindowMs: 600_000 },
     });
@@ -101,16 +124,19 @@ class ReplayWorld extends TableWorld {
   }
 
   /** Returns the rejection of each table change, or the empty string. */
-  perform({ kind, changes, seat }: Input): string[] {
+  perform({ kind, changes, seat }: Input, period: number): string[] {
+    this.#creations.add(this.head(this.table).createdHeight);
     if (kind === 'changes') return this.#submit(changes.map((change) => this.#transaction(change)));
-    if (kind === 'endJob' || kind === 'failJob') this.#endJob(kind === 'failJob');
+    if (kind === 'endJob' || kind === 'failJob' || kind === 'unrunnable')
+      this.#endJob(abstentions[kind]);
+    else if (kind === 'jump') this.#jump(period - this.#periodOf(this.tip.header.timeMs));
     else if (kind === 'replaceSeat') this.#replaceSeat(seat);
     else if (kind === 'timeout') this.#endEpoch(121_000);
     else if (kind !== 'init') return this.#confirm(seat, kind);
     return [];
   }
 
-  #transaction({ kind, request }: Change) {
+  #transaction({ kind, request, replaces: [named] }: Change) {
     const { table } = this;
     const { writer, rounds, expected, message } = request;
     const tag = BigInt(request.tag);
@@ -124,6 +150,8 @@ class ReplayWorld extends TableWorld {
         return by(writer, this.order(table, lines, terms));
       case 'apply':
         return by(writer, this.request(table, lines, terms));
+      case 'convert':
+        return by(writer, { ...this.conversion(table), tag });
       case 'cancel':
         return by(writer, { kind, table, writer: this.address(writer), tag });
       case 'create':
@@ -137,7 +165,30 @@ class ReplayWorld extends TableWorld {
           table,
           program: bankId,
           writers: kind === 'open' ? null : [],
+          ...(named && { replaces: this.#settingsId(named) }),
         });
+    }
+  }
+
+  #settingsId({ isPublic, creation }: Change['replaces'][number]): Uint8Array {
+    return settingsId(this.table, {
+      ...this.head(this.table),
+      writers: isPublic ? null : [],
+      createdHeight: [...this.#creations][creation]!,
+    });
+  }
+
+  #periodOf(timeMs: number): number {
+    return Math.floor((timeMs - this.genesis.timeMs) / periodMs);
+  }
+
+  /** The jump can come in the middle of a pass of the sweep, so a whole pass follows that one. */
+  #jump(periods: number): void {
+    this.block([], { stepMs: periods * periodMs });
+    for (let blocks = 0, passes = 0; passes < 2; blocks++) {
+      assert(blocks < 100, 'the sweep ends its passes');
+      this.#submit([]);
+      if (sweepPlace(this.#cursor).get() === null) passes++;
     }
   }
 
@@ -162,14 +213,20 @@ class ReplayWorld extends TableWorld {
     });
   }
 
-  #endJob(fails: boolean): void {
+  #endJob(reason: 'inadmissible' | 'killed' | null): void {
     const stage = this.#stage;
     assert(stage?.kind === 'computing');
-    if (this.record(stage.job)!.plan === null) this.#submit([]);
-    const due = this.due().filter(({ statement }) => sameBytes(statement.job, stage.job));
-    const abstention = ({ statement: { seat, job, lane, wave, drawId } }: SignedStatement) =>
-      this.sign({ kind: 'abstain', seat, job, lane, wave, drawId, class: 'inadmissible' });
-    this.#submit([], fails ? due.map(abstention) : due);
+    const answer = (honest: SignedStatement): SignedStatement => {
+      if (reason === null) return honest;
+      const { seat, job, lane, wave, drawId } = honest.statement;
+      return this.sign({ kind: 'abstain', seat, job, lane, wave, drawId, class: reason });
+    };
+    // The job may need a block for its draw, and `killed` ends it only once all seats were drawn (H20).
+    for (let blocks = 0; this.record(stage.job)!.ended === null; blocks++) {
+      assert(blocks < 10, 'the job ends');
+      const due = this.due().filter(({ statement }) => sameBytes(statement.job, stage.job));
+      this.#submit([], due.map(answer));
+    }
   }
 
   #confirm(seat: number, kind: Input['kind']): string[] {
@@ -223,10 +280,15 @@ class ReplayWorld extends TableWorld {
       else outcomes.delete(tag);
     }
     return {
-      head: { version, isDeleted, isPublic: writers === null },
+      head: { version, isDeleted, isPublic: writers === null, format: formatOf(this.head(table)) },
       rows: { a: rows.get('a')?.cents ?? 0, b: rows.get('b')?.cents ?? 0 },
       batches: tags(this.store.queue(table).get() ?? []),
       orders: tags(queuedOrders(orders)),
+      halves: placesOfHalves(queuedOrders(orders).map(({ half = -1 }) => half)),
+      removed: [0, 1, 2].map((writer) => {
+        const removedMs = orders.kept(this.address(writer)).get()?.removedMs ?? 0;
+        return removedMs === 0 ? -1 : this.#periodOf(removedMs);
+      }),
       running: {
         stage: job ? machineStore(this.#cursor).task(job).get()!.kind : (stage?.kind ?? 'idle'),
         isOrdered: job !== null && this.record(job) !== null,
@@ -242,13 +304,20 @@ class ReplayWorld extends TableWorld {
 }
 
 function modelView(table: Table) {
-  const { version, isDeleted, isPublic } = table;
+  const { version, isDeleted, isPublic, format } = table;
+  const kept = tags(table.entries.map(({ request }) => request));
+  const swept = tags(table.sent).filter((tag) => !kept.includes(tag));
+  const outcomes = table.outcomes.filter(({ request }) => !swept.includes(request.tag));
   const { stage, isOrdered, isCanceled, members, round, confirmed } = table.running;
   return {
-    head: { version, isDeleted, isPublic },
+    head: { version, isDeleted, isPublic, format },
     rows: table.rows,
     batches: tags(table.batches),
     orders: tags(table.orders),
+    halves: placesOfHalves(
+      table.orders.map(({ tag }) => table.halves.findLastIndex((half) => half.includes(tag))),
+    ),
+    removed: table.removed,
     running: {
       stage,
       isOrdered,
@@ -258,7 +327,7 @@ function modelView(table: Table) {
       confirmations: confirmed.length,
     },
     records: table.records,
-    outcomes: new Map(table.outcomes.map(({ request, code }) => [request.tag, code])),
+    outcomes: new Map(outcomes.map(({ request, code }) => [request.tag, code])),
   };
 }
 
@@ -266,7 +335,7 @@ function* replay(trace: TableTrace): Iterable<Comparison> {
   const world = new ReplayWorld();
   for (const { state } of trace) {
     const { input, table } = state;
-    const answers = world.perform(input);
+    const answers = world.perform(input, table.period);
     yield {
       input,
       model: { answers: table.answers, ...modelView(table) },

@@ -4,7 +4,17 @@ import type { Model } from './quint.ts';
 
 export const model: Model = {
   name: 'table',
-  invariants: ['serialRows', 'writerOrder', 'oneOutcome', 'finalVersions', 'durablePages'],
+  invariants: [
+    'serialRows',
+    'writerOrder',
+    'oneOutcome',
+    'finalVersions',
+    'durablePages',
+    'failsAlone',
+    'shrinkingGroups',
+    'convertedOnce',
+    'namedSettings',
+  ],
   witnesses: [
     'batchOfTwoRounds',
     'groupAtOnce',
@@ -13,6 +23,12 @@ export const model: Model = {
     'failures',
     'deletedWhileStoring',
     'recreated',
+    'halfCompleted',
+    'splitTwice',
+    'orderCrossedConversion',
+    'sweptWhileRunning',
+    'repeatRejected',
+    'settingsRejected',
   ],
   weakenedRules: [
     {
@@ -63,6 +79,48 @@ export const model: Model = {
       replacement: '> K',
       violates: 'durablePages',
     },
+    {
+      name: 'a failed group is not split (Z168)',
+      original: 'group.length() == 1',
+      replacement: 'true',
+      violates: 'failsAlone',
+    },
+    {
+      name: 'other orders join a half (Z169)',
+      original: 't.halfOf(o) != t.halfOf(orders[0])',
+      replacement: 'false',
+      violates: 'shrinkingGroups',
+    },
+    {
+      name: "an order overtakes its writer's order in another half (Z169)",
+      original: 'p.tag <= o.tag',
+      replacement: 'p.tag == o.tag',
+      violates: 'writerOrder',
+    },
+    {
+      name: 'a queued conversion is not checked again (Z113)',
+      original: '"DELETED" else t.refusal(r)',
+      replacement: '"DELETED" else if (r.isConversion()) "" else t.refusal(r)',
+      violates: 'convertedOnce',
+    },
+    {
+      name: 'a conversion does not wait for the holders (Z42)',
+      original: 'if (t.keepsRoot())',
+      replacement: 'if (t.running.rows == t.rows)',
+      violates: 'durablePages',
+    },
+    {
+      name: 'the settings id ignores when the table was created (Z166)',
+      original: 'named != t.settings()',
+      replacement: 'named.isPublic != t.isPublic',
+      violates: 'namedSettings',
+    },
+    {
+      name: 'the sweep does not set removedMs (Z167)',
+      original: 'times.replaceAt(e.request.writer, e.period)',
+      replacement: 'times',
+      violates: 'oneOutcome',
+    },
   ],
   steps: 60,
   samples: 200,
@@ -105,5 +163,35 @@ export const bugs: readonly PlantedBug[] = [
     file: 'protocol/ledger/tables/jobs.ts',
     original: 'sameBytes(run.stage.job, jobId(job))',
     replacement: 'true',
+  },
+  {
+    name: 'every failed job splits its group',
+    file: 'protocol/ledger/tables/group-split.ts',
+    original: "'TABLE_JOB_FAILED') return",
+    replacement: "'TABLE_JOB_FAILED') return true ||",
+  },
+  {
+    name: 'other orders join a half',
+    file: 'protocol/ledger/tables/order-queue.ts',
+    original: 'half !== ready[0]!.half',
+    replacement: 'half !== undefined && half !== ready[0]!.half',
+  },
+  {
+    name: 'a queued conversion is not checked again',
+    file: 'protocol/ledger/tables/jobs.ts',
+    original: ' ?? conversionFault(head, run)',
+    replacement: '',
+  },
+  {
+    name: 'the settings id ignores when the table was created',
+    file: 'protocol/ledger/tables/owners.ts',
+    original: 'encode(same), createdHeight)',
+    replacement: 'encode(same))',
+  },
+  {
+    name: 'the sweep removes outcomes after half their time',
+    file: 'protocol/ledger/tables/outcome-sweep.ts',
+    original: 'timeMs - outcomeLifeMs',
+    replacement: 'timeMs - outcomeLifeMs / 2',
   },
 ];
