@@ -83,6 +83,10 @@ test('the lanes have the stated sizes', () => {
   const small = plan(7);
   const large = plan(1_000);
   expect([small.certain, large.certain]).toEqual([true, false]);
+  const quorum = drawPlan({ seats: 7, adversary: 'quorum', lossExponent, skippedViews: 0 });
+  expect(quorum.lanesMax).toBe(1);
+  expect(page).toContain(`one lane of ${quorum.perLane} seats`);
+  expect(page).toContain(`unless ${quorum.adversarial + 1} of the 7 validators collude`);
   expect(page).toContain(`at most K = ${small.adversarial}`);
   expect(page).toContain(`${small.lanesMax} lanes of ${small.perLane} seats`);
   expect(page).toContain(`1,000 blocks after the table's creation gets 10^-${lossExponent}`);
