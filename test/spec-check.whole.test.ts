@@ -10,34 +10,26 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { nativeSha256, nativeSuite } from '../node/base/crypto.ts';
+import { nativeSha256 } from '../node/base/crypto.ts';
 import { verify } from '../node/client/verify.ts';
 import { threadExecutor } from '../node/sandbox/executor/thread.ts';
-import { fileKindOf } from '../node/verifier/kinds.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import { type Job, jobId } from '../protocol/job/job.ts';
 import type { Genesis } from '../protocol/ledger/genesis.ts';
 import { stateKeys } from '../protocol/ledger/state.ts';
-import { auditReceipt, concludeAudit } from '../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../protocol/receipt/job/issue.ts';
 import { parseReceipt, receiptCodec } from '../protocol/receipt/job/receipt.ts';
-import { auditStateProof } from '../protocol/receipt/state/audit.ts';
 import { stateProofCodec } from '../protocol/receipt/state/proof.ts';
-import { auditTableProof } from '../protocol/receipt/table/audit.ts';
-import { auditTableHistory } from '../protocol/receipt/table/history.ts';
-import { isTableHistory } from '../protocol/receipt/table/history-proof.ts';
-import { isTableProof } from '../protocol/receipt/table/proof.ts';
+import { statementMagic } from '../protocol/receipt/table/statement.ts';
 import {
   checkpointOf,
   devPolicy,
   devTrust,
   formatTrust,
   parseTrust,
-  type Trust,
 } from '../protocol/receipt/trust/trust.ts';
-import { auditRowsProof, auditStatement, isRowsProof } from '../protocol/verify.ts';
 import {
   acts,
   changingGenesis,
@@ -46,20 +38,28 @@ import {
   nextEpoch,
   order,
 } from './support/ledger/changing-world.ts';
-import { finishJob, switchable, switchRules } from './support/ledger/rules-switch.ts';
+import {
+  closeEpoch,
+  finishJob,
+  switchable,
+  switchItem,
+  switchRules,
+} from './support/ledger/rules-switch.ts';
 import { devWorld, smallProgram } from './support/ledger/world.ts';
 import { furtherCases } from './support/machines/conservation-cases.ts';
 import { buildMachine } from './support/machines/programs.ts';
 import { answerScene } from './support/receipt/answer-scene.ts';
-import { forge, mutations } from './support/receipt/forger.ts';
+import { type Forgery, forge, mutations } from './support/receipt/forger.ts';
 import { lateLies, lies } from './support/receipt/forgeries.ts';
 import { renewalScene } from './support/receipt/renewal-scene.ts';
-import { redrawnScene, rendered, type Scene, scene } from './support/receipt/scene.ts';
-import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
+import { redrawnScene, type Scene, scene } from './support/receipt/scene.ts';
+import { proofOf, resigned, votesFor } from './support/receipt/state-proof-scene.ts';
+import { audited, type Case, damaged, mutated } from './support/receipt/verdict-cases.ts';
 import { machineVectors } from './support/spec/vectors.ts';
 import { partScene } from './support/tables/part-proofs.ts';
 import { tableScene } from './support/tables/scene.ts';
 import { sharedScene } from './support/tables/shared-scene.ts';
+import { splitScene } from './support/tables/split-scene.ts';
 import { statementScene } from './support/tables/statement-scene.ts';
 import { deepRowProof, trieScene } from './support/tables/trie-scene.ts';
 
@@ -77,8 +77,6 @@ beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'anwansi-check-'));
 });
 afterAll(() => rmSync(folder, { recursive: true }));
-
-type Case = readonly [name: string, bytes: Uint8Array];
 
 /** The verdict of check.py for each case, with the name of the failed check if there is one. */
 function checked(cases: readonly Case[], trust: string | null): readonly string[] {
@@ -100,28 +98,6 @@ function checked(cases: readonly Case[], trust: string | null): readonly string[
   });
 }
 
-/** The verdict of our own auditor in the same format, with a stub for the fold and render. */
-function audited(bytes: Uint8Array, trust: Trust | null): string {
-  const options = { suite: nativeSuite, nowMs: Date.now() };
-  const proof = auditStateProof(bytes, trust, options);
-  const audit = isRowsProof(bytes)
-    ? auditRowsProof
-    : isTableProof(bytes)
-      ? auditTableProof
-      : isTableHistory(bytes)
-        ? auditTableHistory
-        : fileKindOf(bytes) === 'statement'
-          ? auditStatement
-          : null;
-  const { verdict, findings } = audit
-    ? audit(bytes, trust, options)
-    : proof.code === 'STATE_PROOF_NOT_A_PROOF'
-      ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
-      : proof;
-  const refuting = findings.find(({ status }) => status === 'failed')?.check ?? '';
-  return `${verdict.replace('-', ' ').toUpperCase()} ${refuting}`.trimEnd();
-}
-
 function compare(cases: readonly Case[], file: string | null = 'dev'): readonly string[] {
   const trust =
     file === null ? null : file === 'dev' ? devTrust : parseTrust(readFileSync(file, 'utf8'));
@@ -132,16 +108,6 @@ function compare(cases: readonly Case[], file: string | null = 'dev'): readonly 
 }
 
 const read = (name: string): Case => [name, new Uint8Array(readFileSync(join(released, name)))];
-
-/** Copies of a file, each with one bit flipped or truncated at some position. */
-function damaged([name, bytes]: Case, count: number): readonly Case[] {
-  const chance = stream(hash('dev', 'damage', name));
-  return Array.from({ length: count }, (_, at): Case => {
-    const bit = chance.below(bytes.length * 8);
-    if (at % 8 === 0) return [`${name}, cut at ${bit >> 3}`, bytes.subarray(0, bit >> 3)];
-    return [`${name}, bit ${bit}`, bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit & 7)))];
-  });
-}
 
 // Python is optional, because using the network does not need it.
 describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
@@ -191,6 +157,32 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       compare([['row', row]], requiring(world.genesis)),
     );
     expect(verdicts).toEqual(['VERIFIED', 'CANNOT TELL']);
+  });
+
+  test('adversaries that only some rules allow', () => {
+    const receipt = (version: number, adversary: Job['adversary'], forgery?: Forgery): Case => {
+      const { world, id } = scene({
+        seats: 6,
+        network: (n) => devWorld(n, version),
+        job: { adversary },
+      });
+      const honest = issueReceipt(world.pieces(id, world.record(id)!.ended!));
+      const bytes = receiptCodec.encode(forgery ? forge(world, honest, forgery) : honest);
+      return [`rules ${version}, ${adversary}`, bytes];
+    };
+    // A fifth of six seats is more than f. Only rules 1 reject that, and later rules use f.
+    const fifths = [2, 5, 6].map((version) => receipt(version, '1/5'));
+    expect(new Set(compare(fifths))).toEqual(new Set(['VERIFIED']));
+    const claiming = (adversary: Job['adversary']): Forgery => ({
+      job: { adversary },
+      record: (record) => ({ ...record, adversary }),
+    });
+    const forged = [
+      receipt(1, 'max', claiming('1/5')),
+      receipt(5, 'max', claiming('quorum')),
+      receipt(6, 'max', claiming('quorum')),
+    ];
+    expect(compare(forged)).toEqual(['REFUTED job', 'REFUTED job', 'REFUTED draw']);
   });
 
   test('trust files', () => {
@@ -350,6 +342,35 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     });
     const refuted = 'REFUTED finality';
     expect(compare(cases)).toEqual([refuted, refuted, refuted, 'VERIFIED', 'VERIFIED', refuted]);
+  });
+
+  test('a switch to rules 6, and then a handover and a job that follow jumps', () => {
+    const world = switchable(5, 5);
+    const jump = () => world.block([], { stepMs: 86_400_000 });
+    closeEpoch(world);
+    expect(world.block([switchItem(world, { version: 6 })])).toEqual([]);
+    jump();
+    expect(order(world, acts(world, 7, joins(world, 7)))).toEqual([]);
+    nextEpoch(world);
+    nextEpoch(world);
+    const signed = world.job(smallProgram, { adversary: 'quorum' });
+    world.block([{ kind: 'job', signed }]);
+    jump();
+    finishJob(world, jobId(signed.job));
+    const receipt: Case = [
+      'receipt',
+      receiptCodec.encode(issueReceipt(world.pieces(jobId(signed.job)))),
+    ];
+    const proof = proofOf(world, stateKeys.skipped());
+    const [handover] = proof.handovers!;
+    const handedOverIn = (version: number): Case => {
+      const header = { ...handover!.header, version };
+      const handovers = [{ ...handover!, header, votes: votesFor(world, header) }];
+      return [`a handover in rules ${version}`, stateProofCodec.encode({ ...proof, handovers })];
+    };
+    const cases = [receipt, handedOverIn(6), handedOverIn(5)];
+    expect(compare(cases)).toEqual(['VERIFIED', 'VERIFIED', 'REFUTED finality']);
+    expect(compare(mutated(receipt, 67))).not.toContain('VERIFIED');
   });
 
   test('a receipt and a state proof from later epochs with different seats', () => {
@@ -512,6 +533,39 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(forged.map(([name, bytes]) => [name, bytes]))).not.toContain('VERIFIED');
   });
 
+  test('ranges and outcomes with one field changed', () => {
+    const { first, refused } = partScene().honest;
+    const verdicts = compare([...mutated(['range', first]), ...mutated(['outcome', refused])]);
+    expect(verdicts).toEqual(expect.arrayContaining(['REFUTED row', 'REFUTED outcome']));
+  });
+
+  test('orders of a split group, and signed entries of rules 6 with one field changed', () => {
+    const { ends, honest, waiting, altered } = splitScene();
+    expect(ends).toEqual(['done', 'TABLE_DAMAGED', 'done']);
+    expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
+    expect(compare([['waiting', waiting]])).toEqual(['REFUTED table']);
+    // A verifier trusts a quorum for an entry that is well formed and fits its key.
+    const verdicts = compare(altered.map((bytes, at) => [`altered ${at}`, bytes]));
+    expect(new Set(verdicts)).toEqual(new Set(['VERIFIED', 'REFUTED table', 'REFUTED row']));
+  });
+
+  test('statements about a conversion, and statements in the wrong file version', () => {
+    const inVersion = (bytes: Uint8Array, version: number): Case => [
+      `version ${version}`,
+      bytes.with(statementMagic.length + 2, version),
+    ];
+    const { honest, conversions } = statementScene();
+    const strong = statementScene('quorum').honest.row;
+    const malformed = 'REFUTED file';
+    expect(compare(Object.entries(conversions))).toEqual([
+      'VERIFIED',
+      malformed,
+      'REFUTED signatures',
+    ]);
+    const versions = [inVersion(honest.row, 2), inVersion(strong, 1), inVersion(strong, 3)];
+    expect(compare(versions)).toEqual([malformed, malformed, 'CANNOT TELL']);
+  });
+
   test('tables of format 2, large orders and conversions', () => {
     const scene = trieScene();
     const { honest, forged } = scene;
@@ -603,6 +657,8 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       'receipt',
       'table',
       'trie',
+      'time',
+      'orders',
       'machine',
       'stages',
       'attestations',
@@ -614,8 +670,11 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       const other = text[at] === '0' ? '1' : '0';
       writeFileSync(join(folder, `${name}.json`), text.slice(0, at) + other + text.slice(at + 1));
     }
+    const groups = readFileSync(join(vectors, 'groups.json'), 'utf8');
+    writeFileSync(join(folder, 'groups.json'), groups.replace('createdMs\\":5', 'createdMs\\":6'));
     const spoiled = run(folder);
     expect(spoiled.status).toBe(1);
-    for (const name of names) expect(spoiled.stdout).toMatch(new RegExp(`^${name}`, 'm'));
+    for (const name of [...names, 'groups'])
+      expect(spoiled.stdout).toMatch(new RegExp(`^${name}`, 'm'));
   });
 });

@@ -9,7 +9,9 @@ from math import comb
 from time import time as clock
 
 from .hidden import HiddenLane, replay_hidden
-from .lanes import Lane, Table, adversarial, draws, items_of, lane_size, permutation, replay
+from .jumps import is_reachable
+from .lanes import (Lane, Table, adversarial, draws, items_of, lane_size, permutation, replay,
+                    share_seats)
 from .proofs import (blob_cid, dev_seat, in_list, in_map, list_root, map_path, map_root, message,
                      sha256, signed_by, tagged, uint64)
 from .values import Refused, encode, need, types
@@ -152,11 +154,7 @@ class Proof:
         """V79, V80, V108"""
         genesis = self.genesis
         for header in headers:
-            age = header.timeMs - genesis.timeMs
-            jumps = (self.version_at(header) if header.epoch else genesis.version) >= 6
-            need((jumps or age <= header.height * genesis.parameters.stepMaxMs)
-                 and header.epoch <= header.height
-                 and header.epoch * getattr(genesis, 'epochMs', 0) <= age,
+            need(is_reachable(header, genesis),
                  f'V79: no chain can have reached header {header.height}')
         times = [header.timeMs for header in headers]
         if self.known and self.trust != 'dev' and self.trust['renewed']:
@@ -288,7 +286,8 @@ class Receipt(Proof):
                    and job.program[:4] in (b'\x01\x55\x12\x20', b'\x01\x71\x12\x20'),
             'J11': job.waves >= 12,
             'J20': job.adversary != 'quorum' or self.rules >= 6,
-            'J12': adversarial(self.n, job.adversary) is not None,
+            'J12': self.rules > 1 or job.adversary == 'quorum'
+                   or share_seats(self.n, job.adversary) <= self.f,
             'J13': signed_by(job.submitter, message('job', self.id, encode(job.wire)),
                              signed.signature),
         }.items():
@@ -443,8 +442,7 @@ class Receipt(Proof):
         worst = max(map(self.bound, self.replayed))
         is_allowed = tier in policy['tiers'] and self.rules in policy.get('rules', VERSIONS)
         if not is_allowed or tier != 'none' and (
-                max(self.loss, worst) > Fraction(policy['loss'])
-                or self.k < (self.f if least is None else least)):
+                max(self.loss, worst) > Fraction(policy['loss']) or self.k < least):
             raise Untold(f'V39: valid, but weaker than the policy; its bound is {float(worst):.2g}')
         if worst == 0:
             return f'wrong only if more than {self.k} of {self.n} collude'

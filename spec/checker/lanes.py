@@ -17,13 +17,14 @@ def draws(skipped):
     return prod(2 * (s + 1) ** 2 * (s + 2) for s in skipped) if skipped else 1
 
 
-def adversarial(n, word):
-    """K, or None where it would be above f (S6 to S8, S27)."""
-    if word == 'quorum':
-        return 2 * n // 3
-    f = (n - 1) // 3
-    k = f if word == 'max' else -(-n // int(word[2:]))
-    return k if k <= f else None
+def share_seats(n: int, share: str) -> int:
+    """The seats that a share corresponds to, even if they are more than f (S6, S26)."""
+    return (n - 1) // 3 if share == 'max' else -(-n // int(share[2:]))
+
+
+def adversarial(n: int, word: str) -> int:
+    """K (S6, S8, S26, S27)."""
+    return 2 * n // 3 if word == 'quorum' else min(share_seats(n, word), (n - 1) // 3)
 
 
 def is_sampled(n, k):

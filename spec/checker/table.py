@@ -2,6 +2,7 @@
 from fractions import Fraction
 
 from .audit import DEV_POLICY, Untold, audited, front
+from .lanes import adversarial
 from .proofs import blob_cid, in_list, tagged, uint64
 from .rows import canonical, parsed
 from .trie import proved_range, proved_values
@@ -28,11 +29,16 @@ def pages_of(rows, prefix=''):
     return pages_of(rows, prefix + '0') + pages_of(rows, prefix + '1')
 
 
-def holders(table, prefix, keys, adversarial):
+def holder_count(seats: int, adversary: str) -> int:
+    """Z21, Z146"""
+    return 2 * adversarial(seats, 'max' if adversary == 'quorum' else adversary) + 1
+
+
+def holders(table, prefix, keys, k):
     """Z20, Z21"""
     bucket = (int(prefix.ljust(6, '0')[:6], 2) + table[0]) % 64
     ranked = sorted(range(len(keys)), key=lambda seat: tagged('table-holder', keys[seat], bucket))
-    return ranked[::-1][:2 * adversarial + 1]
+    return ranked[::-1][:2 * k + 1]
 
 
 def proved_entry(state, kind):

@@ -1,5 +1,9 @@
 """Values and their bytes, after codec.md; the types, after the tables of all pages."""
+from collections.abc import Callable
 from types import SimpleNamespace
+from typing import Any
+
+Shape = Callable[[Any], Any]
 
 
 class Refused(Exception):
@@ -140,6 +144,22 @@ def extended(fields, *groups):
     def read(wire):
         count = len(wire) if type(wire) is list else 0
         return next((form for form in forms if len(form.fields) == count), forms[0])(wire)
+    return read
+
+
+def extended_either(fields: dict[str, Shape], first: dict[str, Shape],
+                    more: dict[str, Shape]) -> Shape:
+    """As `extended` by two groups, but null in place of the one field of `first` means its absence."""
+    (name, shape), = first.items()
+    shorter, longest = extended(fields, first), struct(**fields, **{name: maybe(shape)}, **more)
+
+    def read(wire: Any) -> Any:
+        if type(wire) is not list or len(wire) != len(longest.fields):
+            return shorter(wire)
+        value = longest(wire)
+        if getattr(value, name) is None:
+            delattr(value, name)
+        return value
     return read
 
 
@@ -302,7 +322,7 @@ evidence = data(1_200, 0)
 
 
 def unread(_):
-    raise Refused('an action on machines or tables, which no receipt has')
+    raise Refused('an action on machines, which no receipt has')
 
 
 action = union(
@@ -311,7 +331,8 @@ action = union(
     rekey=struct(key=key, seat=a_seat, consent=signature), entrust=struct(key=key, to=key),
     accuse=struct(about=word('votes', 'proposals', 'commits', 'early'), first=evidence,
                   second=evidence),
-    update=unread, admit=struct(key=key), table=unread, restrict=struct(), expel=struct(key=key))
+    update=unread, admit=struct(key=key), table=struct(change=lambda wire: table_change(wire)),
+    restrict=struct(), expel=struct(key=key))
 signed_transaction = struct(
     transaction=extended(dict(network=digest, account=key, nonce=tokens, latestMs=time,
                               price=tokens, actions=many(action, 16, 1)), dict(priceMax=tokens)),
@@ -382,45 +403,71 @@ count = uint(2**48)
 page = struct(prefix=bits, cid=cid, rows=uint(1_024), bytes=uint(65_536))
 table_terms = dict(owner=key, name=utf8(72, 1), lossExponent=uint(15, 1), adversary=adversary)
 table_size = dict(root=cid, pages=uint(2**18), rows=count, bytes=count)
-control = dict(control=struct(owners=many(key, 16, 1), threshold=maybe(uint(16, 1)),
-                              reservesBulk=flag, since=count))
+control_terms = dict(owners=many(key, 16, 1), threshold=maybe(uint(16, 1)), reservesBulk=flag)
+control = dict(control=struct(**control_terms, since=count))
+settings = dict(program=maybe(cid), writers=maybe(many(key, 64)))
 separator = maybe(utf8(8, 1))
 head_fields = dict(
-    **table_terms, program=maybe(cid), writers=maybe(many(key, 64)), createdHeight=height,
-    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag)
-trie_head = struct(**head_fields, control=maybe(control['control']), separator=separator,
-                   patch=maybe(cid), createdMs=time)
-
-
-def table(wire):
-    """Z84, Z107"""
-    if type(wire) is not list or len(wire) != len(trie_head.fields):
-        return extended(head_fields, control)(wire)
-    read = trie_head(wire)
-    if read.control is None:
-        del read.control
-    return read
-
-
+    **table_terms, **settings, createdHeight=height, version=count, **table_size, deposit=tokens,
+    transitions=count, isDeleted=flag)
+table = extended_either(head_fields, control,  # Z84, Z107
+                        dict(separator=separator, patch=maybe(cid), createdMs=time))
 table_failure = struct(code=text(64), detail=utf8(600), key=maybe(utf8(200)),
                        line=maybe(uint(2**32)))
+batch_fields = dict(
+    tag=tokens, batch=maybe(struct(cid=cid, bytes=uint(2**26, 1))), each=maybe(utf8(4_096, 1)),
+    isEdit=flag, fuel=uint(2**30, 1), rounds=uint(8, 1), program=maybe(cid))
 transition = extended(dict(
-    number=count, **table_terms, writer=key, tag=tokens,
-    batch=maybe(struct(cid=cid, bytes=uint(2**26, 1))), each=maybe(utf8(4_096, 1)), isEdit=flag,
-    fuel=uint(2**30, 1), rounds=uint(8, 1), program=maybe(cid), timeMs=time, round=uint(8),
+    number=count, **table_terms, writer=key, **batch_fields, timeMs=time, round=uint(8),
     messages=count, refusals=maybe(cid), refused=count, version=count, root=cid,
     outcome=union(done=struct(**table_size), failed=struct(failure=table_failure)),
     endedHeight=height), control)
 large = dict(fuelMax=uint(2**33, 1))
+order_fields = dict(tag=tokens, lines=data(48_640, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
+                    program=cid, expected=maybe(count), budget=tokens)
+entry_point, outcome_root = dict(entry=word('transact')), dict(outcomes=maybe(digest))
+waiting_order = extended(dict(writer=key, **order_fields), large, entry_point)
+log_name = struct(cid=cid, bytes=uint(10 * 2**20, 1))
 order = union(
-    waiting=struct(order=extended(dict(
-        writer=key, tag=tokens, lines=data(48_640, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
-        program=cid, expected=maybe(count), budget=tokens), large, dict(entry=word('transact')))),
+    waiting=struct(order=waiting_order),
     ended=extended(dict(
-        record=transition, place=uint(255), count=uint(256, 1),
-        log=maybe(struct(cid=cid, bytes=uint(10 * 2**20, 1))),
-        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large,
-        dict(outcomes=maybe(digest))))
+        record=transition, place=uint(255), count=uint(256, 1), log=maybe(log_name),
+        cost=struct(fee=tokens, work=tokens, deposit=tokens, refund=tokens)), large, outcome_root))
+table_change = union(
+    create=extended(dict(name=utf8(72, 1), **settings, lossExponent=uint(15, 1),
+                         adversary=adversary), dict(separator=separator)),
+    apply=struct(table=key, **batch_fields, expected=maybe(count), budget=tokens),
+    configure=extended_either(dict(table=key, **settings), dict(control=struct(**control_terms)),
+                              dict(replaces=digest)),
+    cancel=struct(table=key, writer=key, tag=tokens),
+    delete=struct(table=key),
+    stored=struct(table=key, root=cid, seatSet=digest),
+    order=extended(dict(table=key, **order_fields), large, entry_point),
+    convert=struct(table=key, tag=tokens, budget=tokens))
+patch_name = dict(patch=maybe(cid))
+group_terms = extended(
+    dict(table=key, root=cid, version=count, timeMs=time, rate=tokens, price=tokens,
+         room=uint(2**52)),
+    dict(format=uint(2, 1), **patch_name), dict(owners=many(key, 16, 1), createdMs=time))
+group_log = extended(dict(terms=group_terms, orders=many(waiting_order, 256, 1)),
+                     dict(outcomes=many(data(2**22, 0), 256, 1)))
+order_result = extended(dict(
+    failure=maybe(table_failure), fuel=uint(2**40), growth=uint(2**25), round=uint(8),
+    messages=uint(8_192), refusals=maybe(cid), refused=uint(8_192)), outcome_root)
+group_result = extended(dict(**table_size, log=log_name, results=many(order_result, 256, 1)),
+                        patch_name)
+gathered = union(
+    done=extended(dict(**table_size, parts=many(cid, 64), messages=count, partBytes=count,
+                       refusals=maybe(cid), refused=count), patch_name),
+    failed=struct(failure=table_failure))
+trie_path = data(233, 0)
+change_lists = many(struct(first=trie_path, cid=cid, rows=uint(2**18, 1), bytes=uint(2**18, 1)),
+                    2**18)
+table_patch = struct(base=cid, previous=maybe(cid), buckets=data(32_768, 0), lists=change_lists)
+trie_part = struct(from_=trie_path, to=maybe(trie_path), messages=data(2**28, 0), lists=change_lists)
+stepped_trie_part = union(
+    done=struct(part=uint(63), changes=cid, sent=maybe(cid), refused=maybe(cid), bytes=uint(2**26)),
+    failed=struct(part=uint(63), failure=table_failure))
 table_eras = extended(dict(next=count, version=count, eras=many(struct(
     version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
     root=maybe(cid)), 64)), dict(converted=count))
@@ -521,6 +568,14 @@ types = {
     'transition': Type(transition, 8_192),
     'table with control': Type(table, 4_096),
     'order': Type(order, 49_664),
+    'table change': Type(table_change, 49_152),
+    'group log': Type(group_log, 10 * 2**20),
+    'group result': Type(group_result, 49_152),
+    'table gathered': Type(gathered, 4_096),
+    'table patch': Type(table_patch, 2**27, 2**21),
+    'trie part': Type(trie_part, 2**28, 2**21),
+    'trie part changes': Type(struct(lists=change_lists, pieces=maybe(data(2**24, 0))), 2**27, 2**21),
+    'trie parts': Type(many(stepped_trie_part, 64, 1), 2**24),
     'table eras': Type(table_eras, 8_192),
     'table history with eras': Type(table_history, 2**28),
     'table proof': Type(table_proof, 17 * 2**20 + 2**18 + 2**17),
@@ -534,7 +589,7 @@ types = {
     'entry': Type(owned_entry, 131_072),
     'machine': Type(machine, 16_384),
     'answer proof': Type(answer_proof, 2**28),
-    'signed transaction': Type(signed_transaction, 4_224),
+    'signed transaction': Type(signed_transaction, 49_280),
     'epoch': Type(an_epoch, 256),
     'members': Type(many(member, 4_096), 2**21, 2**20),
     'changes of seats': Type(many(seat_change, 8_256), 2**22, 2**20),

@@ -1,5 +1,6 @@
 """Compares this checker with the files of spec/vectors."""
 import json
+import re
 from fractions import Fraction
 from struct import pack
 from types import SimpleNamespace
@@ -7,6 +8,7 @@ from types import SimpleNamespace
 from . import attest, trie
 from .audit import audited, id_of
 from .lanes import Table, adversarial, lane_size, noise_plan, permutation
+from .ledger_vectors import LEDGER_FUNCTIONS, commits_to_outcomes
 from .machine import account_for
 from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list_root, map_leaf,
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
@@ -15,7 +17,7 @@ from .rows import canonical, parsed
 from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
                      partitions_sum)
 from .statement import salted_tree
-from .table import holders, pages_of, proved_outcome
+from .table import holder_count, holders, pages_of, proved_outcome
 from .values import Refused, encode, plain, types
 
 raw = bytes.fromhex
@@ -232,7 +234,9 @@ FUNCTIONS = {
             ['max', '1/20', '1/10', '1/5', 'quorum'].index(claim['adversary']),
             claim['program'] and raw(claim['program']), claim['isEdit'],
             claim['control'] and list(claim['control'].values()), claim['version'],
-            claim['fromMs'], claim['untilMs'], claim['count'], raw(claim['root'])])),
+            claim['fromMs'], claim['untilMs'], claim['count'], raw(claim['root']),
+            *([claim['isConversion']] if 'isConversion' in claim else [])])),
+        'holderCount': holder_count,
         'holders': lambda table, prefix, seats, adversarial: holders(
             raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
     },
@@ -243,9 +247,9 @@ FUNCTIONS = {
         'outcome': trie_outcome,
         'patch': trie_patch,
         'parts': trie_parts,
-        'decoding': lambda type, bytes: types[type].read(raw(bytes)),
         'root': trie_root,
     },
+    **LEDGER_FUNCTIONS,
     'machine': {'conservation': conservation},
     'stages': {
         'elementDigest': lambda tag, content: digest_of(element(tag, raw(content))),
@@ -315,7 +319,7 @@ def differences(folder):
     for name, cases in read('types').items():
         for at, case in enumerate(cases):
             try:
-                value = plain(types[name.split(' in rules ')[0]].read(raw(case['bytes'])))
+                value = plain(types[re.split(' in rules | that ', name)[0]].read(raw(case['bytes'])))
             except Refused as why:
                 value = f'refused: {why}'
             found.append((f'types, {name} {at}', value == case['value']))
@@ -327,6 +331,8 @@ def differences(folder):
                 given = case['given']
                 gives = functions[name](**given) if type(given) is dict else functions[name](given)
                 found.append((f'{file}, {name} {at}', plain(gives) == case['gives']))
+    for at, case in enumerate(read('groups')['transactions']['cases']):
+        found.append((f'groups, transactions {at}', commits_to_outcomes(**case)))
     receipt = read('receipt')
     gives = receipt_hashes(raw(receipt['receipt']), receipt['trust'])
     found.append(('receipt', plain(gives) == receipt['gives']))

@@ -28,6 +28,8 @@ test.each([
   'receipt',
   'table',
   'trie',
+  'time',
+  'orders',
   'machine',
   'stages',
 ])('the %s vectors match this implementation', (name) => {

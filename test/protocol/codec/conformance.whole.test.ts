@@ -21,8 +21,12 @@ import { attestTypes } from '../../support/spec/attest-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
-import { statementTypes, trieStatementType } from '../../support/spec/statement-types.ts';
-import { tableTypes, trieTypes } from '../../support/spec/table-cases.ts';
+import {
+  sixStatementType,
+  statementTypes,
+  trieStatementType,
+} from '../../support/spec/statement-types.ts';
+import { sixTypes, tableTypes, trieTypes } from '../../support/spec/table-cases.ts';
 import {
   fourTypes,
   sealedBlock,
@@ -86,6 +90,8 @@ const wireTypes = [
   ...statementTypes,
   ...trieTypes,
   trieStatementType,
+  ...sixTypes,
+  sixStatementType,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));

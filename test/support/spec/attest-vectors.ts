@@ -236,6 +236,10 @@ function tableRowVectors({ header }: ChainState) {
       [row, { fields: ['open', 'cent'] }],
       [row, { fields: ['open', 'tags'] }],
       [{ ...scalar, head: { ...head, program: null } }, { adversary: 'max' }],
+      [
+        { ...row, head: { ...head, adversary: 'quorum' }, adversary: 'quorum' },
+        { head: { ...head, adversary: 'max' } },
+      ],
       [{ ...scalar, value: '[1,2]', fields: ['1'] }, { fields: [] }],
       [{ ...row, key: wallet }, { key: `0x${wallet.slice(2).toUpperCase()}` }],
       [{ ...scalar, key: '-0.5', abi: ['int8:1', 'uint8:2'] }, { key: '-0.50' }],

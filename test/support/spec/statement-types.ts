@@ -3,13 +3,14 @@ import { tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import { rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
 import {
   type StatementClaim,
+  type StatementFile,
   statementFileCodec,
   statementMagic,
   statementRequestCodec,
   trieStatementRequestCodec,
 } from '../../../protocol/receipt/table/statement.ts';
 import { name, page } from './table-cases.ts';
-import { type Draw, stateProof, wireType } from './wire-cases.ts';
+import { type Draw, inSix, stateProof, wireType } from './wire-cases.ts';
 
 const pageProof = (d: Draw) => ({
   page: page(d),
@@ -38,6 +39,26 @@ const claim = (d: Draw): StatementClaim => ({
   root: d.digest(),
 });
 
+function statementFile(d: Draw): StatementFile {
+  const { version, genesis, final, votes } = stateProof(d);
+  return {
+    magic: statementMagic,
+    version: 1,
+    seats: { version, genesis, final, votes },
+    claim: claim(d),
+    signatures: votes,
+    leaf: d.bytes(d.below(40)),
+    index: d.int(99),
+    path: d.many(3, () => d.digest()),
+  };
+}
+
+export const sixStatementType = inSix(statementFileCodec, (d) => {
+  const file = statementFile(d);
+  const later = d.flag() ? { adversary: 'quorum' as const } : { isEdit: false, isConversion: true };
+  return { ...file, version: 2, claim: { ...file.claim, ...later } };
+});
+
 export const statementTypes = [
   wireType(rowsProofCodec, (d) => ({
     magic: tableProofMagic,
@@ -49,19 +70,7 @@ export const statementTypes = [
     keys: d.many(3, () => name(d), 1),
     pages: d.many(2, () => pageProof(d), 1),
   })),
-  wireType(statementFileCodec, (d) => {
-    const { version, genesis, final, votes } = stateProof(d);
-    return {
-      magic: statementMagic,
-      version: 1,
-      seats: { version, genesis, final, votes },
-      claim: claim(d),
-      signatures: votes,
-      leaf: d.bytes(d.below(40)),
-      index: d.int(99),
-      path: d.many(3, () => d.digest()),
-    };
-  }),
+  wireType(statementFileCodec, statementFile),
   wireType(statementRequestCodec, (d) => {
     const { key, mapProof } = stateProof(d);
     return {

@@ -2,7 +2,7 @@
 
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { byteText } from '../../../protocol/bytes.ts';
-import { adversaryShares } from '../../../protocol/job/job.ts';
+import { adversaryShares, jobCodec } from '../../../protocol/job/job.ts';
 import { tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
 import { type OrderEntry, orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
@@ -11,7 +11,11 @@ import {
   tableHistoryCodec,
   tableHistoryMagic,
 } from '../../../protocol/receipt/table/history-proof.ts';
-import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
+import {
+  proofVersions,
+  tableProofCodec,
+  tableProofMagic,
+} from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { groupLogCodec, groupResultCodec } from '../../../protocol/table/order-formats.ts';
 import { pageCodec } from '../../../protocol/table/paged/page.ts';
@@ -30,7 +34,7 @@ import {
   triePartCodec,
 } from '../../../protocol/table/trie/round-formats.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
-import { type Draw, type WireType, wireType } from './wire-cases.ts';
+import { type Draw, inSix, job, type WireType, wireType } from './wire-cases.ts';
 
 const tokens = 2n ** 64n - 1n;
 const cid = (d: Draw) => rawCid(d.digest());
@@ -156,6 +160,15 @@ const orderFields = (d: Draw) => ({
   budget: d.big(tokens),
 });
 const order = (d: Draw) => ({ writer: d.digest(), ...orderFields(d) });
+const groupTerms = (d: Draw) => ({
+  table: d.digest(),
+  root: cid(d),
+  version: count(d),
+  timeMs: count(d),
+  rate: d.big(tokens),
+  price: d.big(tokens),
+  room: count(d),
+});
 const logName = (d: Draw) => ({ cid: cid(d), bytes: d.int(2 ** 20, 1) });
 
 const orderEntry = (d: Draw): OrderEntry =>
@@ -322,6 +335,103 @@ export const trieTypes: readonly WireType[] = [
   ),
 ];
 
+const patchName = (d: Draw) => ({ patch: d.maybe(() => cid(d)) });
+const trieSize = (d: Draw) => ({ ...size(d), pages: 0, bytes: d.int(2 ** 44) });
+const largeFields = (d: Draw) => ({
+  fuelMax: BigInt(d.int(2 ** 33, 1)),
+  ...(d.flag() && { entry: 'transact' as const }),
+});
+const transactionThat = (does: string, drawChange: typeof change): WireType =>
+  wireType(signedTransactionCodec, transactionWith(drawChange), `signed transaction that ${does}`);
+
+/** The further forms that rules 6 give to earlier types. */
+export const sixTypes: readonly WireType[] = [
+  inSix(jobCodec, (d) => ({ ...job(d), adversary: 'quorum' as const })),
+  transactionThat('creates format 2', (d) => ({
+    kind: 'create',
+    name: name(d),
+    ...settings(d),
+    lossExponent: d.int(15, 1),
+    adversary: d.pick(['max', 'quorum'] as const),
+    separator: d.pick([null, '/', 'é:']),
+  })),
+  transactionThat('converts a table', (d) => ({
+    kind: 'convert',
+    table: d.digest(),
+    tag: d.big(tokens),
+    budget: d.big(tokens),
+  })),
+  transactionThat('has a large order', (d) => ({
+    kind: 'order',
+    table: d.digest(),
+    ...orderFields(d),
+    ...largeFields(d),
+  })),
+  inSix(transitionCodec, (d) => ({
+    ...record(d),
+    adversary: 'quorum' as const,
+    outcome: { kind: 'done' as const, ...trieSize(d) },
+  })),
+  inSix(tableErasCodec, (d) => ({
+    next: count(d),
+    version: count(d),
+    eras: [],
+    converted: count(d),
+  })),
+  inSix(gatheredCodec, (d) => ({
+    kind: 'done' as const,
+    ...trieSize(d),
+    parts: d.many(3, () => cid(d)),
+    messages: count(d),
+    partBytes: count(d),
+    ...refusals(d),
+    ...patchName(d),
+  })),
+  inSix(groupLogCodec, (d) => {
+    const isTrie = d.flag();
+    const terms = { ...groupTerms(d), format: isTrie ? 2 : 1, ...patchName(d) };
+    const orders = d.many(2, () => ({ ...order(d), ...largeFields(d) }), 1);
+    if (!isTrie) return { terms, orders };
+    return {
+      terms: { ...terms, owners: control(d).owners, createdMs: count(d) },
+      orders,
+      outcomes: orders.map(() => d.bytes(d.below(20))),
+    };
+  }),
+  inSix(groupResultCodec, (d) => ({
+    ...trieSize(d),
+    log: { cid: cid(d), bytes: d.int(10 * 2 ** 20, 1) },
+    results: [
+      {
+        failure: d.maybe(() => failure(d)),
+        fuel: BigInt(d.int(2 ** 40)),
+        growth: d.int(2 ** 25),
+        round: d.int(8),
+        messages: d.int(8_192),
+        refusals: null,
+        refused: d.int(8_192),
+        ...(d.flag() && { outcomes: d.maybe(() => d.digest()) }),
+      },
+    ],
+    ...patchName(d),
+  })),
+  inSix(tableProofCodec, (d) => {
+    const limit = d.maybe(() => d.int(16_384, 1));
+    const range = { prefix: name(d), from: name(d), isAfter: d.flag(), limit };
+    const about = d.pick([
+      { kind: 'trieRow', key: name(d), witness: d.bytes(8) },
+      { kind: 'range', range, witness: d.bytes(8) },
+      {
+        kind: 'outcome',
+        line: d.int(8_192, 1),
+        leaf: d.bytes(8),
+        path: d.many(3, () => d.digest()),
+      },
+    ] as const);
+    return { magic: tableProofMagic, version: proofVersions[about.kind], state: d.bytes(8), about };
+  }),
+];
+
 export const tableTypes: readonly WireType[] = [
   ...provedTableTypes,
   wireType(tableHistoryCodec, (d) => ({
@@ -363,15 +473,7 @@ export const tableTypes: readonly WireType[] = [
     'order receipt',
   ),
   wireType(groupLogCodec, (d) => ({
-    terms: {
-      table: d.digest(),
-      root: cid(d),
-      version: count(d),
-      timeMs: count(d),
-      rate: d.big(tokens),
-      price: d.big(tokens),
-      room: count(d),
-    },
+    terms: groupTerms(d),
     orders: d.many(3, () => order(d), 1),
   })),
   wireType(groupResultCodec, (d) => ({

@@ -18,7 +18,6 @@ import {
   viewOfLines,
   witnessCases,
 } from '../tables/trie-model.ts';
-import { trieTypes } from './table-cases.ts';
 import { type Vectors, vectors } from './vector-cases.ts';
 
 const oddKeys = ['a', 'a/', 'a/b', 'a/b/c', '/', 'a\0', 'a/\0', 'a:::b', 'a/\uff5e', 'a/\u{1f600}'];
@@ -90,16 +89,6 @@ function partVectors(): Vectors {
   });
 }
 
-function decodingVectors(): Vectors {
-  const proved = trieTypes.filter(({ name }) => name.endsWith(' in rules 6'));
-  const cases = proved.flatMap(({ codec, value }) =>
-    [0, 1, 2, 3].map((index) => ({ type: codec.name, bytes: codec.encode(value(index)) })),
-  );
-  return vectors('Z107, Z120, Z123', cases, ({ type, bytes }) =>
-    proved.find(({ codec }) => codec.name === type)!.codec.decode(bytes),
-  );
-}
-
 function rootVectors(): Vectors {
   const lines = oddKeys.map((key, at) => JSON.stringify([key, at]));
   const cases = [
@@ -141,7 +130,6 @@ export function trieVectors(): Readonly<Record<string, Vectors>> {
     }),
     patch: patchVectors(),
     parts: partVectors(),
-    decoding: decodingVectors(),
     root: rootVectors(),
   };
 }

@@ -30,6 +30,7 @@ import { networkId, seatSetHash } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
+import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { inclusionProof, leafHash, listRoot } from '../../../protocol/merkle/list.ts';
 import {
@@ -61,8 +62,11 @@ import { devWorld } from '../ledger/world.ts';
 import { conservationCases, conservationVector } from '../machines/conservation-cases.ts';
 import { scene } from '../receipt/scene.ts';
 import { TableHost } from '../tables/model.ts';
+import { orderVectors } from './order-vectors.ts';
 import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
-import { provedTableTypes } from './table-cases.ts';
+import { sixStatementType } from './statement-types.ts';
+import { provedTableTypes, sixTypes, trieTypes } from './table-cases.ts';
+import { timeVectors } from './time-vectors.ts';
 import { trieVectors } from './trie-vectors.ts';
 import { type Json, plain, type Vectors, vectors } from './vector-cases.ts';
 import { fourTypes, wireTypes } from './wire-cases.ts';
@@ -74,11 +78,15 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
  * four.
  */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes].map(
+  const ofNodes = ['order outcomes', 'trie queries'];
+  const six = [...trieTypes, ...sixTypes, sixStatementType].filter(
+    ({ name }) => !ofNodes.includes(name),
+  );
+  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six].map(
     ({ name, codec, value }) => {
       const kinds = new Map<string, Json>();
       for (let index = 0; index < 64 && kinds.size < 4; index++) {
-        const json = JSON.stringify(plain(kindly(value(index))));
+        const json = JSON.stringify(plain(kindly(value(index))), hexPaths);
         const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
         const bytes = plain(codec.encode(value(index)));
         if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });
@@ -87,6 +95,13 @@ function typeVectors(): Readonly<Record<string, Json>> {
     },
   );
   return Object.fromEntries(samples);
+}
+
+/** The code holds the paths of a change list and of a part as text, with one character for each byte. */
+function hexPaths(this: object, name: string, value: unknown): unknown {
+  const isPath =
+    name === 'first' ? 'cid' in this : ['from', 'to'].includes(name) && 'lists' in this;
+  return isPath && typeof value === 'string' ? Buffer.from(value, 'latin1').toString('hex') : value;
 }
 
 /**
@@ -430,7 +445,7 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
       },
     ),
     statementMessage: vectors(
-      'Z94',
+      'Z94, Z115',
       [
         {
           program: blobCid(utf8('program')),
@@ -438,6 +453,13 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
           control: { ownerCount: 3, threshold: null, since: 5 },
         },
         { program: null, isEdit: true, control: null },
+        {
+          program: null,
+          isEdit: false,
+          control: null,
+          adversary: 'quorum' as const,
+          isConversion: true,
+        },
       ].map((terms) => ({
         network: some('network'),
         claim: {
@@ -455,6 +477,16 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
         },
       })),
       ({ network, claim }) => claimMessage(network, claim),
+    ),
+    holderCount: vectors(
+      'Z21, Z146, S26',
+      [6, 7].flatMap((seats) =>
+        (['1/20', '1/5', 'max', 'quorum'] as const).map((adversary) => ({ seats, adversary })),
+      ),
+      (given) => {
+        const seats = Array.from({ length: given.seats }, (_, at) => devSeat(at));
+        return tableHolders(given, { seats, seatSet: some(`${given.seats} seats`) })[0]!.length;
+      },
     ),
     holders: vectors(
       'Z20, Z21',
@@ -535,6 +567,8 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     receipt: receiptVectors(),
     table: tableVectors(),
     trie: trieVectors(),
+    time: timeVectors(),
+    orders: orderVectors(),
     machine: machineVectors(),
     stages: stageVectors(),
   };

@@ -138,7 +138,7 @@ const [height, seat, time, view] = [2 ** 48, 4_095, 2 ** 48, 2 ** 48];
 const fuel = 2n ** 63n - 1n;
 const tokens = 2n ** 64n - 1n;
 
-const job = (d: Draw): Job => ({
+export const job = (d: Draw): Job => ({
   ...{ version: d.int(255), rewriter: d.int(255), costTable: d.int(255), network: d.digest() },
   ...{ submitter: d.digest(), nonce: d.big(tokens), program: d.bytes(36) },
   input: d.flag()
@@ -495,6 +495,8 @@ export const wireTypes: readonly WireType[] = [
 
 const inFour = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
   wireType(codec, make, `${codec.name} in rules 4`);
+export const inSix = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
+  wireType(codec, make, `${codec.name} in rules 6`);
 const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
 
 /** The types that version 4 adds, and its new forms of the types above. */

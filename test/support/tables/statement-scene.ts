@@ -105,5 +105,13 @@ export function statementScene(adversary?: AdversaryName) {
     row: statementFileCodec.encode(file),
     absent: statementFileCodec.encode(absent),
   };
-  return { scene, requestFor, honest, forged, absence };
+  const ofConversion = signed({ ...claim, isEdit: false, program: null, isConversion: true });
+  const encoded = (one: Partial<StatementFile>) => statementFileCodec.encode({ ...file, ...one });
+  /** Only the first file is valid. */
+  const conversions = {
+    signed: encoded({ ...ofConversion, version: 2 }),
+    'in version 1': encoded({ ...ofConversion, version: 1 }),
+    'not signed': encoded({ claim: { ...claim, isConversion: true }, version: 2 }),
+  };
+  return { scene, requestFor, honest, forged, absence, conversions };
 }
