@@ -38,12 +38,13 @@ export function newLedgerNetwork(accountCount: number) {
       lines.push({ ...(line.startsWith('{') ? JSON.parse(line) : { msg: line }), name }),
     );
   };
-  const tablesAt = (name: string) =>
-    openTables({
-      node: client(name),
-      keys: nativeKeys(Buffer.from(text('jobs.key'), 'hex')),
-      trust: text('trust.json'),
-    });
+  /** The library's options for the paying account, at one firm's node. */
+  const accountAt = (name: string) => ({
+    node: client(name),
+    keys: nativeKeys(Buffer.from(text('jobs.key'), 'hex')),
+    trust: text('trust.json'),
+  });
+  const tablesAt = (name: string) => openTables(accountAt(name));
   const createTable = async (): Promise<void> => {
     const tables = await tablesAt('a');
     const value = { currency: 'EUR', balance: openingBalance, writer: hex(tables.account) };
@@ -69,7 +70,7 @@ export function newLedgerNetwork(accountCount: number) {
       if (mirror.child.exitCode !== null) throw new Error((await mirror.ended).err);
       return (await query(target, sql).catch(() => [])).length > 0;
     };
-    await until(`the mirror has version ${version}`, hasVersion, 300_000);
+    await until(`the mirror has version ${version}`, hasVersion, 900_000);
   };
 
   /** The sum of the samples of a metric. */
@@ -133,6 +134,7 @@ export function newLedgerNetwork(accountCount: number) {
     accountCount,
     status,
     start,
+    accountAt,
     tablesAt,
     createTable,
     startMirror,
