@@ -40,7 +40,8 @@ const unreadable = { exitCode: 5, code: 'STATE_PROOF_VERSION' };
 
 // A shallow clone lacks the release.
 test.skipIf(!hasCommit(commit))('clients of 0.5 fail safely after a switch', async () => {
-  const [place, checkout] = [newPlace(), newPlace()];
+  const place = newPlace();
+  const checkout = newPlace();
   for (const { remove } of [place, checkout]) onTestFinished(remove, 60_000);
   installCommit(commit, checkout.directory);
   const path = (name: string): string => join(place.directory, name);
