@@ -18,7 +18,8 @@ const isConnected = async (name: string) => (await client(name).status()).peers 
 let supply: string;
 
 beforeAll(async () => {
-  supply = (await found('--closed --least-fee 0')).err;
+  // These rules have no vote on an admitted key; motions.whole.test.ts covers the later ones.
+  supply = (await found('--closed --least-fee 0 --rules 5')).err;
   await Promise.all(founders.map((name) => start(name)));
   await init('e');
   await start('e');

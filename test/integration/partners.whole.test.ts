@@ -82,6 +82,7 @@ async function start(seat: number, name: string, peers: readonly string[]): Prom
   return validator;
 }
 
+// Under later rules, the first block catches up, so nobody waits.
 test('a network that starts late dates its first receipt correctly, and names who computed it', async () => {
   const names = ['Acme Bank', 'City Archive', 'Harbor Trust', 'Zürich Labs'];
   for (const seat of names.keys()) await cli(`node init --data-dir n${seat}`);
@@ -89,7 +90,7 @@ test('a network that starts late dates its first receipt correctly, and names wh
   const startedMs = Date.now();
   const begin = new Date(startedMs - 20 * 60_000).toISOString().replace(/\.\d+/, '');
   await cli(
-    `genesis new --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin}`,
+    `genesis new --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin} --rules 5`,
   );
   await expect(start(0, 'Acme\\u202e', [])).rejects.toMatchObject({ code: 'CONFIG_VALUE' });
   const nodes = [await start(0, names[0]!, [])];

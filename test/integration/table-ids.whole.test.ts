@@ -7,7 +7,7 @@ import { getMaxListeners } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { ApiError } from '../../node/client/http/error.ts';
@@ -38,6 +38,7 @@ let api: Listening;
 let node: Client;
 let tables: TableAccount;
 let programs: Uint8Array[];
+const stops: (() => Promise<unknown>)[] = [];
 
 const cents = async (key: string) =>
   (await tables.get<{ cents: number }>('bank', key)).value?.cents;
@@ -76,24 +77,32 @@ async function blockTable(): Promise<() => Promise<unknown>> {
 const waiting = (count: number) =>
   until(`${count} orders wait`, async () => (await tables.status('bank')).waitingOrders === count);
 
-beforeAll(async () => {
+/** Starts four nodes, with the table `bank`. */
+async function startBank(rules?: number) {
   const parameters = { commitWindowMs: 600_000 };
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  network = await startEmbedded({ ...plain, seats: 4, parameters, nonce: randomBytes(32) });
+  const plain = { faulty: 0, fault: null, readable: [], inMemory: true, rules };
+  const network = await startEmbedded({ ...plain, seats: 4, parameters, nonce: randomBytes(32) });
+  stops.push(network.stop);
   const { executor, scratch, nodes } = network;
   const { app, parts } = testApi(
     { node: nodes[0]!, executor, scratch },
     { stateProof: nodes[0]!.stateProof },
   );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
-  tables = await openTables({ node });
-  programs = [await buildExample('bank'), await otherBank()];
+  const address = { host: '127.0.0.1', port: 0, allowRemote: false };
+  const api = await startApi({ ...address, app, log: parts.log });
+  stops.push(api.stop);
+  const node = createClient({ url: api.address });
+  const tables = await openTables({ node });
   await tables.create('bank', { program: programs[0], rows });
+  return { network, api, node, tables };
+}
+
+beforeAll(async () => {
+  programs = [await buildExample('bank'), await otherBank()];
+  ({ network, api, node, tables } = await startBank());
 });
 afterAll(async () => {
-  await api?.stop();
-  await network?.stop();
+  for (const stop of stops.toReversed()) await stop();
   await removeTemporaryFolder(directory);
 });
 
@@ -118,17 +127,6 @@ test('concurrent and later repeats get one outcome, and other messages are an er
   expect(await cents('once')).toBe(2);
 });
 
-test('without large orders, a long batch with an id is refused before the table is read', async () => {
-  for (const count of [33, 9_000])
-    await expect(
-      tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
-    ).rejects.toMatchObject({
-      code: 'TABLE_NOT_SMALL',
-      message: expect.stringContaining('at most 32 messages'),
-      mayBeApplied: false,
-    });
-});
-
 test('a bulk batch reports a missing program with the code of the node', async () => {
   const getBlob: Client['getBlob'] = (cid, how) =>
     node.getBlob(cid.with(-1, cid.at(-1)! ^ 1) as typeof cid, how);
@@ -136,22 +134,11 @@ test('a bulk batch reports a missing program with the code of the node', async (
   expect(await errorOf(applied)).toEqual(['API_BLOB_UNKNOWN', false]);
 });
 
-test('a network with rules 5 names the template to use instead of transact', async () => {
-  const program = await buildTableProgram('export function transact() {}');
-  await expect(tables.create('new', { program })).rejects.toMatchObject({
-    code: 'TABLE_TRANSACT_UNSUPPORTED',
-    message: expect.stringContaining('--for-table-step'),
-  });
-});
-
 test('only a failure that the messages caused uses up the id', async () => {
   const wrong = { id: 'wrong', messages: [pay('text')] };
-  const big = { id: 'big', messages: new Array(20).fill(pay('big')) };
   const { transitions } = await tables.status('bank');
-  for (const _ of [1, 2]) {
+  for (const _ of [1, 2])
     expect(await errorOf(tables.apply('bank', wrong))).toEqual(['TABLE_SENT_REFUSED', false]);
-    expect(await errorOf(tables.apply('bank', big))).toEqual(['TABLE_NOT_SMALL', false]);
-  }
   expect((await tables.status('bank')).transitions).toBe(transitions + 1);
   const poor = { id: 'poor', messages: [pay('poor')] };
   expect(await errorOf(tables.apply('bank', { ...poor, budget: 1n }))).toEqual([
@@ -164,11 +151,7 @@ test('only a failure that the messages caused uses up the id', async () => {
     tag,
     repeated: true,
   });
-  expect([await cents('poor'), await cents('text'), await cents('big')]).toEqual([
-    1,
-    '20',
-    undefined,
-  ]);
+  expect([await cents('poor'), await cents('text')]).toEqual([1, '20']);
   for (const invalid of [{ id: '' }, { id: 'edit', isEdit: true }])
     expect(await errorOf(tables.apply('bank', { ...poor, ...invalid }))).toEqual([
       'TABLE_MALFORMED',
@@ -329,13 +312,64 @@ test('a command leaves the ticket of a running one alone, and takes an id', asyn
   expect([await cents('equal'), readdirSync(join(directory, 'table-batches'))]).toEqual([2, []]);
 });
 
-test('old proofs of the settings cannot be sealed', async () => {
+/** A table that has just lost its writers, and a client whose node serves three older proofs of it. */
+async function staleSettings(node: Client) {
+  const tables = await openTables({ node });
   await tables.create('stock', { writers: 'anybody' });
   const key = tableKeys.head(tables.address('stock'));
   const old = new Array(3).fill(await node.stateProof(key));
   await tables.configure('stock', { writers: [] });
   const stateProof: Client['stateProof'] = async (asked) =>
     (sameBytes(asked, key) && old.pop()) || node.stateProof(asked);
-  const sealed = await (await replacing({ stateProof })).configure('stock', { seal: true });
-  expect([old.length, sealed.writers, sealed.control?.threshold]).toEqual([0, [], null]);
+  return { old, deceived: await openTables({ node: { ...node, stateProof } }) };
+}
+
+test('the ledger refuses to seal old settings', async () => {
+  const { deceived } = await staleSettings(node);
+  await expect(deceived.configure('stock', { seal: true })).rejects.toMatchObject({
+    code: 'TABLE_SETTINGS_CHANGED',
+  });
+  const sealed = await tables.configure('stock', { seal: true });
+  expect([sealed.writers, sealed.control?.threshold]).toEqual([[], null]);
+});
+
+describe('under rules 5', () => {
+  let node: Client;
+  let tables: TableAccount;
+  beforeAll(async () => {
+    ({ node, tables } = await startBank(5));
+  });
+
+  test('the client does not seal old settings', async () => {
+    const { old, deceived } = await staleSettings(node);
+    const sealed = await deceived.configure('stock', { seal: true });
+    expect([old.length, sealed.writers, sealed.control?.threshold]).toEqual([0, [], null]);
+  });
+
+  test('a long batch with an id is refused before the table is read', async () => {
+    for (const count of [33, 9_000])
+      await expect(
+        tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
+      ).rejects.toMatchObject({
+        code: 'TABLE_NOT_SMALL',
+        message: expect.stringContaining('at most 32 messages'),
+        mayBeApplied: false,
+      });
+  });
+
+  test('a batch with an id that has too many bytes for an order is not sent', async () => {
+    const big = { id: 'big', messages: new Array(20).fill(pay('big')) };
+    const { transitions } = await tables.status('bank');
+    for (const _ of [1, 2])
+      expect(await errorOf(tables.apply('bank', big))).toEqual(['TABLE_NOT_SMALL', false]);
+    expect((await tables.status('bank')).transitions).toBe(transitions);
+  });
+
+  test('an error names the template to use instead of transact', async () => {
+    const program = await buildTableProgram('export function transact() {}');
+    await expect(tables.create('new', { program })).rejects.toMatchObject({
+      code: 'TABLE_TRANSACT_UNSUPPORTED',
+      message: expect.stringContaining('--for-table-step'),
+    });
+  });
 });

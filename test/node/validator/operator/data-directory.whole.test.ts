@@ -113,6 +113,8 @@ const kinds: Readonly<Record<string, FileKind>> = {
 };
 /** Only its existence counts, and restarts.test.ts covers that. */
 const restoringMark = 'restoring';
+/** It exists only while `node resume` runs. */
+const resumeRequest = 'resume.json';
 
 const cases = Object.entries(kinds).flatMap(([pattern, { outcome, except, usual = ['garbage'] }]) =>
   (isLong ? (Object.keys(fileDamages) as FileDamage[]) : usual).map((damage) => ({
@@ -283,7 +285,10 @@ test('every file and every path of a node belongs to a known kind', async () => 
     ...[...folders].map(([, name]) => name!),
   ];
   expect(names).toContain('journal');
-  expect(names.filter((name) => !fs.existsSync(join(backup, name)))).toEqual([restoringMark]);
+  expect(names.filter((name) => !fs.existsSync(join(backup, name)))).toEqual([
+    resumeRequest,
+    restoringMark,
+  ]);
 
   const stray = join(backup, 'tables', 'new-kind');
   fs.writeFileSync(stray, '');
