@@ -9,7 +9,7 @@ import { crashFaults, crashRun, cutEverywhere } from '../../../support/nodes/cra
 const plans = [
   { seed: 1, lossPercent: 0 },
   { seed: 2, lossPercent: 15 },
-  { seed: 3, lossPercent: 40 },
+  { seed: 4, lossPercent: 40 },
 ];
 
 test.each(plans)(
