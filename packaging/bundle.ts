@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build, buildSync, type Plugin } from 'esbuild';
 import { codeCatalogue } from '../node/base/codes.ts';
 import { sqlEngine } from '../node/engines/sql/engine.ts';
+import { browserRemedy } from '../pages/browser-text.ts';
 import { bundleOptions } from './bundle-options.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -131,7 +132,7 @@ function codesOf(pattern: RegExp): string {
   const matching = codeCatalogue.filter(({ code }) => pattern.test(code));
   const codes = matching.map(({ code, meaning, remedy }) => [
     code,
-    [verdictPattern.test(code) ? meaning : '', remedy],
+    [verdictPattern.test(code) ? meaning : '', browserRemedy(remedy)],
   ]);
   return quoted(Object.fromEntries(codes));
 }

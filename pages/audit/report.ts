@@ -10,7 +10,7 @@ import type { VerifyReport } from '../../node/verifier/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import { browserRemedy, browserReport } from '../browser-text.ts';
+import { browserReport } from '../browser-text.ts';
 import { element, section, visible } from '../elements.ts';
 import { factsView, singleRowOf } from './facts.ts';
 import { resultView, rowView } from './result.ts';
@@ -199,7 +199,7 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport, advice: Remed
       : noTrustWords;
   const [meaning, remedy] = codes[code!] ?? [`The code is ${code}.`, ''];
   // All refuted files have the same remedy, which the verdict already states.
-  return verdict === 'refuted' ? meaning : `${meaning} ${advice[code!] ?? browserRemedy(remedy)}`;
+  return verdict === 'refuted' ? meaning : `${meaning} ${advice[code!] ?? remedy}`;
 }
 
 const noTrustWords =

@@ -4,7 +4,7 @@ import { jobNameMax } from '../../node/base/interfaces.ts';
 import { plainText } from '../../node/base/text.ts';
 import type { JobView } from '../../node/client/http/http.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { browserRemedy, browserText } from '../browser-text.ts';
+import { browserText } from '../browser-text.ts';
 import { visible } from '../elements.ts';
 import { dateText } from './date-text.ts';
 
@@ -50,7 +50,7 @@ export function failureText(error: unknown): string {
 
 export function failureSentence(code: string | null, message: string): string {
   const [first = '', ...rest] = visible(browserText(message));
-  const remedy = browserRemedy(codes[code ?? '']?.[1] ?? '');
+  const remedy = codes[code ?? '']?.[1] ?? '';
   const sentence = `${first.toUpperCase()}${rest.join('')}`.replace(/[.!]?$/, '.');
   // Omit remedies meant for the command line, and remedies that the message already includes.
   const isKnown = sentence.toLowerCase().includes(remedy.toLowerCase());
