@@ -20,6 +20,8 @@ test.each([
   { seats: 4, seconds: 28, drawn: true },
   { seats: 4, seconds: 400, drawn: false },
   { seats: 7, seconds: 400, drawn: true },
+  { seats: 4, seconds: 400, drawn: false, version: 5 },
+  { seats: 7, seconds: 400, drawn: true, version: 5 },
   { seats: 4, seconds: 1_800, drawn: true, version: 2 },
   { seats: 7, seconds: 1_800, drawn: true, version: 2 },
 ])('$seats seats settle an open job in its first wave after an outage of $seconds s', (outage) => {
@@ -28,7 +30,7 @@ test.each([
   expect(afterMs).toBeLessThan(10_000);
 });
 
-test('the job expires if leaders let chain time catch up immediately', async () => {
+test('under rules 5, the job expires if leaders let chain time catch up immediately', async () => {
   const hasty = await loadMachine([
     {
       file: 'replica/propose.ts',
@@ -36,7 +38,7 @@ test('the job expires if leaders let chain time catch up immediately', async () 
       by: 'return false;',
     },
   ]);
-  const outage = { seats: 4, seconds: 400, drawn: false };
+  const outage = { seats: 4, seconds: 400, drawn: false, version: 5 };
   expect(endOf(outage, hasty)).toMatchObject({ state: 'expired', waves: 12 });
 });
 

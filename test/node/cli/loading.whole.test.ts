@@ -15,9 +15,8 @@ import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 
 const hook = `
-  import { writeSync } from 'node:fs';
   import { registerHooks } from 'node:module';
-  registerHooks({ load: (url, context, next) => (writeSync(2, url + '\\n'), next(url, context)) });`;
+  registerHooks({ load: (url, context, next) => (process.stderr.write(url + '\\n'), next(url, context)) });`;
 
 /** Node's arguments for a command line that logs each module as it loads it. */
 const logged = (words: readonly string[]): string[] => [
@@ -69,7 +68,7 @@ test('a running validator has loaded only the files within its boundary', async 
   // The first line says that the node is ready.
   child.stdout.once('data', () => child.kill('SIGTERM'));
   const [log, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-  expect(exitCode).toBe(0);
+  expect(exitCode, log.slice(-2_000)).toBe(0);
 
   const loaded = log
     .split('\n')
