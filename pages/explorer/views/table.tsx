@@ -246,7 +246,8 @@ function Approval({ table, given }: { readonly table: TableView; readonly given:
     ...table.control,
     table: table.address,
   };
-  const differences = ({ control, ...action }: Record<string, unknown>) =>
+  // `replaces` is a condition of the change, not a setting.
+  const differences = ({ control, replaces: _, ...action }: Record<string, unknown>) =>
     Object.fromEntries(
       Object.entries({ ...action, ...Object(control) }).filter(
         ([name, value]) => JSON.stringify(value) !== JSON.stringify(current[name]),
