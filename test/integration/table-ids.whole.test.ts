@@ -21,6 +21,7 @@ import { oneBatch } from '../../node/verifier/tables/batch.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { otherBank } from '../support/tables/other-bank.ts';
@@ -78,7 +79,7 @@ const waiting = (count: number) =>
   until(`${count} orders wait`, async () => (await tables.status('bank')).waitingOrders === count);
 
 /** Starts four nodes, with the table `bank`. */
-async function startBank(rules?: number) {
+async function startBank(rules = defaultRules) {
   const parameters = { commitWindowMs: 600_000 };
   const plain = { faulty: 0, fault: null, readable: [], inMemory: true, rules };
   const network = await startEmbedded({ ...plain, seats: 4, parameters, nonce: randomBytes(32) });
