@@ -16,12 +16,17 @@ import {
 } from './support/released/sealed.ts';
 import { wrongClock } from './support/wrong-clock.ts';
 
+const { stoppedMs, reruns } = sealedAnswers<{ stoppedMs: number; reruns: Answer[] }>(6);
+
+/** Replaced versions and outcomes expire, so the processes' clocks show a minute after the recording. */
+const recordedClock = () => wrongClock(stoppedMs + 60_000 - Date.now());
+
 test('receipts, proofs and a statement verify, but not for another network', async () => {
   await expectFilesVerify(6);
 });
 
 test('the interrupted transition completes once, and a new node applies all blocks', async () => {
-  const data = await expectNetworkResumes(6, 6);
+  const data = await expectNetworkResumes(6, 6, recordedClock());
   const payments = [30, 5, 30, 5].map((cents) => ({ cents }));
   const replies = [{ left: 35 }, { left: 15 }, { left: 80 }, payments].map((reply) => ({ reply }));
   expect(data[3]).toMatchObject({ version: 2, refused: 2, replies });
@@ -29,11 +34,8 @@ test('the interrupted transition completes once, and a new node applies all bloc
 
 // Applying blocks runs no program, so only this shows that programs still get the same results.
 test('the recorded transitions have the same outcomes when they run again', async () => {
-  const { stoppedMs, reruns } = sealedAnswers<{ stoppedMs: number; reruns: Answer[] }>(6);
   const directory = unpackSealed(6);
-  // Validators keep replaced versions for a day, so their clocks show a minute after the recording.
-  const clock = wrongClock(stoppedMs + 60_000 - Date.now());
-  const { api, close } = await commandLine(packageRoot, directory, clock).dev('net');
+  const { api, close } = await commandLine(packageRoot, directory, recordedClock()).dev('net');
   onTestFinished(close);
   const rerun = expect.objectContaining({ check: 'reexecution', status: 'ok' });
   for (const data of await askAgain(reruns, askInProcess([verify], api, { directory })))

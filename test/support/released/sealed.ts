@@ -61,9 +61,13 @@ export async function expectFilesVerify(rules: number): Promise<void> {
  * Resumes the network, and expects that the interrupted batch makes `version` of the table `bank`, with
  * the recorded root, also on a new node. Returns the data of the online answers.
  */
-export async function expectNetworkResumes(rules: number, version: number): Promise<unknown[]> {
+export async function expectNetworkResumes(
+  rules: number,
+  version: number,
+  nodeOptions: readonly string[] = [],
+): Promise<unknown[]> {
   // The ticket is in the recorded home folder, which only a child process can be given.
-  const { start, ask, run, dev } = commandLine(packageRoot, unpackSealed(rules));
+  const { start, ask, run, dev } = commandLine(packageRoot, unpackSealed(rules), nodeOptions);
   const { api, joining, close } = await dev('net');
   onTestFinished(close);
   const { online } = sealedAnswers(rules);
