@@ -33,7 +33,7 @@ const at = (path) => join(root, path);
 const kept = at('package.json.kept');
 
 /** The data that compiled files read at run time, under the same relative paths. */
-const data = ['programs', 'spec'];
+const data = ['programs', 'python/anwansi', 'spec'];
 
 /** The path in the package that corresponds to a source path. */
 const packaged = (path) =>

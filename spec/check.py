@@ -16,15 +16,16 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / 'python'))
 
-from checker.audit import audited, read_trust  # noqa: E402
-from checker.history import audited_history, is_history  # noqa: E402
-from checker.machine import audited_answer, is_of_answer  # noqa: E402
-from checker.stages import audited_stages, is_staged  # noqa: E402
-from checker.statement import audited_statement, is_statement  # noqa: E402
-from checker.table import audited_table, is_of_table  # noqa: E402
-from checker.values import Refused  # noqa: E402
-from checker.vectors import differences  # noqa: E402
+from anwansi.checker.audit import audited, read_trust  # noqa: E402
+from anwansi.checker.history import audited_history, is_history  # noqa: E402
+from anwansi.checker.machine import audited_answer, is_of_answer  # noqa: E402
+from anwansi.checker.stages import audited_stages, is_staged  # noqa: E402
+from anwansi.checker.statement import audited_statement, is_statement  # noqa: E402
+from anwansi.checker.table import audited_table, is_of_table  # noqa: E402
+from anwansi.checker.values import Refused  # noqa: E402
+from anwansi.checker.vectors import differences  # noqa: E402
 
 # Of several files, the first of these that was told of one.
 exit_codes = {'REFUTED': 4, 'CANNOT TELL': 5, 'VERIFIED': 0}

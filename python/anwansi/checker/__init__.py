@@ -1,0 +1,1 @@
+"""The independent checker: the pages of spec/protocol in Python, without dependencies."""
