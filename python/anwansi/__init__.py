@@ -1,3 +1,36 @@
 """Write to, read from and verify an Anwansi network."""
 
 # spec/check.py imports this package, and must run without `cryptography`.
+from .errors import AnwansiError
+from .proved import (
+    Proved,
+    ProvedEntry,
+    ProvedFailure,
+    ProvedOutcome,
+    ProvedRange,
+    ProvedRow,
+    ProvedRows,
+    ProvedTransition,
+    TableIdentity,
+)
+from .trust import Trust
+from .verifier import Finding, Report, SignedBlock, Verdict, verify
+
+__all__ = [
+    "AnwansiError",
+    "Finding",
+    "Proved",
+    "ProvedEntry",
+    "ProvedFailure",
+    "ProvedOutcome",
+    "ProvedRange",
+    "ProvedRow",
+    "ProvedRows",
+    "ProvedTransition",
+    "Report",
+    "SignedBlock",
+    "TableIdentity",
+    "Trust",
+    "Verdict",
+    "verify",
+]

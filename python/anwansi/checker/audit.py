@@ -67,8 +67,9 @@ def difference(before, after):
 class Proof:
     """What receipts and state proofs have in common: a network and a final header."""
 
-    def __init__(self, carried, trust):
+    def __init__(self, carried, trust, signed_by=signed_by):
         self.carried, self.trust, self.known = carried, trust, False
+        self.signed_by = signed_by
 
     def network(self):
         """V12 to V15"""
@@ -118,8 +119,8 @@ class Proof:
              and seats[-1] < self.n, f'{line}: not the votes of a quorum')
         for vote in votes:
             body = uint64(header.epoch) + uint64(header.view) + uint64(vote.seat) + id_of(header)
-            need(signed_by(self.seats[vote.seat][0], message('vote-final', self.id, body),
-                           vote.signature), f'{line}: seat {vote.seat} did not sign')
+            need(self.signed_by(self.seats[vote.seat][0], message('vote-final', self.id, body),
+                                vote.signature), f'{line}: seat {vote.seat} did not sign')
 
     def hand_over(self, handover):
         """V73, V74"""
@@ -288,8 +289,8 @@ class Receipt(Proof):
             'J20': job.adversary != 'quorum' or self.rules >= 6,
             'J12': self.rules > 1 or job.adversary == 'quorum'
                    or share_seats(self.n, job.adversary) <= self.f,
-            'J13': signed_by(job.submitter, message('job', self.id, encode(job.wire)),
-                             signed.signature),
+            'J13': self.signed_by(job.submitter, message('job', self.id, encode(job.wire)),
+                                  signed.signature),
         }.items():
             need(holds, f'V22: the job is not admissible, {line}')
         found = sha256(b'\0', encode([0, [signed.wire]]))
@@ -354,8 +355,8 @@ class Receipt(Proof):
                  f'V31: a statement of another lane than {number}')
             need(said.kind in KINDS_SAID[min(self.rules, 2)], 'V31: a statement of another version')
             purpose = 'opening' if said.kind == 'open' else said.kind
-            need(signed_by(self.seats[said.seat][0],
-                           message(purpose, self.id, encode(said.wire)), signature),
+            need(self.signed_by(self.seats[said.seat][0],
+                                message(purpose, self.id, encode(said.wire)), signature),
                  f'V31: seat {said.seat} did not sign')
             entries.append(encode([said.wire[0], said.seat, said.wave, entry.height,
                                    tagged('message', encode(entry.signed.wire))]))
@@ -548,7 +549,7 @@ def front(data, magics=KINDS):
     return None, None
 
 
-def audited(data, trust):
+def audited(data, trust, signed_by=signed_by):
     """A file as it was read, its findings as (check, status, sentence), and the verdict."""
     magic, version = front(data)
     if version not in VERSIONS:
@@ -556,7 +557,7 @@ def audited(data, trust):
         return None, [('receipt', 'unknown', why)], 'CANNOT TELL'
     first, name, kind = KINDS[magic]
     try:
-        proof = kind(types[name].read(data), trust)
+        proof = kind(types[name].read(data), trust, signed_by)
     except Refused as why:
         return None, [(first, 'failed', f'V6: {why}')], 'REFUTED'
     return run_checks(proof, [(first, 'ok', f'a {name} of {len(data)} bytes')])

@@ -2,7 +2,7 @@
 from .audit import Proof, Untold, front, run_checks
 from .proofs import in_list, list_root, message, signed_by, tagged
 from .rows import canonical, parsed
-from .table import checked_policy
+from .table import checked_policy, rows_text
 from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-statement']
@@ -17,8 +17,8 @@ def salted_tree(seed, lines):
 class Statement(Proof):
     checks = ('network', 'finality', 'signatures', 'row', 'policy')
 
-    def __init__(self, file, trust):
-        super().__init__(file.seats, trust)
+    def __init__(self, file, trust, signed_by):
+        super().__init__(file.seats, trust, signed_by)
         self.file, self.claim = file, file.claim
 
     def signatures(self):
@@ -28,7 +28,7 @@ class Statement(Proof):
              'Z96: the claim does not belong to the header')
         seats, signed = [vote.seat for vote in votes], message('statement', self.id, encode(claim.wire))
         need(len(votes) == 2 * self.n // 3 + 1 and seats == sorted(set(seats)) and seats[-1] < self.n
-             and all(signed_by(self.seats[vote.seat][0], signed, vote.signature) for vote in votes),
+             and all(self.signed_by(self.seats[one.seat][0], signed, one.signature) for one in votes),
              'Z96: not the signatures of a quorum')
         address = tagged('table', self.id, claim.owner, claim.name)
         terms = ('neither shared nor sealed' if claim.control is None else
@@ -51,7 +51,8 @@ class Statement(Proof):
                  and len(canonical(row[1]).encode()) <= 16_384, 'Z97: not the line of a row')
         except UnicodeError:
             raise Refused('Z97: not UTF-8') from None
-        return f'{row[0]!a} is {"absent" if row[1] is None else ascii(canonical(row[1]))[1:-1]}'
+        self.rows = [(row[0], None if row[1] is None else canonical(row[1]))]
+        return rows_text(self.rows)
 
     def policy(self):
         if not self.known:
@@ -63,13 +64,13 @@ def is_statement(data):
     return front(data, MAGICS)[0] is not None
 
 
-def audited_statement(data, trust):
+def audited_statement(data, trust, signed_by=signed_by):
     """As `audited`."""
     version = front(data, MAGICS)[1]
     if version not in (1, 2):
         return None, [('file', 'unknown', 'Z96: another version')], 'CANNOT TELL'
     try:
-        statement = Statement(types['statement of a row'].read(data), trust)
+        statement = Statement(types['statement of a row'].read(data), trust, signed_by)
         claim = statement.claim
         is_later = claim.adversary == 'quorum' or hasattr(claim, 'isConversion')
         need(version == (2 if is_later else 1), 'not the version of its claim')

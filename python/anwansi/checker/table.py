@@ -3,7 +3,7 @@ from fractions import Fraction
 
 from .audit import DEV_POLICY, Untold, audited, front
 from .lanes import adversarial
-from .proofs import blob_cid, in_list, tagged, uint64
+from .proofs import blob_cid, in_list, signed_by, tagged, uint64
 from .rows import canonical, parsed
 from .trie import proved_range, proved_values
 from .values import Refused, encode, need, types
@@ -79,7 +79,7 @@ def checked_policy(entry, version, trust):
 
 
 def row_in(about, key, root, size):
-    """Z52"""
+    """Z52: the key, and its value as JSON or None."""
     need(in_list(root[4:], size, about.index, encode(about.page.wire), about.path),
          'Z52: the page is not under the root')
     need(path_of(key).startswith(about.page.prefix), 'Z52: the page of other keys')
@@ -92,15 +92,19 @@ def row_in(about, key, root, size):
                                 for one in found), 'Z52: not the lines of a page')
     except UnicodeError:
         raise Refused('Z52: not UTF-8') from None
-    return row_text(key, found[0] if found else None)
+    return key, found[0] if found else None
 
 
 def row_text(key, value):
     return f'{key!a} is {"absent" if value is None else ascii(value)[1:-1]}'
 
 
+def rows_text(rows):
+    return '; '.join(row_text(*row) for row in rows)
+
+
 def witnessed_rows(root, witness, keys):
-    return '; '.join(map(row_text, keys, proved_values(root, witness, keys)))
+    return list(zip(keys, proved_values(root, witness, keys)))
 
 
 def proved_outcome(root, size, line, leaf, path):
@@ -148,18 +152,22 @@ class TableProof:
             asked = self.about.range
             rows, has_more = proved_range(self.entry.root, self.about.witness, asked.prefix,
                                           asked.from_, asked.isAfter, asked.limit)
+            self.rows, self.has_more = rows, has_more
             is_part = has_more or asked.isAfter or asked.from_ != asked.prefix
             extent = f'{"only some" if is_part else "all"} rows with the prefix {asked.prefix!a}'
             return '; '.join([extent, *(row_text(*row) for row in rows)])
         if self.about.kind == 'trieRow':
-            return witnessed_rows(self.entry.root, self.about.witness, [self.about.key])
-        return row_in(self.about, self.about.key, self.entry.root, self.entry.pages)
+            self.rows = witnessed_rows(self.entry.root, self.about.witness, [self.about.key])
+        else:
+            self.rows = [row_in(self.about, self.about.key, self.entry.root, self.entry.pages)]
+        return rows_text(self.rows)
 
     def outcome(self):
         root, about = getattr(self.value, 'outcomes', None), self.about
         need(self.entry.outcome.kind == 'done' and root is not None, 'Z144: no outcome root')
         key, message, end = proved_outcome(root, self.entry.messages, about.line, about.leaf,
                                            about.path)
+        self.message = key, message, end
         effect = 'was applied' if end.startswith('["done",') else 'failed, and had no effect'
         return f'line {about.line}, {key!a} with {message!a}, {effect}: {end!a}'
 
@@ -196,25 +204,28 @@ class RowsProof(TableProof):
         address, self.entry, self.root, since, _ = shown[0]
         need(shown[-1][0] == address, 'Z91: a proof of another table')
         until = shown[-1][4]
+        self.current = since, until
         dates = '' if None in (since, until) else f', current from {since} until at least {until} ms'
         return f'{table_name(address, self.entry)}, version {version}{dates}'
 
     def row(self):
         if self.carried.version == 5:
-            return witnessed_rows(self.root, self.carried.witness, self.carried.keys)
+            self.rows = witnessed_rows(self.root, self.carried.witness, self.carried.keys)
+            return rows_text(self.rows)
         keys, pages = self.carried.keys, self.carried.pages
         used = [next((at for at, one in enumerate(pages) if path_of(key).startswith(one.page.prefix)),
                      None) for key in keys]
         need(set(used) == set(range(len(pages))), 'Z92: not the pages of the keys')
-        return '; '.join(row_in(pages[at], key, self.root, self.carried.pageCount)
-                         for at, key in zip(used, keys))
+        self.rows = [row_in(pages[at], key, self.root, self.carried.pageCount)
+                     for at, key in zip(used, keys)]
+        return rows_text(self.rows)
 
 
 def is_of_table(data):
     return front(data, MAGICS)[0] is not None
 
 
-def audited_table(data, trust):
+def audited_table(data, trust, signed_by=signed_by):
     """As `audited`, after Z50, Z90, Z114, Z142 and Z144."""
     version = front(data, MAGICS)[1]
     if version not in (*VERSION_OF_KIND.values(), *ROWS_PROOFS):
@@ -230,7 +241,7 @@ def audited_table(data, trust):
     for part in [carried.state] + ([] if later is None else [later]):
         if front(part)[0] != 'anwansi-state-proof':
             return None, [('proof', 'unknown', 'V59: not a state proof')], 'CANNOT TELL'
-        state, found, verdict = audited(part, trust)
+        state, found, verdict = audited(part, trust, signed_by)
         if verdict != 'VERIFIED':
             return None, found, verdict
         states, findings = [*states, state], findings or found
