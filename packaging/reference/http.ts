@@ -11,6 +11,7 @@ import {
   problemType,
 } from '../../node/validator/api/route.ts';
 import type { FieldComments } from './field-comments.ts';
+import { bodyLink } from './http-bodies.ts';
 import {
   type DescribeField,
   fieldRows,
@@ -54,7 +55,7 @@ export function httpPage(comments: FieldComments): string {
   return page('HTTP API', 'node/api-schema/', [
     'Every node serves this API, and describes it in OpenAPI format at `/openapi.json`. By default, the API listens on loopback and needs no token:',
     codeBlock('sh', `curl http://${defaultHost}:${defaultPorts.api}/v1/status`),
-    'With [remote access](../operating/remote-api.md), send the token in the header `Authorization: Bearer TOKEN`. From JavaScript, use [the client library](../guides/library.md), which also signs jobs and verifies results.',
+    'With [remote access](../operating/remote-api.md), send the token in the header `Authorization: Bearer TOKEN`. From JavaScript, use [the client library](../guides/library.md), which also signs jobs and verifies results. To write a client in another language, follow [Write to a table over HTTP](http-example.md), and look up the binary bodies in [HTTP bodies](http-bodies.md).',
     'IDs and keys are lowercase hexadecimal, 64-bit numbers are decimal strings, and times are RFC 3339 in UTC. See also [errors](#errors) and [types](#types).',
     table(
       ['Route', 'Purpose'],
@@ -93,7 +94,7 @@ function section(route: RouteDeclaration, { parameters = [], responses }: Operat
       ]),
     ),
     body
-      ? `**Request body:** ${body.types.map(inlineCode).join(' or ')}, up to ${numberText(body.bytesMax)} bytes.`
+      ? `**Request body:** ${body.types.map(inlineCode).join(' or ')}, up to ${numberText(body.bytesMax)} bytes.${body.codecs ? ` See ${bodyLink(route)}.` : ''}`
       : '',
     ...Object.entries(answers).flatMap(([status, { description }]) => {
       const content = Object.entries(responses[status]!.content ?? {});

@@ -7,6 +7,7 @@ import { commandsPage, commandTree } from './commands.ts';
 import { readExports } from './exports.ts';
 import { readFieldComments } from './field-comments.ts';
 import { httpPage } from './http.ts';
+import { bodiesPage } from './http-bodies.ts';
 import { libraryPage } from './library.ts';
 import { settingsPage } from './settings.ts';
 
@@ -24,6 +25,7 @@ export async function generatePages(): Promise<ReferencePages> {
     'commands.md': commandsPage(tree),
     'settings.md': settingsPage(tree),
     'http.md': httpPage(readFieldComments(root)),
+    'http-bodies.md': bodiesPage(),
     'library.md': libraryPage(readExports(root)),
   };
 }

@@ -22,6 +22,7 @@ import type { Shape, Wire } from './schema.ts';
 export type Codec<T> = {
   readonly name: string;
   readonly bytesMax: number;
+  readonly shape: Shape<T>;
   /** @throws {@link CodecError} when a field is outside its limits, which is a bug in our code. */
   readonly encode: (value: T) => Uint8Array;
   /** @throws {@link CodecError} for bytes that are too long, malformed, or not canonical. */
@@ -111,7 +112,7 @@ function codecBy<T>(
     mark('E5');
     return value;
   };
-  return { name, bytesMax, encode, decode };
+  return { name, bytesMax, shape, encode, decode };
 }
 
 function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {

@@ -9,7 +9,26 @@ export type Shape<T> = {
   // These are methods, so that the shape of a struct is assignable to `Shape<unknown>`.
   write(value: T): Wire;
   read(wire: Wire, at: string): T;
+  /** Absent in a shape whose `read` is written by hand. It has no effect on the encoding. */
+  readonly form?: ShapeForm;
 };
+
+/** The fields of a struct, in the order of their encoding. */
+export type StructLayout = Readonly<Record<string, Shape<unknown>>>;
+
+/** What a shape accepts, as data from which documentation and error messages are made. */
+export type ShapeForm = Readonly<
+  | { kind: 'integer'; min: number | bigint; max: number | bigint }
+  | { kind: 'bytes' | 'utf8'; min: number; max: number }
+  | { kind: 'text'; max: number }
+  | { kind: 'boolean' }
+  | { kind: 'enumeration'; words: readonly string[] }
+  | { kind: 'nullable'; shape: Shape<unknown> }
+  | { kind: 'list'; shape: Shape<unknown>; min: number; max: number }
+  /** A struct has one layout for each number of fields that it can have, the shortest first. */
+  | { kind: 'struct'; layouts: readonly StructLayout[] }
+  | { kind: 'union'; variants: Readonly<Record<string, Shape<unknown>>> }
+>;
 
 /** The value type of a shape. */
 export type ShapeOf<S> = S extends Shape<infer T> ? T : never;
@@ -21,6 +40,7 @@ function refuse(at: string, expected: string): never {
 /** An integer in `min..max`, at most 2^53 - 1. */
 export function uint(max: number, min = 0): Shape<number> {
   return {
+    form: { kind: 'integer', min, max },
     write: (value) => {
       if (!Number.isSafeInteger(value) || value < min || value > max)
         throw new CodecError({ code: 'CODEC_RANGE', at: '', value: String(value), min, max });
@@ -47,6 +67,7 @@ export function bigUint(max: bigint, min = 0n): Shape<bigint> {
     });
   };
   return {
+    form: { kind: 'integer', min, max },
     write: (value) => (value < min || value > max ? range(value, '') : value),
     read: (wire, at) => {
       if (typeof wire !== 'bigint' && !Number.isSafeInteger(wire)) refuse(at, 'an integer');
@@ -69,6 +90,7 @@ export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
     return value;
   };
   return {
+    form: { kind: 'bytes', min, max },
     write: (value) => check(value, ''),
     read: (wire, at) => (wire instanceof Uint8Array ? check(wire, at) : refuse(at, 'bytes')),
   };
@@ -78,6 +100,7 @@ export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
 export function text(max: number): Shape<string> {
   const { write, read } = markedText(max);
   return {
+    form: { kind: 'text', max },
     write: (value) =>
       value.startsWith('\ufeff')
         ? refuse('', 'text that does not begin with U+FEFF')
@@ -104,6 +127,7 @@ export function markedText(max: number): Shape<string> {
 }
 
 export const bool: Shape<boolean> = {
+  form: { kind: 'boolean' },
   write: (value) => value,
   read: (wire, at) => (typeof wire === 'boolean' ? wire : refuse(at, 'true or false')),
 };
@@ -111,6 +135,7 @@ export const bool: Shape<boolean> = {
 /** One of a fixed list of strings, encoded as its index in the list. */
 export function oneOf<const W extends string>(words: readonly W[]): Shape<W> {
   return {
+    form: { kind: 'enumeration', words },
     write: (value) => {
       const index = words.indexOf(value);
       return index < 0 ? refuse('', `one of ${words.join(', ')}`) : index;
@@ -124,6 +149,7 @@ export function oneOf<const W extends string>(words: readonly W[]): Shape<W> {
 /** A value, or null. */
 export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   return {
+    form: { kind: 'nullable', shape },
     write: (value) => (value === null ? null : shape.write(value)),
     read: (wire, at) => (wire === null ? null : shape.read(wire, at)),
   };
@@ -136,6 +162,7 @@ export function list<T>(shape: Shape<T>, max: number, min = 0): Shape<readonly T
       throw new CodecError({ code: 'CODEC_RANGE', at, value: `${length} entries`, min, max });
   };
   return {
+    form: { kind: 'list', shape, min, max },
     write: (values) => {
       check(values.length, '');
       return values.map((value) => shape.write(value));
@@ -156,6 +183,7 @@ export function struct<T extends Record<string, unknown>>(
 ): Shape<Readonly<T>> {
   const names = Object.keys(fields) as (keyof T & string)[];
   return {
+    form: { kind: 'struct', layouts: [fields] },
     write: (value) => names.map((name) => fields[name].write(value[name])),
     read: (wire, at) => {
       if (!Array.isArray(wire) || wire.length !== names.length)
@@ -183,6 +211,7 @@ export function extended<T extends Record<string, unknown>, M extends Record<str
   const names = Object.keys(more);
   const length = Object.keys(fields).length + names.length;
   return {
+    form: { kind: 'struct', layouts: [fields, { ...fields, ...more }] },
     write: (value) => (names.some((name) => name in value) ? long : short).write(value as never),
     read: (wire, at) => {
       const isLong = Array.isArray(wire) && wire.length === length;
@@ -208,6 +237,10 @@ export function extendedTwice<
   const names = Object.keys(last);
   const length = Object.keys({ ...fields, ...more, ...last }).length;
   return {
+    form: {
+      kind: 'struct',
+      layouts: [fields, { ...fields, ...more }, { ...fields, ...more, ...last }],
+    },
     write: (value) => (names.some((name) => name in value) ? long : short).write(value as never),
     read: (wire, at) =>
       (Array.isArray(wire) && wire.length === length ? long : short).read(wire, at) as never,
@@ -234,6 +267,7 @@ export function extendedEither<
   const names = Object.keys(last);
   const length = Object.keys(all).length;
   return {
+    form: { kind: 'struct', layouts: [fields, { ...fields, ...more }, all] },
     write: (value) =>
       names.some((one) => one in value)
         ? long.write({ [name]: null, ...value })
@@ -255,6 +289,7 @@ type Union<V extends Variants> = {
 export function union<const V extends Variants>(variants: V): Shape<Union<V>> {
   const kinds = Object.keys(variants) as (keyof V & string)[];
   return {
+    form: { kind: 'union', variants },
     write: (value) => {
       const shape = variants[value.kind] ?? refuse('', `one of ${kinds.join(', ')}`);
       return [kinds.indexOf(value.kind), shape.write(value)];

@@ -57,6 +57,7 @@ export function textOf(bytes: Uint8Array): string {
 export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
   const bytes = bytesUpTo(bytesMax, bytesMin);
   return {
+    form: { kind: 'utf8', min: bytesMin, max: bytesMax },
     write: (text) => {
       if (text.isWellFormed()) return bytes.write(utf8(text));
       throw new CodecError({ code: 'CODEC_MALFORMED', reason: 'a text has half a character' });

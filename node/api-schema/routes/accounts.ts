@@ -4,12 +4,12 @@ import { signedAddressCodec } from '../../../protocol/account/address-record.ts'
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import {
   accountSchema,
-  cborType,
   foundAddressSchema,
   publishedAddressSchema,
   transactionSchema,
 } from '../schemas.ts';
 import {
+  cborBody,
   cborContent,
   hex32,
   jsonAnswer,
@@ -34,7 +34,7 @@ export const accountDeclarations = {
     path: '/v1/transactions',
     summary: 'Submit a signed transaction (idempotent)',
     headers: preferHeader,
-    body: { types: [cborType], bytesMax: signedTransactionCodec.bytesMax },
+    body: cborBody(signedTransactionCodec),
     answers: {
       202: {
         description: 'The transaction is broadcast until a block includes it or it expires.',
@@ -67,7 +67,7 @@ export const accountDeclarations = {
     method: 'post',
     path: '/v1/addresses',
     summary: 'Publish a signed address record',
-    body: { types: [cborType], bytesMax: signedAddressCodec.bytesMax },
+    body: cborBody(signedAddressCodec),
     answers: jsonAnswer('The record was stored.', publishedAddressSchema),
     problems: [422, 429],
   },

@@ -18,8 +18,7 @@ import {
   union,
 } from '../../../protocol/codec/schema.ts';
 import { publicKeyBytes, seatCountMax } from '../../../protocol/params.ts';
-import { cborType } from '../schemas.ts';
-import { cborContent, type RouteDeclarations } from './declaration.ts';
+import { cborBody, cborContent, type RouteDeclarations } from './declaration.ts';
 
 /** How long a node before 0.5 collects signatures for one request, in milliseconds. */
 export const collectMsMax = 240_000;
@@ -62,7 +61,7 @@ export const attestationDeclarations = {
     method: 'post',
     path: '/v1/attestations',
     summary: 'Ask the validators to sign the result of a query, or the row of a table',
-    body: { types: [cborType], bytesMax: attestBodyCodec.bytesMax },
+    body: cborBody(attestBodyCodec),
     answers: { 200: { description: 'The answer of each validator.', content: cborContent } },
     problems: [404, 429],
   },

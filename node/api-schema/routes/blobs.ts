@@ -1,6 +1,6 @@
 /** Declares the routes for uploading and downloading blobs. */
 import { z } from '@hono/zod-openapi';
-import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { listBlobBytesMax, listBlobCodec } from '../../../protocol/merkle/blob.ts';
 import { cidTextLength, parseCid } from '../../../protocol/merkle/cid.ts';
 import { blobBytesMax, cidBytes } from '../../../protocol/params.ts';
 import { blobSetBytesMax } from '../blob-set.ts';
@@ -47,7 +47,7 @@ export const blobDeclarations = {
     method: 'post',
     path: '/v1/lists',
     summary: 'Store a list of content ids: the input of a job',
-    body: { types: [bytesType, cborType], bytesMax: listBlobBytesMax },
+    body: { types: [bytesType, cborType], bytesMax: listBlobBytesMax, codecs: [listBlobCodec] },
     headers,
     answers: stored,
     problems: [429, 507],

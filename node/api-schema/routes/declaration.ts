@@ -1,5 +1,6 @@
 /** What the declaration of a route consists of, and the parts that several routes share. */
 import { z } from '@hono/zod-openapi';
+import type { Codec } from '../../../protocol/codec/codec.ts';
 import { bytesType, cborType } from '../schemas.ts';
 
 /** A kind of response: its description, and its body by media type. */
@@ -7,6 +8,20 @@ export type RouteAnswer = {
   readonly description: string;
   readonly content?: Readonly<Record<string, z.ZodType>>;
 };
+
+/** The part of a codec that describes a body, whatever the type of its value. */
+export type BodyCodec = Pick<Codec<unknown>, 'name' | 'bytesMax' | 'shape' | 'decode'>;
+
+export type RouteBody = {
+  readonly types: readonly string[];
+  readonly bytesMax: number;
+  /** A body in dag-cbor must be accepted by one of these. The reference and errors describe them. */
+  readonly codecs?: readonly BodyCodec[];
+};
+
+export function cborBody(codec: BodyCodec, bytesMax = codec.bytesMax): RouteBody {
+  return { types: [cborType], bytesMax, codecs: [codec] };
+}
 
 export type RouteDeclaration = {
   readonly method: 'get' | 'post' | 'delete';
@@ -16,7 +31,7 @@ export type RouteDeclaration = {
   readonly params?: z.ZodType;
   readonly query?: z.ZodType;
   readonly headers?: z.ZodObject;
-  readonly body?: { readonly types: readonly string[]; readonly bytesMax: number };
+  readonly body?: RouteBody;
   /** The responses by status. */
   readonly answers: Readonly<Record<number, RouteAnswer>>;
   /** The statuses of refusals that are specific to this route. */

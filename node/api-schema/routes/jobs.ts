@@ -1,12 +1,12 @@
 /** Declares the routes for jobs, their results and their output files. */
 
 import { z } from '@hono/zod-openapi';
+import { signedJobCodec } from '../../../protocol/job/job.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 import { jobNameMax } from '../../base/interfaces.ts';
 import { forgetCodec, forgetViewSchema } from '../forget-view.ts';
 import {
   acceptedJobSchema,
-  cborType,
   eventsType,
   jobEventSchema,
   jobSchema,
@@ -17,6 +17,7 @@ import {
 import { storeCheckBytesMax, storeFailuresSchema, storeRefusalSchema } from '../store-views.ts';
 import {
   bytesContent,
+  cborBody,
   cborContent,
   countText,
   cursorText,
@@ -80,7 +81,7 @@ export const jobDeclarations = {
           'Content id of a stored list of pages that locate the job’s items in object stores.',
       }),
     }),
-    body: { types: [cborType], bytesMax: gossipBytesMax },
+    body: cborBody(signedJobCodec, gossipBytesMax),
     answers: {
       202: {
         description: 'The job was stored and broadcast.',
@@ -124,7 +125,7 @@ export const jobDeclarations = {
     method: 'post',
     path: '/v1/job-deletions',
     summary: 'Ask all nodes to delete the data of jobs, with the signature of their submitter',
-    body: { types: [cborType], bytesMax: forgetCodec.bytesMax },
+    body: cborBody(forgetCodec),
     answers: jsonAnswer('The report of each validator.', forgetViewSchema),
     problems: [429],
   },

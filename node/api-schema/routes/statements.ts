@@ -11,7 +11,11 @@ import {
   union,
 } from '../../../protocol/codec/schema.ts';
 import { publicKeyBytes, seatCountMax, signatureBytes } from '../../../protocol/params.ts';
-import { statementRequestBytesMax } from '../../../protocol/receipt/table/statement.ts';
+import {
+  statementRequestBytesMax,
+  statementRequestCodec,
+  trieStatementRequestCodec,
+} from '../../../protocol/receipt/table/statement.ts';
 import { cborType } from '../schemas.ts';
 import { cborContent, type RouteDeclarations } from './declaration.ts';
 
@@ -37,7 +41,11 @@ export const statementDeclarations = {
     method: 'post',
     path: '/v1/statements',
     summary: 'Ask the validators to sign statements of one row, or of all rows of a page',
-    body: { types: [cborType], bytesMax: statementRequestBytesMax },
+    body: {
+      types: [cborType],
+      bytesMax: statementRequestBytesMax,
+      codecs: [statementRequestCodec, trieStatementRequestCodec],
+    },
     answers: {
       200: {
         description: 'The answers so far, once a quorum has signed or all have answered.',

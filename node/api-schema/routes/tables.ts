@@ -8,7 +8,7 @@ import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { offerBytesMax } from '../../../protocol/table/trie/pages.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
-import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
+import { bytesType, latestPageOf, pageOf } from '../schemas.ts';
 import {
   isTag,
   restoreSchema,
@@ -21,6 +21,7 @@ import {
 } from '../table-views.ts';
 import {
   bytesContent,
+  cborBody,
   cborContent,
   countText,
   hex32,
@@ -301,7 +302,7 @@ export const tableDeclarations = {
     path: '/v1/tables/{address}/versions/{version}/witness',
     summary: 'A part of a version in table format 2, which can be checked against its root',
     params: ofVersion,
-    body: { types: [cborType], bytesMax: queriesCodec.bytesMax },
+    body: cborBody(queriesCodec),
     changesNothing: true,
     answers: {
       200: {

@@ -128,8 +128,10 @@ function listedIds(bytes: Uint8Array): readonly Uint8Array[] {
 }
 
 function checkIds(ids: readonly Uint8Array[]): readonly Uint8Array[] {
-  if (!ids.every(isCid)) throw malformedList();
-  return ids;
+  const wrong = ids.findIndex((id) => !isCid(id));
+  if (wrong < 0) return ids;
+  const expected = `a content id of ${cidBytes} bytes`;
+  throw new ApiServerError({ code: 'API_MALFORMED', at: `body[${wrong}]`, expected });
 }
 
 function malformedList(): ApiServerError {

@@ -8,6 +8,7 @@ import { binary, type RouteDeclaration, silentMsMax } from '../../api-schema/rou
 import { type Problem, problemSchema } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
+import { explainedBodyError } from './body-fault.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
 import type { RequestAccess } from './request-guard.ts';
 
@@ -70,18 +71,22 @@ export function route<R extends RouteDeclaration>(declaration: R, handle: RouteH
       // The deadline starts once the request has arrived. A body has deadlines of its own.
       const arrived = Promise.withResolvers<void>();
       if (body === undefined) arrived.resolve();
+      let received: Uint8Array | null = null;
       const handled = Promise.resolve(
         handle({
           params: checked(params ?? nothing, context.req.param() ?? {}, 'path') as ParamsOf<R>,
           query: checked(query ?? nothing, queryOf(context), 'query') as Parsed<R, 'query'>,
           request,
           context,
-          body: () =>
-            readBody(request, { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 }).finally(
-              arrived.resolve,
-            ),
+          body: async () => {
+            const limits = { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 };
+            received = await readBody(request, limits).finally(arrived.resolve);
+            return received;
+          },
         }),
-      );
+      ).catch((error: unknown) => {
+        throw received && body?.codecs ? explainedBodyError(error, body.codecs, received) : error;
+      });
       await Promise.race([handled, arrived.promise]);
       const response = await inTime(handled, silentMsMax, 'the answer');
       if (context.req.method !== 'HEAD') return holdUntilSent(response, context);

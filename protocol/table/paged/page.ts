@@ -17,6 +17,7 @@ const pathBits = 256;
 
 const bitsShape = text(pathBits);
 const prefixShape: Shape<string> = {
+  form: { kind: 'text', max: pathBits },
   write: bitsShape.write,
   read: (wire, at) => {
     const bits = bitsShape.read(wire, at);

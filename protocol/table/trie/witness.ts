@@ -35,6 +35,7 @@ const witnessCodec = /* @__PURE__ */ codec(
 
 const pathBytesShape = bytesUpTo(pathBytesMax);
 export const pathShape: Shape<string> = {
+  form: { kind: 'bytes', min: 0, max: pathBytesMax },
   write: (path) => pathBytesShape.write(pathBytes(path)),
   read: (wire, at) => byteText(pathBytesShape.read(wire, at)),
 };
