@@ -68,6 +68,7 @@ async function build() {
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isNeededAtRunTime = (path) =>
+    !path.endsWith('__pycache__') &&
     path !== at('programs/runtime/python/pins.ts') &&
     !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/', 'runtime/signatures/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),

@@ -18,6 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         # The arguments of .ci/run. Together they do what it does without arguments.
+        # `package` also lints, tests and installs the Python package.
         part: [quick, whole 1/3, whole 2/3, whole 3/3, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 45

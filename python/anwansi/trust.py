@@ -3,6 +3,7 @@
 import json
 import os
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, NoReturn
 
 from .checker.audit import read_trust
@@ -30,7 +31,7 @@ class Trust:
         if path == "dev":
             return Trust(None, "dev")
         try:
-            with open(path, "rb") as file:
+            with Path(path).open("rb") as file:
                 # A device may never end.
                 data = file.read(FILE_BYTES_MAX)
         except (FileNotFoundError, NotADirectoryError):

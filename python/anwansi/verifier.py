@@ -8,7 +8,7 @@ that is not verified. It runs no program, so it never reports a job's receipt as
 import os
 import stat
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, Literal
@@ -222,20 +222,22 @@ def _is_one_succession(*states: Any) -> bool:
     return early.id != late.id or _changes(early) == until_early
 
 
-def _signer_warnings(state: Any) -> list[str]:
+def _signer_warnings(state: Any) -> Iterator[str]:
     genesis = state.genesis
-    if len(genesis.seats) <= DEVELOPMENT_VALIDATORS_MAX and all(
+    is_development = len(genesis.seats) <= DEVELOPMENT_VALIDATORS_MAX and all(
         seat.wire == dev_seat(index) for index, seat in enumerate(genesis.seats)
-    ):
-        return ["Anyone could have made this file: the keys of a development network are public."]
-    epoch, since_ms, known = state.trust["renewed"] or (0, genesis.timeMs, [])
-    epoch, since_ms = state.trust["confirmed"] or (epoch, since_ms)
+    )
+    if is_development:
+        yield "Anyone could have made this file: the keys of a development network are public."
+    checkpoint = {} if state.trust == "dev" else state.trust
+    epoch, since_ms, known = checkpoint.get("renewed") or (0, genesis.timeMs, [])
+    epoch, since_ms = checkpoint.get("confirmed") or (epoch, since_ms)
     confirmed = [change for change in known if change[0] < epoch]
     epoch_ms = getattr(genesis, "epochMs", 0)
     is_old = epoch_ms > 0 and time.time() * 1000 > since_ms + HELD_EPOCHS * epoch_ms
-    if is_old or not _changes(state) == known == confirmed:
-        return [
+    has_changed = not _changes(state) == known == confirmed
+    if has_changed or (is_old and not is_development):
+        yield (
             "The file may rely on validators that have joined or left since your trust file. "
             "`anwansi verify` gives the details, and renews a trust file."
-        ]
-    return []
+        )
