@@ -2,7 +2,12 @@
 
 
 class AnwansiError(Exception):
-    """An expected failure. `code` is stable, and `anwansi explain CODE` describes it."""
+    """An expected failure. `code` is stable, and `anwansi explain CODE` describes it.
+
+    After a write, `may_be_applied` is false only if no call with its id can apply its messages.
+    """
+
+    may_be_applied = False
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(code, message)
@@ -10,7 +15,8 @@ class AnwansiError(Exception):
         self.message = message
 
     def __str__(self) -> str:
-        return printable(f"{self.code}: {self.message}")
+        doubt = "; the write may still have been applied" if self.may_be_applied else ""
+        return printable(f"{self.code}: {self.message}{doubt}")
 
 
 def printable(text: str) -> str:

@@ -1,6 +1,6 @@
 """The canonical JSON of keys and values, after table.md."""
 import json
-from decimal import Decimal
+from decimal import Context, Decimal
 
 from .values import Refused, need
 
@@ -16,7 +16,8 @@ def canonical(value, depth=0):
     """Z2"""
     if type(value) is float:
         need(abs(value) < 2**53, 'Z2: too large a number')
-        number = Decimal(repr(value or 0.0)).normalize()
+        # The caller's decimal context may have a lower precision.
+        number = Decimal(repr(value or 0.0)).normalize(Context(prec=17))
         return f'{number:e}' if 0 < abs(value) < 1e-6 else f'{number:f}'
     if type(value) not in (list, dict):
         return json.dumps(value, ensure_ascii=False)

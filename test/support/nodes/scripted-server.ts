@@ -8,20 +8,21 @@ export type ScriptedServer = {
   readonly url: string;
   /** `METHOD /path?query` of each request, in order. */
   readonly asked: readonly string[];
-  /** Sets the handler for a route. Requests without a handler get an empty 404 response. */
+  /** Sets the handler for a route. Other requests go to the fallback. */
   readonly on: (methodAndPath: string, handler: Handler) => void;
   readonly stop: () => Promise<void>;
 };
 
-export async function scriptedServer(): Promise<ScriptedServer> {
+export async function scriptedServer(
+  fallback: Handler = (_, response) => response.writeHead(404).end(),
+): Promise<ScriptedServer> {
   const handlers = new Map<string, Handler>();
   const asked: string[] = [];
   const server = createServer((request, response) => {
     asked.push(`${request.method} ${request.url}`);
     const [path = ''] = (request.url ?? '').split('?');
-    const handler = handlers.get(`${request.method} ${path}`);
-    if (handler === undefined) response.writeHead(404).end();
-    else void Promise.resolve(handler(request, response)).catch(() => response.destroy());
+    const handler = handlers.get(`${request.method} ${path}`) ?? fallback;
+    void Promise.resolve(handler(request, response)).catch(() => response.destroy());
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return {

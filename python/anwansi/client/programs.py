@@ -1,0 +1,49 @@
+"""Finds out which entry points a table's program exports."""
+
+from base64 import b32encode
+from io import BytesIO
+
+from ..checker.proofs import blob_cid
+from .errors import ClientError
+from .node import Node
+
+PROGRAM_BYTES_MAX = 4 * 2**20
+EXPORT_SECTION = 7
+
+
+def fetch_entries(node: Node, cid: bytes) -> tuple[str, ...]:
+    """The first is the default. The ledger takes a program without `transact` to have a step."""
+    name = "b" + b32encode(cid).decode().lower().rstrip("=")
+    program = node.fetch(f"/v1/blobs/{name}?fetch=true", PROGRAM_BYTES_MAX)
+    if blob_cid(program) != cid:
+        raise ClientError("CLIENT_BLOB_MISMATCH", f"the node sent another program than {name}")
+    exports = _exports(program)
+    if b"anw_transact" not in exports:
+        return ("step",)
+    return ("transact", "step") if b"anw_render" in exports else ("transact",)
+
+
+def _exports(program: bytes) -> set[bytes]:
+    module = BytesIO(program[8:])
+    while kind := module.read(1):
+        section = BytesIO(module.read(_leb128(module)))
+        if kind[0] != EXPORT_SECTION:
+            continue
+        names = set()
+        _leb128(section)  # The number of exports.
+        while section.tell() < len(section.getbuffer()):
+            names.add(section.read(_leb128(section)))
+            section.read(1)  # The kind of export.
+            _leb128(section)  # Its index.
+        return names
+    return set()
+
+
+def _leb128(source: BytesIO) -> int:
+    value = 0
+    for shift in range(0, 35, 7):
+        byte = int.from_bytes(source.read(1))
+        value |= (byte & 0x7F) << shift
+        if byte < 0x80:
+            break
+    return value

@@ -1,0 +1,146 @@
+"""Fetches proofs about one table, and accepts only those that answer the question."""
+
+import json
+from dataclasses import dataclass, replace
+from typing import Any, Literal, Self
+from urllib.parse import quote
+
+from ..checker.audit import StateProof, Untold, audited
+from ..checker.proofs import uint64
+from ..checker.table import audited_table, checked_policy, proved_entry
+from ..checker.values import types
+from ..signatures import signed_by
+from .errors import ApiError, TableError, wrong_answer
+from .node import Node
+
+ORDER_WAIT_SECONDS = 10
+CODE_OF_CHECK = {
+    "network": "AUDIT_OTHER_NETWORK",
+    "finality": "AUDIT_CERTIFICATE",
+    "history": "AUDIT_HISTORY",
+    "state": "AUDIT_STATE",
+    "table": "AUDIT_TABLE",
+    "row": "AUDIT_ROW",
+    "policy": "AUDIT_POLICY",
+}
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A proved entry of the ledger's state. `state` is the checker's view of `proof`."""
+
+    value: Any
+    state: Any
+    proof: bytes
+
+    @property
+    def time_ms(self) -> int:
+        return int(self.state.carried.final.timeMs)
+
+
+@dataclass(frozen=True)
+class Reader:
+    node: Node
+    trust: Any
+    network: bytes
+    table: bytes
+
+    def retrying(self, seconds: float) -> Self:
+        return replace(self, node=self.node.retrying(seconds))
+
+    def fetch(self, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
+        try:
+            return self.node.fetch(f"/v1/tables/{self.table.hex()}/{path}", bytes_max, body)
+        except ApiError as error:
+            if error.code == "API_TABLE_UNKNOWN":
+                raise self._unknown() from error
+            raise
+
+    def head(self) -> Entry:
+        entry = self.entry(b"table/" + self.table)
+        head = entry.value and proved_entry(entry.state, "table")[1]
+        if head is None or head.isDeleted:
+            raise self._unknown()
+        try:
+            checked_policy(head, entry.state.version, self.trust)
+        except Untold:
+            raise TableError("AUDIT_POLICY", "the table is weaker than your policy") from None
+        return replace(entry, value=head)
+
+    def row(self, key: str) -> tuple[Any, Entry]:
+        """The row's value or None, and the head with the row's proof."""
+        path = f"row?proof=true&key={quote(key, safe='')}"
+        data = self.fetch(path, types["table proof"].bytes_max)
+        proof = self._table_proof(data, b"table/" + self.table)
+        about = proof.about
+        if about.kind not in ("row", "trieRow") or about.key != key:
+            raise wrong_answer("a proof of another row")
+        [(_, value)] = proof.rows
+        return json.loads(value or "null"), Entry(proof.entry, proof.state, data)
+
+    def entry(self, key: bytes) -> Entry:
+        data = self.node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
+        state = _verified(*audited(data, self.trust, signed_by))
+        if not isinstance(state, StateProof):
+            raise wrong_answer("a file that is not a state proof")
+        self._check_subject(state, key)
+        return Entry(state.carried.value, state, data)
+
+    def entries_after(self, time_ms: int, *keys: bytes) -> list[Entry] | None:
+        """Proves entries in order, after a chain time. None if a proof is too old."""
+        entries = [self.entry(b"epoch")]
+        epoch = entries[0].value
+        # Blocks past the end of an epoch get votes too, but the chain continues earlier (Q29).
+        if entries[0].time_ms <= time_ms or epoch and types["epoch"].read(epoch).closed is not None:
+            return None
+        for key in keys:
+            entries.append(self.entry(key))
+            before, after = (entry.state.carried.final for entry in entries[-2:])
+            if after.epoch < before.epoch or after.height < before.height:
+                return None
+        return entries[1:]
+
+    def order_key(self, writer: bytes, tag: int) -> bytes:
+        return b"order/" + self.table + writer + bytes(uint64(tag))
+
+    def await_receipt(self, writer: bytes, tag: int) -> Entry | Literal["waiting", "unknown"]:
+        """Waits a while for an order to end. The two strings are only the node's claims."""
+        wait_ms = int(1_000 * min(ORDER_WAIT_SECONDS, self.node.timeout / 2))
+        path = f"/v1/tables/{self.table.hex()}/orders/{writer.hex()}/{tag}?waitMs={wait_ms}"
+        try:
+            data = self.node.fetch(path, types["table proof"].bytes_max)
+        except ApiError as error:
+            if error.status == 404:
+                return "unknown"
+            raise
+        return self.receipt(writer, tag, data) if data else "waiting"
+
+    def receipt(self, writer: bytes, tag: int, data: bytes) -> Entry:
+        proof = self._table_proof(data, self.order_key(writer, tag))
+        if proof.about.kind != "order":
+            raise wrong_answer("a proof that is not the receipt of an order")
+        return Entry(proof.value, proof.state, data)
+
+    def _table_proof(self, data: bytes, key: bytes) -> Any:
+        proof = _verified(*audited_table(data, self.trust, signed_by))
+        if not hasattr(proof, "about"):
+            raise wrong_answer("a proof of another kind")
+        self._check_subject(proof.state, key)
+        return proof
+
+    def _check_subject(self, state: Any, key: bytes) -> None:
+        if state.id != self.network:
+            raise wrong_answer("a proof of another network")
+        if state.carried.key != key:
+            raise wrong_answer("a proof of another table, order or entry")
+
+    def _unknown(self) -> TableError:
+        return TableError("TABLE_UNKNOWN", f"the node does not know the table {self.table.hex()}")
+
+
+def _verified(proof: Any, findings: list[tuple[str, str, str]], verdict: str) -> Any:
+    if verdict == "VERIFIED":
+        return proof
+    check, _, reason = next(finding for finding in findings if finding[1] != "ok")
+    code = CODE_OF_CHECK.get(check, "TABLE_ANSWER_WRONG")
+    raise TableError(code, f"the node's proof is not accepted: {reason}")

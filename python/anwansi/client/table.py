@@ -1,0 +1,198 @@
+"""The public interface: a client of one node, and the tables that it opens."""
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from os import PathLike
+from pathlib import Path
+from typing import Any, Literal
+
+from ..checker.proofs import dev_seat, tagged
+from ..checker.values import Refused, types
+from ..errors import AnwansiError
+from ..trust import Trust
+from .batch import Message, checked_key, encode_batch, is_text
+from .errors import ClientError, TableError
+from .ids import START_MARGIN_MS, IdWrite, now_ms
+from .keys import Account, read_account, read_token
+from .node import Node, code_in
+from .outcomes import Applied
+from .ranges import read_range
+from .reader import Entry, Reader
+from .transaction import MESSAGE_FUEL_MAX, Write
+
+ID_BYTES_MAX = 200
+STALE_MS = 20_000
+DEV_SEAT_COUNT_MAX = 31
+
+
+@dataclass(frozen=True, kw_only=True)
+class Read:
+    """`proof` is a file for `verify`. It shows a version, which need not be the latest."""
+
+    version: int
+    block_time_ms: int
+    stale_warning: str | None
+    proof: bytes = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Row(Read):
+    """`value` is None if there is no such row."""
+
+    value: Any
+
+
+@dataclass(frozen=True)
+class RowRange(Read):
+    """Rows in key order. `has_more` says whether the limit has left out rows after the last."""
+
+    rows: dict[str, Any]
+    has_more: bool
+
+
+class Client:
+    """A client of the node at `url`. Any number of threads can share it and its tables.
+
+    `trust` is the path of a trust file, or "dev" for a development network, whose public account
+    is the default key. `timeout` limits each request, in seconds.
+    """
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        trust: Trust | str | PathLike[str],
+        key_file: str | PathLike[str] | None = None,
+        token_file: str | PathLike[str] | None = None,
+        timeout: float = 30,
+    ) -> None:
+        _check_seconds(timeout)
+        self._trust = trust if isinstance(trust, Trust) else Trust.load(trust)
+        self._account = None if key_file is None else read_account(Path(key_file))
+        token = None if token_file is None else read_token(Path(token_file))
+        self._node = Node(url, token, timeout)
+        genesis = self._node.fetch("/v1/genesis", types["genesis"].bytes_max)
+        try:
+            seats = types["genesis"].read(genesis).seats
+        except Refused:
+            raise ClientError("CLIENT_NOT_ANWANSI", f"{url} does not send a genesis") from None
+        self._network: bytes = tagged("genesis", 1, genesis)
+        self._is_dev = len(seats) <= DEV_SEAT_COUNT_MAX and all(
+            seat.wire == dev_seat(index) for index, seat in enumerate(seats)
+        )
+        trusted = self._trust.network
+        if not (self._is_dev if trusted is None else trusted == self._network):
+            raise TableError("AUDIT_OTHER_NETWORK", f"{url} is not in the network that you trust")
+        if self._account is None and self._is_dev:
+            self._account = Account(tagged("dev", "account", 0))
+
+    def table(self, name: str) -> "Table":
+        """Opens a table by its address, by OWNER/NAME, or by its name if this account owns it."""
+        if re.fullmatch("[0-9a-fA-F]{64}", name):
+            return Table(self, bytes.fromhex(name))
+        if owned := re.fullmatch("(?s)([0-9a-fA-F]{64})/(.+)", name):
+            owner, name = bytes.fromhex(owned[1]), owned[2]
+        else:
+            owner = self._own_account().public_key
+        return Table(self, tagged("table", self._network, owner, name))
+
+    def _own_account(self) -> Account:
+        if self._account is None:
+            raise ClientError("ACCOUNT_KEY_NEEDED", "this network needs a `key_file`")
+        return self._account
+
+
+class Table:
+    """One table. `address` is in hexadecimal."""
+
+    def __init__(self, client: Client, address: bytes) -> None:
+        self.address = address.hex()
+        self._client = client
+        self._reader = Reader(client._node, client._trust.checkpoint, client._network, address)
+        self._programs: dict[bytes, tuple[str, ...]] = {}
+
+    def get(self, key: str) -> Row:
+        value, head = self._reader.row(checked_key(key))
+        return Row(value, **self._read_fields(head))
+
+    def range(
+        self,
+        prefix: str,
+        *,
+        start: str | None = None,
+        after: str | None = None,
+        limit: int | None = None,
+    ) -> RowRange:
+        """Reads the rows with a prefix, from the key `start` or after the key `after`."""
+        if start is not None and after is not None:
+            raise TableError("TABLE_RANGE", "a range starts either from a key or after a key")
+        first = next(key for key in (after, start, prefix) if key is not None)
+        rows, has_more, head = read_range(self._reader, prefix, first, after is not None, limit)
+        return RowRange(rows, has_more, **self._read_fields(head))
+
+    def apply(
+        self,
+        messages: Iterable[Message],
+        *,
+        id: str,
+        first_sent_ms: int | None = None,
+        entry: Literal["transact", "step"] | None = None,
+        expected: int | None = None,
+        fuel: int | None = None,
+        budget: int | None = None,
+        timeout: float = 300,
+    ) -> Applied:
+        """Applies the messages as one order, and returns their verified outcomes.
+
+        All calls of this account with this `id` that begin within five minutes of the first apply
+        the messages once. A later call is safe only if every call has the same `first_sent_ms`,
+        the time before the first one. `timeout` limits the whole call, in seconds.
+        """
+        batch = encode_batch(messages)
+        if not is_text(id, ID_BYTES_MAX):
+            raise TableError("TABLE_MALFORMED", f"an id is a string of 1 to {ID_BYTES_MAX} bytes")
+        if not batch.keys:
+            raise TableError("TABLE_MALFORMED", "the batch has no messages")
+        account = self._client._own_account()
+        try:
+            _check_seconds(timeout)
+            _check_whole("first_sent_ms", first_sent_ms, 0, now_ms() + START_MARGIN_MS)
+            _check_whole("expected", expected, 0, 2**48)
+            _check_whole("fuel", fuel, 1, MESSAGE_FUEL_MAX)
+            _check_whole("budget", budget, 0, 2**64 - 1)
+            if entry not in (None, "transact", "step"):
+                raise TableError("TABLE_MALFORMED", "the entry point must be transact or step")
+        except TableError as error:
+            # An earlier call may have had valid options.
+            error.may_be_applied = True
+            raise
+        reader = self._reader.retrying(timeout)
+        write = Write(reader, account, batch, entry, fuel, budget, expected, self._programs)
+        return IdWrite(write, id, first_sent_ms).apply(is_dev=self._client._is_dev)
+
+    def _read_fields(self, head: Entry) -> dict[str, Any]:
+        age_ms = now_ms() - head.time_ms
+        causes = [f"its block is {age_ms // 1_000} s old"] if age_ms > STALE_MS else []
+        with suppress(AnwansiError):
+            status = self._reader.node.view("/v1/status")
+            if status.get("sync") != "synced":
+                causes.append(f"the node is not current ({code_in(status.get('reason'))})")
+        warning = f"the data may be stale: {', and '.join(causes)}" if causes else None
+        return {
+            "version": head.value.version,
+            "block_time_ms": head.time_ms,
+            "stale_warning": warning,
+            "proof": head.proof,
+        }
+
+
+def _check_seconds(timeout: float) -> None:
+    if not (isinstance(timeout, int | float) and 0 < timeout <= 86_400):
+        raise TableError("TABLE_MALFORMED", "a timeout is a number of seconds, up to one day")
+
+
+def _check_whole(name: str, value: int | None, least: int, most: int) -> None:
+    if value is not None and not (type(value) is int and least <= value <= most):
+        raise TableError("TABLE_MALFORMED", f"{name} must be an integer from {least} to {most}")

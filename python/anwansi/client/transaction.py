@@ -1,0 +1,149 @@
+"""Builds and signs the transaction of an order, with the library's fuel, budget and price."""
+
+import secrets
+from dataclasses import dataclass
+from typing import Any
+
+from ..checker.orders import places_and_fee
+from ..checker.proofs import message
+from ..checker.values import encode
+from .batch import Batch
+from .errors import TableError, wrong_answer
+from .keys import Account
+from .node import number_in
+from .programs import fetch_entries
+from .reader import Entry, Reader
+
+SMALL = {"messages": 32, "size": 2_048}
+LARGE = {"messages": 8_192, "size": 48_640}
+SMALL_FUEL, LARGE_FUEL_MAX, MESSAGE_FUEL_MAX = 2**27, 2**33, 2**30
+TRANSACTION_FUEL = 2**26
+ROUND_COUNT_MAX = 8
+LIFE_MS = 30_000
+# The numbers of the action `table`, and of its change `order`.
+TABLE_ACTION, ORDER_CHANGE = 8, 6
+
+
+@dataclass(frozen=True)
+class Write:
+    """What one call asks for. `programs` has the known entry points, and is shared by all calls."""
+
+    reader: Reader
+    account: Account
+    batch: Batch
+    entry: str | None
+    fuel: int | None
+    budget: int | None
+    expected: int | None
+    programs: dict[bytes, tuple[str, ...]]
+
+
+def has_format_2(head: Any) -> bool:
+    return hasattr(head, "createdMs")
+
+
+class Transaction:
+    """The bids of a transaction share a nonce and a deadline, so at most one is paid."""
+
+    def __init__(self, write: Write, tag: int) -> None:
+        self.write, reader = write, write.reader
+        head = reader.head()
+        _check_accepted(write, head.value)
+        genesis = head.state.genesis
+        unit = max(1, getattr(genesis, "leastFee", 0)) if genesis.contracts == "fees" else 0
+        fuel, *large = _fuel_fields(write, head)
+        budget = _budget(write, head, unit, large[0] if large else None)
+        fields = [tag, write.batch.lines, fuel, ROUND_COUNT_MAX, head.value.program, write.expected]
+        self.actions = [[TABLE_ACTION, [[ORDER_CHANGE, [reader.table, *fields, budget, *large]]]]]
+        status = reader.node.view("/v1/status")
+        self.nonce = secrets.randbits(64)
+        self.latest_ms = number_in(status, "final", "timeMs") + LIFE_MS
+        # A transaction pays for each started 500 of its weight (F21). The limit is the library's.
+        self.parts = -(-(330 + len(write.batch.lines) // 16) // 500)
+        self.limit = 1_024 * self.parts * unit
+        self.price = min(self.parts * number_in(status, "transactionPrice"), self.limit)
+        self.price_max = min(8 * self.price, self.limit)
+
+    def raise_price(self) -> None:
+        # Older nodes quote no entry price.
+        quoted = self.parts * number_in({"entryPrice": 0} | _account_view(self.write), "entryPrice")
+        replacement = self.price + self.price // 8 + 1
+        if quoted > self.price and replacement <= self.limit:
+            self.price = min(max(quoted, replacement), self.limit)
+
+    def signed(self) -> bytes:
+        network, account = self.write.reader.network, self.write.account
+        terms = [self.nonce, self.latest_ms, self.price, self.actions]
+        transaction = [network, account.public_key, *terms, max(self.price, self.price_max)]
+        signature = account.sign(message("transaction", network, encode(transaction)))
+        return bytes(encode([transaction, signature]))
+
+
+def _account_view(write: Write) -> dict[str, Any]:
+    return write.reader.node.view(f"/v1/accounts/{write.account.public_key.hex()}")
+
+
+def _check_accepted(write: Write, head: Any) -> None:
+    account = write.account.public_key
+    owners = head.control.owners if hasattr(head, "control") else [head.owner]
+    if head.writers is not None and account not in (*owners, *head.writers):
+        raise TableError("TABLE_NOT_WRITER", f"{account.hex()} may not write to {head.name!r}")
+    if head.program is None:
+        raise TableError("TABLE_NO_PROGRAM", f"the table {head.name!r} has no program")
+    if write.expected is not None and write.expected < head.version:
+        raise TableError("TABLE_VERSION", f"the table is at version {head.version}")
+
+
+def _entry_for(write: Write, head: Any) -> str:
+    if not has_format_2(head):
+        if write.entry == "transact":
+            raise TableError("TABLE_NEEDS_FORMAT_2", "transactions need a table of format 2")
+        return "step"
+    if head.program not in write.programs:
+        write.programs[head.program] = fetch_entries(write.reader.node, head.program)
+    entries = write.programs[head.program]
+    entry = write.entry or entries[0]
+    if entry not in entries:
+        code = "TABLE_NO_STEP" if entry == "step" else "TABLE_NO_TRANSACT"
+        raise TableError(code, f"the program of {head.name!r} does not export {entry}")
+    return entry
+
+
+def _fuel_fields(write: Write, head: Entry) -> list[int]:
+    """The order's `fuel`, followed by `fuelMax` if it is large, and by `entry` for transactions.
+
+    They are the library's, because running out of fuel is the outcome of an id (Z75).
+    """
+    rules, count, fuel = head.state.version, len(write.batch.keys), write.fuel
+    is_short = write.batch.fits(**SMALL)
+    if rules < 5:
+        raise TableError("TRANSACTION_UNSUPPORTED", "an id needs protocol version 5")
+    if rules == 5 and not is_short:
+        raise wrong_answer("a state without large orders, after one with them")
+    if _entry_for(write, head.value) == "transact":
+        fuel = fuel or TRANSACTION_FUEL
+        return [fuel, min(2**28 + count * (fuel + 2**26), LARGE_FUEL_MAX), 0]
+    if rules == 5 or (count == 1 and fuel is None and is_short):
+        return [fuel or SMALL_FUEL]
+    declared = SMALL_FUEL + count * max(SMALL_FUEL, 2 * (fuel or 0))
+    return [fuel or MESSAGE_FUEL_MAX, min(declared, LARGE_FUEL_MAX)]
+
+
+def _budget(write: Write, head: Entry, unit: int, fuel_max: int | None) -> int:
+    """Enough for all that the order may use (Z65), but at most half of the spare tokens."""
+    size = len(write.batch.lines)
+
+    def charge(fuel: int, growth: int) -> int:
+        millions = -(-(fuel + 1_024 * head.value.pages) // 10**6)
+        # A lane needs at most one seat more than consensus tolerates as faulty.
+        return int(unit * (-(-head.state.n // 3) * millions + -(-growth // 1_024)))
+
+    least = charge(2**23, 0)
+    ample = charge(fuel_max or SMALL_FUEL, 2**20 + (32 * size if fuel_max else 0))
+    if write.budget is not None:
+        least = ample = write.budget
+    needed = least + places_and_fee(size, fuel_max is not None, unit)[1] + 256 * unit
+    tokens = number_in(_account_view(write), "tokens")
+    if tokens < needed:
+        raise TableError("TRANSACTION_TOKENS", f"the account has {tokens} tokens, needs {needed}")
+    return min(ample, least + (tokens - needed) // 2)

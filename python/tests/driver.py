@@ -1,0 +1,39 @@
+"""Runs the calls of the TypeScript tests. Each is a line of JSON, and gets a thread and a line."""
+
+import dataclasses
+import json
+import sys
+import threading
+import traceback
+from typing import Any
+
+from anwansi.client import AnwansiError, Client, parse_request
+from anwansi.client.batch import encode_batch
+
+printing = threading.Lock()
+
+
+def run(call: dict[str, Any]) -> Any:
+    if call["method"] == "encode":
+        return encode_batch(json.loads(call["json"])).lines
+    if call["method"] == "parse_request":
+        return parse_request(call["request"])
+    table = Client(**call["client"]).table(call["table"])
+    return dataclasses.asdict(getattr(table, call["method"])(**call["arguments"]))
+
+
+def answer(call: dict[str, Any]) -> None:
+    try:
+        result = {"value": run(call)}
+    except AnwansiError as error:
+        fields = {"code": error.code, "mayBeApplied": error.may_be_applied, "message": str(error)}
+        result = {"error": fields}
+    except Exception:
+        result = {"error": {"message": traceback.format_exc()}}
+    with printing:
+        print(json.dumps({"number": call["number"], **result}, default=bytes.hex), flush=True)
+
+
+if __name__ == "__main__":
+    for line in sys.stdin.buffer:
+        threading.Thread(target=answer, args=[json.loads(line)], daemon=True).start()

@@ -1,0 +1,44 @@
+/** Calls the Python client, which runs in one process for all calls. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { packageRoot } from './cli/anwansi-process.ts';
+
+export type PythonDriver = {
+  /** Bytes arrive in hexadecimal. An error has the fields `code` and `mayBeApplied`. */
+  readonly call: <Value>(method: string, fields: object) => Promise<Value>;
+  readonly stop: () => Promise<void>;
+};
+
+export const pythonPackageEnvironment: NodeJS.ProcessEnv = {
+  ...process.env,
+  PYTHONPATH: join(packageRoot, 'python'),
+  PYTHONDONTWRITEBYTECODE: '1',
+};
+
+export function startPythonDriver(): PythonDriver {
+  const child = spawn('python3', [join(packageRoot, 'python/tests/driver.py')], {
+    env: pythonPackageEnvironment,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const ended = once(child, 'close');
+  const calls: PromiseWithResolvers<unknown>[] = [];
+  createInterface({ input: child.stdout }).on('line', (line) => {
+    const { number, value, error } = JSON.parse(line);
+    if (error === undefined) calls[number]!.resolve(value);
+    else calls[number]!.reject(Object.assign(new Error(error.message), error));
+  });
+  return {
+    call: <Value>(method: string, fields: object) => {
+      const number = calls.push(Promise.withResolvers()) - 1;
+      child.stdin.write(`${JSON.stringify({ number, method, ...fields })}\n`);
+      const failed = ended.then(() => Promise.reject(new Error('the Python process has ended')));
+      return Promise.race([calls[number]!.promise, failed]) as Promise<Value>;
+    },
+    stop: async () => {
+      child.stdin.end();
+      await ended;
+    },
+  };
+}
