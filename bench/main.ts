@@ -51,6 +51,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersRestart: async () => (await import('./large-tables.ts')).writersRestart,
   writersHuge: async () => (await import('./large-tables.ts')).writersHuge,
   writersSteady: async () => (await import('./table-soak.ts')).writersSteady,
+  pythonClient: async () => (await import('./python-client.ts')).pythonClient,
   issuance: async () => (await import('./issuance.ts')).issuance,
   mirror: async () => (await import('./mirror.ts')).mirror,
   mirrorMemory: async () => (await import('./mirror.ts')).mirrorMemory,

@@ -63,7 +63,7 @@ export async function openAccounts({
 }
 
 /** Even rows pay odd rows, so no state ever repeats. Both are spread over the whole table. */
-function partiesOf(serial: number, rowCount: number): readonly [number, number] {
+export function partiesOf(serial: number, rowCount: number): readonly [number, number] {
   return [(serial * 2 * 7_919) % rowCount, (serial * 7_918 + 1) % rowCount];
 }
 

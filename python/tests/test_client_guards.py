@@ -1,0 +1,132 @@
+"""Goal: the client limits what a node can make it do, and refuses input that JSON would change.
+
+Method: call it against small servers on loopback, and with files and values that only Python has.
+"""
+
+import decimal
+import enum
+import pickle
+import socketserver
+import tempfile
+import threading
+import time
+import unittest
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from anwansi.client import AnwansiError
+from anwansi.client.batch import encode_batch
+from anwansi.client.keys import read_account, read_token
+from anwansi.client.node import Node, number_in
+
+OK = b"HTTP/1.1 200 OK\r\n"
+
+
+class ClientTest(unittest.TestCase):
+    def assert_code(self, code: str, call: Callable[..., Any], *arguments: Any) -> AnwansiError:
+        with self.assertRaises(AnwansiError) as raised:
+            call(*arguments)
+        self.assertEqual(raised.exception.code, code)
+        return raised.exception
+
+
+class Requests(ClientTest):
+    def serve(self, response: bytes, drip: bytes = b"") -> tuple[str, list[bytes]]:
+        """Returns the server's URL, and a list that collects its requests."""
+        requests: list[bytes] = []
+
+        class Handler(socketserver.StreamRequestHandler):
+            def handle(self) -> None:
+                requests.append(b"".join(iter(self.rfile.readline, b"\r\n")))
+                with suppress(OSError):
+                    self.wfile.write(response)
+                    for _ in range(3_000 if drip else 0):
+                        self.wfile.write(drip)
+                        time.sleep(0.01)
+                    requests.append(b"finished")
+
+        server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return f"http://127.0.0.1:{server.server_address[1]}", requests
+
+    def test_a_redirect_gets_no_token(self) -> None:
+        other, stolen = self.serve(OK + b"\r\n")
+        url, requests = self.serve(f"HTTP/1.1 307 Moved\r\nLocation: {other}/\r\n\r\n".encode())
+        self.assert_code("CLIENT_PROXY_REFUSED", Node(url, "secret", 30).fetch, "/", 10)
+        self.assertIn(b"Authorization: Bearer secret", requests[0])
+        self.assertEqual(stolen, [])
+
+    def test_a_response_has_a_size_limit(self) -> None:
+        node = Node(self.serve(OK + b"\r\n12345")[0], None, 30)
+        self.assertEqual(node.fetch("/", 5), b"12345")
+        self.assert_code("CLIENT_ANSWER_TOO_LARGE", node.fetch, "/", 4)
+
+    def test_a_response_must_be_complete(self) -> None:
+        node = Node(self.serve(OK + b"Content-Length: 6\r\n\r\n12345")[0], None, 30)
+        self.assert_code("CLIENT_BROKEN_OFF", node.fetch, "/", 10)
+
+    def test_the_timeout_covers_slow_headers_and_a_slow_body(self) -> None:
+        for start in (OK + b"Slow: ", OK + b"\r\n"):
+            url, requests = self.serve(start, drip=b"x")
+            self.assert_code("CLIENT_TIMEOUT", Node(url, None, 0.3).fetch, "/", 10_000)
+            self.assertNotIn(b"finished", requests)
+
+    def test_an_error_is_safe_to_print_and_survives_pickling(self) -> None:
+        problem = rb'{"code": "API_NOT_FOUND", "detail": "\u001b[2J"}'
+        node = Node(self.serve(b"HTTP/1.1 404 No\r\n\r\n" + problem)[0], None, 30)
+        error = self.assert_code("API_NOT_FOUND", node.fetch, "/", 10)
+        self.assertNotIn("\x1b", str(error))
+        error.may_be_applied = True
+        self.assertTrue(pickle.loads(pickle.dumps(error)).may_be_applied)
+
+    def test_malformed_urls_and_numbers_are_refused(self) -> None:
+        for url in ("127.0.0.1", "ftp://127.0.0.1", "http://a:b@127.0.0.1", "http://127.0.0.1:x"):
+            self.assert_code("CLIENT_URL", Node, url, None, 1)
+        self.assertEqual(number_in({"a": {"b": str(2**64 - 1)}}, "a", "b"), 2**64 - 1)
+        for value in (None, True, -1, 1.5, "١", 2**64):
+            self.assert_code("CLIENT_ANSWER_MALFORMED", number_in, {"a": value}, "a")
+
+
+class Files(ClientTest):
+    def saved(self, content: bytes, mode: int = 0o600) -> Path:
+        path = Path(self.enterContext(tempfile.TemporaryDirectory())) / "secret"
+        path.write_bytes(content)
+        path.chmod(mode)
+        return path
+
+    def test_a_key_can_be_saved_by_an_editor(self) -> None:
+        forms = [b"ab" * 32, b"0x" + b"AB" * 32 + b"\r\n", ("ab" * 32).encode("utf-16")]
+        self.assertEqual(len({read_account(self.saved(form)).public_key for form in forms}), 1)
+
+    def test_unusable_files_are_refused_without_quoting_them(self) -> None:
+        error = self.assert_code("KEY_MALFORMED", read_account, self.saved(b"ab" * 31))
+        self.assertNotIn("abab", str(error))
+        self.assert_code("KEY_MODE", read_account, self.saved(b"ab" * 32, 0o640))
+        self.assert_code("KEY_MISSING", read_account, self.saved(b"").with_name("other"))
+        self.assertEqual(read_token(self.saved(b"t" * 32 + b"\n")), "t" * 32)
+        for path in (self.saved(b"t" * 32 + b"\nHost: x"), self.saved(b"t" * 32, 0o604)):
+            self.assert_code("API_TOKEN_FILE", read_token, path)
+
+
+class Values(ClientTest):
+    def encode(self, value: Any) -> bytes:
+        return encode_batch([{"key": "k", "message": value}]).lines
+
+    def test_what_json_would_change_is_refused(self) -> None:
+        cycle: list[Any] = []
+        cycle.append(cycle)
+        for value in (decimal.Decimal(1), b"", {1}, {1: 2}, float("nan"), 10**5_000, cycle):
+            self.assert_code("TABLE_BATCH", self.encode, value)
+        self.assert_code("USAGE", encode_batch, [{"key": "k", "message": 1, "id": "a"}])
+
+    def test_tuples_and_enums_are_plain_values(self) -> None:
+        values = (enum.IntEnum("Size", "one").one, enum.StrEnum("Color", "red").red)
+        self.assertEqual(self.encode(values), b'["k",[1,"red"]]\n')
+
+    def test_the_decimal_context_rounds_nothing(self) -> None:
+        with decimal.localcontext(prec=3):
+            self.assertEqual(self.encode(1234.5678), b'["k",1234.5678]\n')
