@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createClient, openTables } from '../node/client/index.ts';
 import { packageRoot } from '../test/support/cli/anwansi-process.ts';
-import { pythonPackageEnvironment } from '../test/support/python-client.ts';
+import { pythonPackageEnvironment, pythonPath } from '../test/support/python-client.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { startValidators } from './checkout.ts';
 import { keepUp } from './load.ts';
@@ -24,7 +24,7 @@ async function pythonRound(url: string): Promise<WrittenRound & { readonly cpuMs
   const words = [url, 'bank', rowCount, threadCount, roundMs / 1_000].map(String);
   const script = join(packageRoot, 'bench/python-writer.py');
   const options = { env: pythonPackageEnvironment };
-  return JSON.parse((await promisify(execFile)('python3', [script, ...words], options)).stdout);
+  return JSON.parse((await promisify(execFile)(pythonPath!, [script, ...words], options)).stdout);
 }
 
 async function compare(url: string, runs: number): Promise<readonly Row[]> {
@@ -62,6 +62,7 @@ async function compare(url: string, runs: number): Promise<readonly Row[]> {
 }
 
 async function run(effort: Effort): Promise<readonly Row[]> {
+  if (pythonPath === undefined) throw new Error('it needs Python 3.11 with `cryptography`');
   const { urls, stop } = await startValidators(packageRoot);
   return compare(urls[0]!, effort.runs(5)).finally(stop);
 }

@@ -2,7 +2,7 @@
 // proved content, and never reports a job's receipt as verified.
 // Method: run both on the released files, on altered and forged ones, and with bad arguments. One
 // Python process runs many command lines. Needs Python 3.11 with `cryptography`.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -18,6 +18,7 @@ import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
 import { runWords } from './support/cli/command-line.ts';
 import { acts, changingGenesis, nextEpoch, order, rekey } from './support/ledger/changing-world.ts';
 import { devWorld } from './support/ledger/world.ts';
+import { pythonPath } from './support/python-client.ts';
 import { renewalScene } from './support/receipt/renewal-scene.ts';
 import { proofOf } from './support/receipt/state-proof-scene.ts';
 import { damaged, mutated } from './support/receipt/verdict-cases.ts';
@@ -35,9 +36,6 @@ type Ran = {
   readonly report: { readonly proved: unknown; readonly warnings: readonly string[] } | null;
 };
 
-const python = ['python3', '/usr/bin/python3'].find(
-  (command) => spawnSync(command, ['-c', 'import cryptography, tomllib']).status === 0,
-);
 const { directory, remove } = newPlace();
 afterAll(remove);
 
@@ -54,7 +52,10 @@ const withTrust = (cases: readonly Named[], trust = 'dev'): Words[] =>
 function inPython(lines: readonly Words[]): readonly Ran[] {
   const options = { cwd: join(packageRoot, 'python'), maxBuffer: 2 ** 28, timeout: 120_000 };
   const input = JSON.stringify(lines);
-  const output = execFileSync(python!, ['-B', '-m', 'tests.run_commands'], { ...options, input });
+  const output = execFileSync(pythonPath!, ['-B', '-m', 'tests.run_commands'], {
+    ...options,
+    input,
+  });
   const results: Ran[] = JSON.parse(output.toString());
   for (const { text } of results) {
     expect(text).toMatch(/^[ -~\n]+$/);
@@ -75,8 +76,7 @@ async function compare(lines: readonly Words[]): Promise<readonly number[]> {
   return codes;
 }
 
-// Python is optional, because using the network does not need it.
-describe.skipIf(python === undefined)('the Python verifier', () => {
+describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
   const supported: readonly FileKind[] = ['state-proof', 'table-proof', 'statement'];
   const released: { name: string; bytes: Uint8Array; kind: FileKind; trusts: string[] }[] = [];
   const proofs = () => released.filter(({ kind }) => supported.includes(kind));

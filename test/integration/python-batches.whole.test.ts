@@ -2,15 +2,15 @@
 // Method: give both the same JSON text, which is drawn at random or chosen for a known difference between
 // the languages.
 import fc from 'fast-check';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { parseRequest } from '../../node/client/requests/parse.ts';
 import { oneBatch, type TableMessage } from '../../node/verifier/tables/batch.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { rounds } from '../support/effort.ts';
-import { startPythonDriver } from '../support/python-client.ts';
+import { pythonDriver, pythonPath } from '../support/python-client.ts';
 
-const python = startPythonDriver();
+const python = pythonDriver();
 afterAll(python.stop);
 
 const codeOf = (error: { code?: string }) => error.code ?? Promise.reject(error);
@@ -51,67 +51,69 @@ const { value: values } = fc.letrec<{ value: string }>((tie) => ({
   ),
 }));
 
-test('random messages have the same bytes', async () => {
-  const samples = fc.sample(fc.tuple(values, texts), rounds(10_000));
-  const results: string[] = [];
-  for (const [message, key] of samples) results.push(await encodedByBoth(message, key));
-  const refused = results.filter((result) => result === 'TABLE_BATCH').length;
-  expect(refused).toBeGreaterThan(0);
-  expect(refused).toBeLessThan(samples.length / 2);
-});
-
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
 
-test.each([
-  ['[1.0,-0.0,1e2,0.1,1e-6,1e-7,1.5e-7,5e-324]', '[1,0,100,0.1,0.000001,1e-7,1.5e-7,5e-324]'],
-  ['[true,1,false,0,9007199254740991]', '[true,1,false,0,9007199254740991]'],
-  ['{"10":0,"9":0,"a":0,"-1":0}', '{"-1":0,"10":0,"9":0,"a":0}'],
-  ['{"～":0,"😀":0,"é":"\\u00e9\\u001f"}', '{"é":"é\\u001f","😀":0,"～":0}'],
-  [nested(32), nested(32)],
-])('%s becomes %s', async (given, written) => {
-  const lines = `["k",${written}]\n["last",0]\n`;
-  expect(await encodedByBoth(given)).toBe(Buffer.from(lines).toString('hex'));
-});
-
-test('both have the same limits', async () => {
-  const text = (bytes: number): string => `"${'é'.repeat(bytes >> 1)}${'a'.repeat(bytes & 1)}"`;
-  const huge = ['9007199254740992', '-9007199254740992', '1e400', '9'.repeat(400)];
-  for (const message of [...huge, '"\\ud83d"', '{"\\ude00":0}', nested(33), text(16_383)])
-    expect(await encodedByBoth(message)).toBe('TABLE_BATCH');
-  for (const key of ['""', '7', '"\\ud83d"', text(201)])
-    expect(await encodedByBoth('0', key)).toBe('TABLE_BATCH');
-  expect(await encodedByBoth(text(16_382), text(200))).not.toBe('TABLE_BATCH');
-});
-
-test('both accept the same signed requests, and drop other fields', async () => {
-  const signed = {
-    kind: 'ed25519',
-    publicKey: 'ab'.repeat(32),
-    nonce: 'n-1',
-    body: '{}',
-    signature: 'cd'.repeat(64),
-    deadlineMs: 5,
-  };
-  const passkey = { kind: 'passkey', authenticatorData: 'ef'.repeat(37), clientData: '{\n}' };
-  const valid = [{}, passkey, { admin: true }];
-  const invalid = [
-    { kind: 'passkey' },
-    { kind: 'ed25519\n' },
-    { nonce: 'é' },
-    { body: 'a\nb' },
-    { signature: 7 },
-    ...[true, 1.5, -1, '5', 2 ** 53].map((deadlineMs) => ({ deadlineMs })),
-  ];
-  const requestWith = (fields: object) => ({
-    key: 'k',
-    id: 'x',
-    message: { mint: 1, signed: { ...signed, ...fields } },
+describe.skipIf(pythonPath === undefined)('Python and the library', () => {
+  test('random messages have the same bytes', async () => {
+    const samples = fc.sample(fc.tuple(values, texts), rounds(10_000));
+    const results: string[] = [];
+    for (const [message, key] of samples) results.push(await encodedByBoth(message, key));
+    const refused = results.filter((result) => result === 'TABLE_BATCH').length;
+    expect(refused).toBeGreaterThan(0);
+    expect(refused).toBeLessThan(samples.length / 2);
   });
-  for (const request of valid.map(requestWith))
-    expect(await python.call('parse_request', { request })).toEqual(parseRequest(request));
-  for (const request of [...invalid.map(requestWith), null, 'text', { key: 'k', message: 1 }]) {
-    const error = expect.objectContaining({ code: 'REQUEST_INVALID' });
-    expect(() => parseRequest(request)).toThrow(error);
-    await expect(python.call('parse_request', { request })).rejects.toEqual(error);
-  }
+
+  test.each([
+    ['[1.0,-0.0,1e2,0.1,1e-6,1e-7,1.5e-7,5e-324]', '[1,0,100,0.1,0.000001,1e-7,1.5e-7,5e-324]'],
+    ['[true,1,false,0,9007199254740991]', '[true,1,false,0,9007199254740991]'],
+    ['{"10":0,"9":0,"a":0,"-1":0}', '{"-1":0,"10":0,"9":0,"a":0}'],
+    ['{"～":0,"😀":0,"é":"\\u00e9\\u001f"}', '{"é":"é\\u001f","😀":0,"～":0}'],
+    [nested(32), nested(32)],
+  ])('%s becomes %s', async (given, written) => {
+    const lines = `["k",${written}]\n["last",0]\n`;
+    expect(await encodedByBoth(given)).toBe(Buffer.from(lines).toString('hex'));
+  });
+
+  test('both have the same limits', async () => {
+    const text = (bytes: number): string => `"${'é'.repeat(bytes >> 1)}${'a'.repeat(bytes & 1)}"`;
+    const huge = ['9007199254740992', '-9007199254740992', '1e400', '9'.repeat(400)];
+    for (const message of [...huge, '"\\ud83d"', '{"\\ude00":0}', nested(33), text(16_383)])
+      expect(await encodedByBoth(message)).toBe('TABLE_BATCH');
+    for (const key of ['""', '7', '"\\ud83d"', text(201)])
+      expect(await encodedByBoth('0', key)).toBe('TABLE_BATCH');
+    expect(await encodedByBoth(text(16_382), text(200))).not.toBe('TABLE_BATCH');
+  });
+
+  test('both accept the same signed requests, and drop other fields', async () => {
+    const signed = {
+      kind: 'ed25519',
+      publicKey: 'ab'.repeat(32),
+      nonce: 'n-1',
+      body: '{}',
+      signature: 'cd'.repeat(64),
+      deadlineMs: 5,
+    };
+    const passkey = { kind: 'passkey', authenticatorData: 'ef'.repeat(37), clientData: '{\n}' };
+    const valid = [{}, passkey, { admin: true }];
+    const invalid = [
+      { kind: 'passkey' },
+      { kind: 'ed25519\n' },
+      { nonce: 'é' },
+      { body: 'a\nb' },
+      { signature: 7 },
+      ...[true, 1.5, -1, '5', 2 ** 53].map((deadlineMs) => ({ deadlineMs })),
+    ];
+    const requestWith = (fields: object) => ({
+      key: 'k',
+      id: 'x',
+      message: { mint: 1, signed: { ...signed, ...fields } },
+    });
+    for (const request of valid.map(requestWith))
+      expect(await python.call('parse_request', { request })).toEqual(parseRequest(request));
+    for (const request of [...invalid.map(requestWith), null, 'text', { key: 'k', message: 1 }]) {
+      const error = expect.objectContaining({ code: 'REQUEST_INVALID' });
+      expect(() => parseRequest(request)).toThrow(error);
+      await expect(python.call('parse_request', { request })).rejects.toEqual(error);
+    }
+  });
 });

@@ -25,7 +25,7 @@ import { stateKeys } from '../../protocol/ledger/state.ts';
 import { orderKeys } from '../../protocol/ledger/tables/order-store.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
 import { testApi } from '../support/nodes/api.ts';
-import { startPythonDriver } from '../support/python-client.ts';
+import { pythonDriver, pythonPath } from '../support/python-client.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 import {
   type ComparedClient,
@@ -58,7 +58,7 @@ const longRows = Array.from({ length: 160 }, (_, at) => ({
 }));
 
 const directory = temporaryFolder('python-client');
-const driver = startPythonDriver();
+const driver = pythonDriver();
 const clients = { JavaScript: javascriptClient, Python: pythonClient(driver) };
 const stops: (() => Promise<unknown>)[] = [driver.stop, () => removeTemporaryFolder(directory)];
 const sites: Record<number, Awaited<ReturnType<typeof startSite>>> = {};
@@ -345,7 +345,7 @@ const scenarios: readonly Scenario[] = [
   },
 ];
 
-describe.each([
+describe.skipIf(pythonPath === undefined).each([
   { rules: 6, table: 'bank' },
   { rules: 6, table: 'wallets' },
   { rules: 5, table: 'bank' },
@@ -361,7 +361,7 @@ describe.each([
       });
 });
 
-describe('Python', () => {
+describe.skipIf(pythonPath === undefined)('Python', () => {
   type Fields = Record<string, unknown>;
   const call = (table: string, method: string, given: Fields, client: Fields = {}) =>
     driver.call<Fields>(method, {
@@ -381,7 +381,7 @@ describe('Python', () => {
     ['long/', { from: 'long/98' }],
     ['ü/', {}],
     ['none/', {}],
-  ])('makes the same proof of the range %s %o as the library', async (prefix, options) => {
+  ])('proves the same rows of the range %s %o as the library', async (prefix, options) => {
     const { rows, hasMore, proof } = await sites[6]!.tables.range('wide', prefix, options);
     const { from: start, ...rest } = options as Fields;
     const found = await call('wide', 'range', { prefix, start, ...rest });

@@ -1,5 +1,5 @@
 /** Calls the Python client, which runs in one process for all calls. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -11,14 +11,33 @@ export type PythonDriver = {
   readonly stop: () => Promise<void>;
 };
 
+const probe = 'import sys, cryptography; assert sys.version_info >= (3, 11); print(sys.executable)';
+
+/** A Python that can run the package. It is optional, because using the network does not need it. */
+export const pythonPath: string | undefined = ['python3', '/usr/bin/python3']
+  .map((command) => spawnSync(command, ['-c', probe], { encoding: 'utf8' }).stdout?.trim())
+  .find(Boolean);
+
 export const pythonPackageEnvironment: NodeJS.ProcessEnv = {
   ...process.env,
   PYTHONPATH: join(packageRoot, 'python'),
   PYTHONDONTWRITEBYTECODE: '1',
 };
 
-export function startPythonDriver(): PythonDriver {
-  const child = spawn('python3', [join(packageRoot, 'python/tests/driver.py')], {
+/** The process starts with the first call. */
+export function pythonDriver(): PythonDriver {
+  let started: PythonDriver | undefined;
+  return {
+    call: (method, fields) => {
+      started ??= startDriver();
+      return started.call(method, fields);
+    },
+    stop: async () => started?.stop(),
+  };
+}
+
+function startDriver(): PythonDriver {
+  const child = spawn(pythonPath!, [join(packageRoot, 'python/tests/driver.py')], {
     env: pythonPackageEnvironment,
     stdio: ['pipe', 'pipe', 'inherit'],
   });

@@ -1,6 +1,7 @@
 """Fetches proofs about one table, and accepts only those that answer the question."""
 
 import json
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, Literal, Self
 from urllib.parse import quote
@@ -80,7 +81,7 @@ class Reader:
 
     def entry(self, key: bytes) -> Entry:
         data = self.node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
-        state = _verified(*audited(data, self.trust, signed_by))
+        state = _verified(audited, data, self.trust)
         if not isinstance(state, StateProof):
             raise wrong_answer("a file that is not a state proof")
         self._check_subject(state, key)
@@ -122,7 +123,7 @@ class Reader:
         return Entry(proof.value, proof.state, data)
 
     def _table_proof(self, data: bytes, key: bytes) -> Any:
-        proof = _verified(*audited_table(data, self.trust, signed_by))
+        proof = _verified(audited_table, data, self.trust)
         if not hasattr(proof, "about"):
             raise wrong_answer("a proof of another kind")
         self._check_subject(proof.state, key)
@@ -138,7 +139,12 @@ class Reader:
         return TableError("TABLE_UNKNOWN", f"the node does not know the table {self.table.hex()}")
 
 
-def _verified(proof: Any, findings: list[tuple[str, str, str]], verdict: str) -> Any:
+def _verified(audit: Callable[..., Any], data: bytes, trust: Any) -> Any:
+    try:
+        proof, findings, verdict = audit(data, trust, signed_by)
+    except Exception as error:
+        # Anyone can sign nonsense in a network of their own, which the checker may not expect.
+        raise wrong_answer("a proof that cannot be checked") from error
     if verdict == "VERIFIED":
         return proof
     check, _, reason = next(finding for finding in findings if finding[1] != "ok")

@@ -142,7 +142,7 @@ class Table:
         expected: int | None = None,
         fuel: int | None = None,
         budget: int | None = None,
-        timeout: float = 300,
+        timeout: float = 120,
     ) -> Applied:
         """Applies the messages as one order, and returns their verified outcomes.
 
