@@ -46,7 +46,7 @@ describe('flags in the manual', async () => {
   /** Flags of other tools that the manual mentions outside their command lines. */
   const foreignFlags = ['--fuzz', '--git-dir', '--global', '--userns'];
   const foreignTools =
-    /^(sudo )?(alias|npm|npx|node|clang|cargo|solcjs|git|docker|kubectl|curl|parallel|nats-server|useradd|systemctl|systemd-run)\b/;
+    /^(sudo )?(alias|pip|npm|npx|node|clang|cargo|solcjs|git|docker|kubectl|curl|parallel|nats-server|useradd|systemctl|systemd-run)\b/;
 
   const flagsIn = (text: string): string[] => text.match(/(?<![\w-])--[a-z][a-z\d-]*/g) ?? [];
 

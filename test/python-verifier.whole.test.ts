@@ -76,6 +76,7 @@ async function compare(lines: readonly Words[]): Promise<readonly number[]> {
   return codes;
 }
 
+// It needs Python 3.11 with `cryptography`.
 describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
   const supported: readonly FileKind[] = ['state-proof', 'table-proof', 'statement'];
   const released: { name: string; bytes: Uint8Array; kind: FileKind; trusts: string[] }[] = [];

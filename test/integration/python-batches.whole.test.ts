@@ -53,6 +53,7 @@ const { value: values } = fc.letrec<{ value: string }>((tie) => ({
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
 
+// It needs Python 3.11 with `cryptography`.
 describe.skipIf(pythonPath === undefined)('Python and the library', () => {
   test('random messages have the same bytes', async () => {
     const samples = fc.sample(fc.tuple(values, texts), rounds(10_000));

@@ -10,6 +10,7 @@ import { until } from '../support/until.ts';
 
 const guide = 'docs/guides/python-client.md';
 
+// It needs Python 3.11 with `cryptography`.
 test.skipIf(pythonPath === undefined)('the guide pays once, and verifies the balance', async () => {
   const place = newPlace();
   const cwd = place.directory;

@@ -345,6 +345,7 @@ const scenarios: readonly Scenario[] = [
   },
 ];
 
+// It needs Python 3.11 with `cryptography`.
 describe.skipIf(pythonPath === undefined).each([
   { rules: 6, table: 'bank' },
   { rules: 6, table: 'wallets' },
@@ -361,6 +362,7 @@ describe.skipIf(pythonPath === undefined).each([
       });
 });
 
+// It needs Python 3.11 with `cryptography`.
 describe.skipIf(pythonPath === undefined)('Python', () => {
   type Fields = Record<string, unknown>;
   const call = (table: string, method: string, given: Fields, client: Fields = {}) =>
