@@ -231,6 +231,8 @@ test('proofs from before a conversion do not show that a large batch with an id 
   const older = await openSession({ node: { ...node, status } });
   const upgraded = tableAccountOf({ ...older, genesis: { ...older.genesis, version: 5 } });
   await expect(upgraded.apply('late', { ...request, tickets })).rejects.toMatchObject(inDoubt);
+  // A retry from another computer has no ticket.
+  await expect(upgraded.apply('late', request)).rejects.toMatchObject(inDoubt);
 });
 
 test('outcomes that a node has altered are reported as missing', async () => {

@@ -220,6 +220,13 @@ async function followTable<T>(
   }
 }
 
+type LaterState = {
+  readonly cursor: StateCursor;
+  readonly proofs: readonly Uint8Array[];
+  /** The rules of the latest block among the proofs. */
+  readonly rules: number;
+};
+
 /**
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
@@ -228,10 +235,11 @@ export async function provedAfter(
   { node, trust, suite, signal, network }: ReadSession,
   latestMs: number,
   keys: readonly Uint8Array[],
-): Promise<{ readonly cursor: StateCursor; readonly proofs: readonly Uint8Array[] } | 'open'> {
+): Promise<LaterState | 'open'> {
   const entries: ProvedEntry[] = [];
   const proofs: Uint8Array[] = [];
   let reached = { epoch: 0, height: 0 };
+  let rules = 0;
   for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
     const { proved, proof, code } = auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
@@ -243,10 +251,11 @@ export async function provedAfter(
       return 'open';
     if (proof!.final.epoch < reached.epoch || proved.height < reached.height) return 'open';
     reached = proof!.final;
+    rules = proof!.version;
     entries.push(proved);
     proofs.push(bytes);
   }
-  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1) };
+  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1), rules };
 }
 
 /** An absent entry may have been removed, unless all removed outcomes are older than the order. */

@@ -25,6 +25,8 @@ import {
   orderMessageCountMax,
 } from '../../../protocol/table/order-formats.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+import { wait } from '../../base/async.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
@@ -40,7 +42,7 @@ import {
   sendOrder,
   takesLargeOrders,
 } from './order.ts';
-import { type ProvedRecord, provedHead } from './read.ts';
+import { nullIfUnavailable, type ProvedRecord, provedHead } from './read.ts';
 import type { TableSession } from './session.ts';
 
 const idBytesMax = 200;
@@ -50,6 +52,8 @@ const startMarginMs = 90_000;
 const idWindowMs = 300_000;
 /** A node could claim that other calls sent our failed attempts, so that we keep paying for new ones. */
 const attemptCountMax = 256;
+/** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
+const rulesRetries = { count: 80, ms: 250 };
 
 /** The failures that lead to the next attempt. All clients must agree on them. */
 const advancingCodes: ReadonlySet<string | null> = new Set([
@@ -149,13 +153,25 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
   if (fitsOrder(batch, false)) return;
   const beganMs = Date.now();
   const hasLarge = await takesLargeOrders(session, table);
-  const fitsLarge = hasLarge && fitsOrder(batch, true);
-  if (fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
+  const fitsLarge = fitsOrder(batch, true);
+  if (hasLarge && fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
   // A ticket shows that an earlier call has sent this batch, whatever the node says now.
   const hasTicket = request.ticketMs !== undefined;
-  if (!hasTicket && (!fitsLarge || (await isUnsent(session, request, beganMs)))) request.settled();
+  const isProvedUnsent = (): Promise<boolean> =>
+    hasLarge ? isUnsent(session, request, beganMs) : lacksLargeOrders(session, beganMs);
+  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.settled();
   const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
   throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
+}
+
+/** A node can hide a switch to later rules, so the rules are proved after the call's start. */
+async function lacksLargeOrders(session: TableSession, beganMs: number): Promise<boolean> {
+  for (let tries = 0; tries < rulesRetries.count; tries++) {
+    const state = await provedAfter(session, beganMs, []).catch(nullIfUnavailable);
+    if (state !== 'open') return state !== null && !featuresOf(state.rules).largeOrders;
+    await wait(rulesRetries.ms, session.signal);
+  }
+  return false;
 }
 
 /**
