@@ -4,7 +4,7 @@
 class AnwansiError(Exception):
     """An expected failure. `code` is stable, and `anwansi explain CODE` describes it.
 
-    After a write, `may_be_applied` is false only if no call with its id can apply its messages.
+    After `apply`, `may_be_applied` is false only if no call with its id can apply its messages.
     """
 
     may_be_applied = False

@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 from .checker import values
 from .checker.audit import audited, front
-from .checker.proofs import dev_seat
+from .checker.proofs import are_dev_seats
 from .checker.statement import audited_statement
 from .checker.table import RowsProof, TableProof, audited_table
 from .errors import AnwansiError, printable
@@ -24,7 +24,6 @@ from .signatures import signed_by
 from .trust import Trust
 
 FILE_BYTES_MAX = 512 * 2**20
-DEVELOPMENT_VALIDATORS_MAX = 31
 # A validator that leaves can withdraw its bond after this many epochs.
 HELD_EPOCHS = 2
 
@@ -136,9 +135,8 @@ def _read_proof(path: str | os.PathLike[str]) -> bytes:
     return data
 
 
-def _front(data: bytes) -> tuple[str, int] | tuple[None, None]:
-    found: tuple[str, int] | tuple[None, None] = front(data[:64], _MAGICS)
-    return found
+def _front(data: bytes) -> Any:
+    return front(data[:64], _MAGICS)
 
 
 def _report(data: bytes, checkpoint: Any) -> Report:
@@ -224,9 +222,7 @@ def _is_one_succession(*states: Any) -> bool:
 
 def _signer_warnings(state: Any) -> Iterator[str]:
     genesis = state.genesis
-    is_development = len(genesis.seats) <= DEVELOPMENT_VALIDATORS_MAX and all(
-        seat.wire == dev_seat(index) for index, seat in enumerate(genesis.seats)
-    )
+    is_development = are_dev_seats([seat.wire for seat in genesis.seats])
     if is_development:
         yield "Anyone could have made this file: the keys of a development network are public."
     checkpoint = {} if state.trust == "dev" else state.trust

@@ -5,16 +5,25 @@ Method: call it against small servers on loopback, and with files and values tha
 
 import decimal
 import enum
+import os
 import pickle
 import socketserver
+import ssl
 import tempfile
 import threading
 import time
 import unittest
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import datetime
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
+
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from anwansi.client import AnwansiError
 from anwansi.client.batch import encode_batch
@@ -24,6 +33,17 @@ from anwansi.client.node import Node, number_in
 OK = b"HTTP/1.1 200 OK\r\n"
 
 
+def certificate_and_key(address: str) -> bytes:
+    key = Ed25519PrivateKey.generate()
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test")])
+    period = datetime(2000, 1, 1), datetime(2200, 1, 1)
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, *period)
+    names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))])
+    certificate = builder.add_extension(names, critical=False).sign(key, None)
+    secret = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    return certificate.public_bytes(Encoding.PEM) + secret
+
+
 class ClientTest(unittest.TestCase):
     def assert_code(self, code: str, call: Callable[..., Any], *arguments: Any) -> AnwansiError:
         with self.assertRaises(AnwansiError) as raised:
@@ -31,9 +51,17 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(raised.exception.code, code)
         return raised.exception
 
+    def saved(self, content: bytes, mode: int = 0o600) -> Path:
+        path = Path(self.enterContext(tempfile.TemporaryDirectory())) / "secret"
+        path.write_bytes(content)
+        path.chmod(mode)
+        return path
+
 
 class Requests(ClientTest):
-    def serve(self, response: bytes, drip: bytes = b"") -> tuple[str, list[bytes]]:
+    def serve(
+        self, response: bytes, drip: bytes = b"", pem: Path | None = None
+    ) -> tuple[str, list[bytes]]:
         """Returns the server's URL, and a list that collects its requests."""
         requests: list[bytes] = []
 
@@ -48,10 +76,14 @@ class Requests(ClientTest):
                     requests.append(b"finished")
 
         server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler)
+        if pem is not None:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(pem)
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=[0.01]).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
-        return f"http://127.0.0.1:{server.server_address[1]}", requests
+        return f"{'https' if pem else 'http'}://127.0.0.1:{server.server_address[1]}", requests
 
     def test_a_redirect_gets_no_token(self) -> None:
         other, stolen = self.serve(OK + b"\r\n")
@@ -64,6 +96,28 @@ class Requests(ClientTest):
         node = Node(self.serve(OK + b"\r\n12345")[0], None, 30)
         self.assertEqual(node.fetch("/", 5), b"12345")
         self.assert_code("CLIENT_ANSWER_TOO_LARGE", node.fetch, "/", 4)
+
+    def test_a_negative_chunk_size_does_not_lift_the_size_limit(self) -> None:
+        start = OK + b"Transfer-Encoding: chunked\r\n\r\n"
+        node = Node(self.serve(start + b"2\r\n12\r\n1\r\n3\r\n0\r\n\r\n")[0], None, 30)
+        self.assertEqual(node.fetch("/", 3), b"123")
+        url, requests = self.serve(start + b"-1\r\n", drip=b"x" * 100)
+        self.assert_code("CLIENT_ANSWER_TOO_LARGE", Node(url, None, 5).fetch, "/", 10)
+        self.assertNotIn(b"finished", requests)
+
+    def test_https_sends_the_token_only_to_a_trusted_certificate_for_the_host(self) -> None:
+        own, other = (self.saved(certificate_and_key(f"127.0.0.{last}")) for last in (1, 2))
+        for served, trusted in ((own, other), (other, other)):
+            url, requests = self.serve(OK + b"\r\n", pem=served)
+            with patch.dict(os.environ, SSL_CERT_FILE=str(trusted)):
+                self.assert_code("CLIENT_UNREACHABLE", Node(url, "secret", 30).fetch, "/", 10)
+            self.assertEqual(requests, [])
+        with patch.dict(os.environ, SSL_CERT_FILE=str(own)):
+            url, requests = self.serve(OK + b"Content-Length: 2\r\n\r\n12", pem=own)
+            self.assertEqual(Node(url, "secret", 30).fetch("/", 10), b"12")
+            self.assertIn(b"Authorization: Bearer secret", requests[0])
+            url, _ = self.serve(OK + b"\r\n", drip=b"x", pem=own)
+            self.assert_code("CLIENT_TIMEOUT", Node(url, None, 0.3).fetch, "/", 10_000)
 
     def test_a_response_must_be_complete(self) -> None:
         node = Node(self.serve(OK + b"Content-Length: 6\r\n\r\n12345")[0], None, 30)
@@ -92,12 +146,6 @@ class Requests(ClientTest):
 
 
 class Files(ClientTest):
-    def saved(self, content: bytes, mode: int = 0o600) -> Path:
-        path = Path(self.enterContext(tempfile.TemporaryDirectory())) / "secret"
-        path.write_bytes(content)
-        path.chmod(mode)
-        return path
-
     def test_a_key_can_be_saved_by_an_editor(self) -> None:
         forms = [b"ab" * 32, b"0x" + b"AB" * 32 + b"\r\n", ("ab" * 32).encode("utf-16")]
         self.assertEqual(len({read_account(self.saved(form)).public_key for form in forms}), 1)

@@ -77,7 +77,7 @@ class Function(unittest.TestCase):
         trust = proof.with_name("trust.json")
         self.assertIn("development network", verify(proof, trust).warnings[0])
         with (
-            patch("anwansi.verifier.DEVELOPMENT_VALIDATORS_MAX", 0),
+            patch("anwansi.verifier.are_dev_seats", return_value=False),
             patch("anwansi.verifier._changes", return_value=[]),
         ):
             self.assertIn("joined or left", verify(proof, trust).warnings[0])

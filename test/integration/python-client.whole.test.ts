@@ -23,9 +23,11 @@ import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { orderKeys } from '../../protocol/ledger/tables/order-store.ts';
+import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
 import { testApi } from '../support/nodes/api.ts';
 import { pythonDriver, pythonPath } from '../support/python-client.ts';
+import { otherBank } from '../support/tables/other-bank.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 import {
   type ComparedClient,
@@ -426,6 +428,58 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     await failsWith(wrongEntry, 'TABLE_NO_TRANSACT');
   });
 
+  test('leaves a long batch in doubt if the node serves a head of format 1 from the past', async () => {
+    const { tables } = sites[6]!;
+    await tables.create('converted', { program: await buildExample('bank'), rows });
+    const { apply, pay, replaying } = sceneOf(6, 'converted', clients.Python, clients.Python);
+    const stale = await replaying([tableKeys.head(tables.address('converted'))]);
+    await tables.convert('converted');
+    const write = { messages: new Array(33).fill(pay(1)) };
+    await apply(write);
+    await failsWith(apply(write, stale), 'TABLE_NOT_SMALL', true);
+  });
+
+  /** Drops the first transaction, and denies the order until the node has accepted another. */
+  function dropsFirstBid(meanwhile?: () => Promise<unknown>) {
+    const answers: { id?: string; state?: string }[] = [];
+    const lie: NodeLie = async (path, forward) => {
+      const isAccepted = answers.some(({ state }) => state === 'pending' || state === 'ordered');
+      if (!isSubmission(path)) return isAccepted ? undefined : hidesOrders(path, forward);
+      if (answers.length === 0) await meanwhile?.();
+      const answer = answers.length === 0 ? Response.json({}) : await forward();
+      answers.push((await answer.clone().json()) as object);
+      return answer;
+    };
+    return { lie, answers };
+  }
+
+  test.each([
+    [50, '50'],
+    [1e9, '1024'],
+  ])('raises its bid to an entry price of %i, within its limit', async (quoted, price) => {
+    const { apply, count } = sceneOf(6, 'bank', clients.Python, clients.Python);
+    const { lie, answers } = dropsFirstBid();
+    const quotes: NodeLie = async (path, forward) =>
+      path.startsWith('/v1/accounts/')
+        ? Response.json({ ...((await (await forward()).json()) as object), entryPrice: quoted })
+        : undefined;
+    expect(await apply({}, lie, quotes)).toMatchObject({ repeated: false });
+    expect(await sites[6]!.node.transaction(answers.at(-1)!.id!)).toMatchObject({ price });
+    expect(await count()).toBe(1);
+  });
+
+  test('follows a program that is replaced while its transaction waits', async () => {
+    const { tables } = sites[6]!;
+    await tables.create('replaced', { program: await buildExample('bank'), rows });
+    const program = await otherBank();
+    const { apply, count } = sceneOf(6, 'replaced', clients.Python, clients.Python);
+    const { lie, answers } = dropsFirstBid(() => tables.configure('replaced', { program }));
+    await apply({}, lie);
+    // One bid was dropped, one was refused, and the third has the new program.
+    expect(new Set(answers.slice(2).map(({ id }) => id))).toEqual(new Set([expect.any(String)]));
+    expect(await count()).toBe(1);
+  });
+
   test('submits a signed request, and reports a transaction that throws', async () => {
     const { node, tables } = sites[6]!;
     const table = hex(tables.address('wallets'));
@@ -461,9 +515,10 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const apply = (changes: Fields) =>
       call(`${hex(tables.account)}/shared`, 'apply', write, { ...client, ...changes });
     expect(await apply({})).toMatchObject({ repeated: false });
-    await failsWith(apply({ token_file: null }), 'API_UNAUTHORIZED');
+    // The write has been applied, so no response of a node may say otherwise.
+    await failsWith(apply({ token_file: null }), 'API_UNAUTHORIZED', true);
     await failsWith(apply({ key_file: saved('other', 'ab'.repeat(32)) }), 'TABLE_NOT_WRITER');
-    await failsWith(apply({ url: sites[5]!.url }), 'AUDIT_OTHER_NETWORK');
+    await failsWith(apply({ url: sites[5]!.url }), 'AUDIT_OTHER_NETWORK', true);
     const strict = formatTrust(checkpointOf(genesis, { ...devPolicy, loss: '1e-15' }));
     await failsWith(apply({ trust: saved('strict', strict) }), 'AUDIT_POLICY');
   });

@@ -12,8 +12,8 @@ from .hidden import HiddenLane, replay_hidden
 from .jumps import is_reachable
 from .lanes import (Lane, Table, adversarial, draws, items_of, lane_size, permutation, replay,
                     share_seats)
-from .proofs import (blob_cid, dev_seat, in_list, in_map, list_root, map_path, map_root, message,
-                     sha256, signed_by, tagged, uint64)
+from .proofs import (are_dev_seats, blob_cid, in_list, in_map, list_root, map_path, map_root,
+                     message, sha256, signed_by, tagged, uint64)
 from .values import Refused, encode, need, types
 
 
@@ -88,7 +88,7 @@ class Proof:
         if self.trust is None:
             raise Untold(f'V14: {name}, and nothing says whom to trust')
         if self.trust == 'dev':
-            if self.n > 31 or seats != [dev_seat(index) for index in range(self.n)]:
+            if not are_dev_seats(seats):
                 raise Untold(f'V14: {name} is not a development network')
         elif (self.trust['network'], self.trust['headerHash'], self.trust['seats']) != (
                 self.id, tagged('header', self.first), seats):

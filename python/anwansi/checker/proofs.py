@@ -199,6 +199,11 @@ def dev_seat(index):
     return [*keys, vrf_prove(secret(seed, 'vrf'), tagged('vrf-possession', *keys))]
 
 
+def are_dev_seats(seats):
+    """V14"""
+    return len(seats) <= 31 and seats == [dev_seat(index) for index in range(len(seats))]
+
+
 # Lists (RFC 9162).
 
 def list_root(entries):

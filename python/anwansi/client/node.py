@@ -8,7 +8,7 @@ import threading
 import time
 from contextlib import suppress
 from copy import copy
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any, Self
 from urllib.parse import urlsplit
 
@@ -83,10 +83,7 @@ class Node:
             connection.request("POST" if body else "GET", self._base + path, body, headers)
             with connection.getresponse() as response:
                 is_success = 200 <= response.status < 300
-                limit = bytes_max if is_success else JSON_BYTES_MAX
-                content = response.read(limit + 1)
-                if len(content) > limit:
-                    raise ClientError("CLIENT_ANSWER_TOO_LARGE", f"{path} exceeds {limit} bytes")
+                content = _body(response, path, bytes_max if is_success else JSON_BYTES_MAX)
                 if response.length or time.monotonic() >= ends:
                     raise ConnectionError("the response is incomplete")
         except (OSError, HTTPException, ValueError) as error:
@@ -114,6 +111,16 @@ def number_in(view: object, *path: str) -> int:
 def code_in(view: object) -> str | None:
     code = view.get("code") if isinstance(view, dict) else None
     return code if isinstance(code, str) and re.fullmatch("[A-Z0-9_]{1,64}", code) else None
+
+
+def _body(response: HTTPResponse, path: str, bytes_max: int) -> bytes:
+    content = bytearray()
+    # `read` would ignore its limit after a chunk with a negative size.
+    while piece := response.read1(2**16):
+        content += piece
+        if len(content) > bytes_max:
+            raise ClientError("CLIENT_ANSWER_TOO_LARGE", f"{path} exceeds {bytes_max} bytes")
+    return bytes(content)
 
 
 def _interrupt(connection: socket.socket) -> None:

@@ -42,14 +42,14 @@ class Order:
     def deliver(self) -> Entry:
         try:
             return self._send()
-        except (TableError, ApiError) as error:
+        except AnwansiError:
             # The order can exist despite a refusal: the node may lie, or another call has sent it.
             with suppress(AnwansiError):
                 found = self._await_receipt()
                 receipt = self.follow(0, 0) if found == "waiting" else found
                 if isinstance(receipt, Entry):
                     return receipt
-            raise error
+            raise
 
     def follow(self, earliest_ms: int, latest_ms: int) -> Entry | None:
         """None proves that no order with the tag was made between these chain times."""
@@ -94,8 +94,10 @@ class Order:
             time.sleep(PAUSE_SECONDS)
             if found == "unknown":
                 transaction.raise_price()
-                # An earlier bid may still be ordered, so only a proof of expiry ends the wait.
                 refusal = self._submit(transaction) or refusal
+                # After any other refusal, an earlier bid may still be ordered until it expires.
+                if refusal and refusal.code == "TABLE_OTHER_PROGRAM":
+                    raise refusal
         self.is_repeated = not any(map(self._is_ordered, self.bids))
         return found
 

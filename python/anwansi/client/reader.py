@@ -136,7 +136,8 @@ class Reader:
             raise wrong_answer("a proof of another table, order or entry")
 
     def _unknown(self) -> TableError:
-        return TableError("TABLE_UNKNOWN", f"the node does not know the table {self.table.hex()}")
+        reason = f"the node lacks the table {self.table.hex()}, or is in another network"
+        return TableError("TABLE_UNKNOWN", reason)
 
 
 def _verified(audit: Callable[..., Any], data: bytes, trust: Any) -> Any:

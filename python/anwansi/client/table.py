@@ -8,7 +8,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, Literal
 
-from ..checker.proofs import dev_seat, tagged
+from ..checker.proofs import are_dev_seats, tagged
 from ..checker.values import Refused, types
 from ..errors import AnwansiError
 from ..trust import Trust
@@ -24,7 +24,6 @@ from .transaction import MESSAGE_FUEL_MAX, Write
 
 ID_BYTES_MAX = 200
 STALE_MS = 20_000
-DEV_SEAT_COUNT_MAX = 31
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,18 +72,9 @@ class Client:
         self._account = None if key_file is None else read_account(Path(key_file))
         token = None if token_file is None else read_token(Path(token_file))
         self._node = Node(url, token, timeout)
-        genesis = self._node.fetch("/v1/genesis", types["genesis"].bytes_max)
-        try:
-            seats = types["genesis"].read(genesis).seats
-        except Refused:
-            raise ClientError("CLIENT_NOT_ANWANSI", f"{url} does not send a genesis") from None
-        self._network: bytes = tagged("genesis", 1, genesis)
-        self._is_dev = len(seats) <= DEV_SEAT_COUNT_MAX and all(
-            seat.wire == dev_seat(index) for index, seat in enumerate(seats)
-        )
-        trusted = self._trust.network
-        if not (self._is_dev if trusted is None else trusted == self._network):
-            raise TableError("AUDIT_OTHER_NETWORK", f"{url} is not in the network that you trust")
+        # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
+        self._network = self._trust.network or _dev_network(self._node)
+        self._is_dev = self._trust.network is None or are_dev_seats(self._trust.checkpoint["seats"])
         if self._account is None and self._is_dev:
             self._account = Account(tagged("dev", "account", 0))
 
@@ -155,8 +145,8 @@ class Table:
             raise TableError("TABLE_MALFORMED", f"an id is a string of 1 to {ID_BYTES_MAX} bytes")
         if not batch.keys:
             raise TableError("TABLE_MALFORMED", "the batch has no messages")
-        account = self._client._own_account()
         try:
+            account = self._client._own_account()
             _check_seconds(timeout)
             _check_whole("first_sent_ms", first_sent_ms, 0, now_ms() + START_MARGIN_MS)
             _check_whole("expected", expected, 0, 2**48)
@@ -164,8 +154,8 @@ class Table:
             _check_whole("budget", budget, 0, 2**64 - 1)
             if entry not in (None, "transact", "step"):
                 raise TableError("TABLE_MALFORMED", "the entry point must be transact or step")
-        except TableError as error:
-            # An earlier call may have had valid options.
+        except AnwansiError as error:
+            # An earlier call may have had a key and valid options.
             error.may_be_applied = True
             raise
         reader = self._reader.retrying(timeout)
@@ -186,6 +176,14 @@ class Table:
             "stale_warning": warning,
             "proof": head.proof,
         }
+
+
+def _dev_network(node: Node) -> bytes:
+    genesis = node.fetch("/v1/genesis", types["genesis"].bytes_max)
+    with suppress(Refused):
+        if are_dev_seats([seat.wire for seat in types["genesis"].read(genesis).seats]):
+            return bytes(tagged("genesis", 1, genesis))
+    raise TableError("AUDIT_OTHER_NETWORK", f"{node.url} is not in a development network")
 
 
 def _check_seconds(timeout: float) -> None:
