@@ -28,6 +28,7 @@ const letters: Readonly<Record<string, string>> = {
   trie: 'Z',
   transactions: 'Z',
   'peer-limits': '',
+  'private-fields': '',
   receipt: 'V F',
   sampling: 'S F',
   time: 'L R V',

@@ -35,6 +35,13 @@ export type { Dependency, Fact, ReportFinding } from '../verifier/evidence.ts';
 export { type FileKind, fileKindOf } from '../verifier/kinds.ts';
 export type { Requirements, VerifyCondition } from '../verifier/request.ts';
 export type { TableMessage, TableRow } from '../verifier/tables/batch.ts';
+export {
+  checkOpening,
+  type FieldOpening,
+  type FieldPlace,
+  isPrivateField,
+  type PrivateField,
+} from '../verifier/tables/opening.ts';
 export type { VerifyReport } from '../verifier/verify.ts';
 export {
   type AddressOptions,
@@ -113,6 +120,14 @@ export type { BatchTicket } from './tables/follow.ts';
 export type { ManyRows } from './tables/many-rows.ts';
 export type { OutcomeProof } from './tables/outcome-proof.ts';
 export type { OwnerSettings } from './tables/owners.ts';
+export {
+  committedField,
+  createGroupKey,
+  createOpening,
+  type HideOptions,
+  hideField,
+  openField,
+} from './tables/private-fields.ts';
 export type { RangeOptions, RowRange } from './tables/range.ts';
 export type { TableRefusal, TableVersion, VerifiedRow } from './tables/read.ts';
 export type { AppliedPiece, TransactionReply } from './tables/result.ts';
