@@ -11,6 +11,7 @@ import { timeoutMsMax } from '../../client/tables/write-deadline.ts';
 import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { batchIn } from '../../verifier/tables/rows-file.ts';
+import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import { parseTokens, priceLimit } from '../account/keys.ts';
 import { withFateOf } from '../connection/connect.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
@@ -32,6 +33,7 @@ import {
   textOption,
   withTables,
 } from './open.ts';
+import { checkHideOptions, hiddenMessages, hideOptions } from './private-fields.ts';
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import { pieceSaver, writeRefusals } from './refusals-file.ts';
@@ -98,6 +100,7 @@ export const tableApply = defineCommand({
     ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
     ['anwansi table apply bank old.jsonl --edit --replace --expect 3', 'Go back to an export.'],
     ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
+    ['anwansi table apply deals offer.jsonl --private price --group-key deal.key', 'Hide a field.'],
   ],
   arguments: {
     table,
@@ -135,6 +138,7 @@ export const tableApply = defineCommand({
         'With --edit, also delete all rows that the file lacks. Use --expect to protect later writes.',
     },
     ...inputFileOptions,
+    ...hideOptions,
     dryRun: {
       kind: 'flag',
       describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
@@ -204,6 +208,7 @@ export const tableApply = defineCommand({
         '--replace needs --edit and a file, without --each',
         'Write: anwansi table apply TABLE FILE --edit --replace',
       );
+    checkHideOptions(values);
     const requested = {
       // The transition itself deletes the rows, so the request does not depend on what they are now.
       each: values.replace ? null : parseEach(values.each),
@@ -223,8 +228,13 @@ export const tableApply = defineCommand({
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
       const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
+      const read = (options: RowFileOptions) =>
+        batchIn(source!.file, values.edit ? 'value' : 'message', options);
       const entries =
-        source && (await batchIn(source.file, values.edit ? 'value' : 'message', source.options));
+        source &&
+        (values.private.length === 0
+          ? await read(source.options)
+          : await hiddenMessages(tables.address(table), values, read, source.options));
       const messages =
         entries && values.edit
           ? reportingRepeats(entries, (error) => {

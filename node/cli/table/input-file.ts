@@ -2,7 +2,7 @@
 
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
-import { keyTwice, type TableMessage } from '../../verifier/tables/batch.ts';
+import { keyTwice, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
 import type { TableError } from '../../verifier/tables/error.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
@@ -60,7 +60,7 @@ export async function openRowsFile(
 
 /** Passes on the rows of an edit, and reports the first key that is repeated. */
 export async function* reportingRepeats(
-  rows: AsyncIterable<TableMessage>,
+  rows: Streamed<TableMessage>,
   onRepeat: (error: TableError) => void,
 ): AsyncGenerator<TableMessage> {
   let lines: Map<string, number> | null = new Map();

@@ -7,6 +7,7 @@ import { proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget } from '../frame/write-files.ts';
 import { readProof } from '../verify/read-proof.ts';
 import { countOption, printResult, textOption } from './open.ts';
+import type { ShowRow } from './private-fields.ts';
 
 type OpenedTable = { readonly tables: TableAccount; readonly table: string };
 
@@ -51,16 +52,23 @@ export async function printRange(
     readonly key: string;
     readonly proof?: string | undefined;
   },
+  show: ShowRow,
 ): Promise<void> {
   const { key: prefix, from, after, limit } = values;
   const { proof, ...range } = await tables.range(table, prefix, { from, after, limit });
   if (values.proof !== undefined) await saveProof(values.proof, proof, context.output);
-  const lines = range.rows.map((row) => JSON.stringify(row));
+  const rows: object[] = [];
+  const lines: string[] = [];
+  for (const row of range.rows) {
+    const { shown, json } = await show(tables.address(table), row);
+    rows.push({ ...row, ...json });
+    lines.push(JSON.stringify({ ...row, value: shown }));
+  }
   const rest = range.hasMore ? 'more follow; give the last key to --after' : 'no more follow';
   context.output.note(`rows of version ${range.version}: ${lines.length}, and ${rest}`);
   // An empty line would not be valid JSON Lines.
   if (lines.length === 0) context.output.result({ prefix, ...range }, new Uint8Array(0));
-  else printResult(context, { prefix, ...range }, lines);
+  else printResult(context, { prefix, ...range, rows }, lines);
 }
 
 export async function printOutcome(

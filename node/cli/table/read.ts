@@ -58,6 +58,7 @@ import {
   rangeOptions,
   refuseOptions,
 } from './part-proofs.ts';
+import { rowShower, showOptions } from './private-fields.ts';
 import { printVersion, transitionLine } from './version-lines.ts';
 
 type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
@@ -74,12 +75,14 @@ const get = defineCommand({
     ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
     ['anwansi table get bank acct-0001 --mirror bank.db --at 2026-06-30T23:59Z', 'Offline.'],
     ['anwansi table get registry ama/ --range --proof ama.proof', 'All rows with this prefix.'],
+    ['anwansi table get deals deal-1 --group-key deal.key', 'With its private fields.'],
   ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
   options: {
     ...tableOptions,
     ...versionOptions,
     ...rangeOptions,
+    ...showOptions,
     proof: proofOption,
     statement: {
       ...proofOption,
@@ -91,12 +94,20 @@ const get = defineCommand({
     const { output } = context;
     for (const path of [values.proof, values.statement])
       if (path !== undefined) await checkTarget(path);
+    const show = await rowShower(context, values);
     if (values.range) {
-      refuseOptions(values, ['at', 'mirror', 'statement'], 'does not work with --range');
-      return withTables(context, values, 'read', (opened) => printRange(context, opened, values));
+      refuseOptions(values, ['at', 'mirror', 'statement', 'opening'], 'does not work with --range');
+      return withTables(context, values, 'read', (opened) =>
+        printRange(context, opened, values, show),
+      );
     }
     refuseOptions(values, ['from', 'after', 'limit'], 'needs --range');
-    const report = async ({ proof, ...row }: ProvedRow, statement?: Uint8Array): Promise<void> => {
+    const report = async (
+      address: Uint8Array,
+      { proof, ...row }: ProvedRow,
+      statement?: Uint8Array,
+    ): Promise<void> => {
+      const { shown, json } = await show(address, { key, value: row.value });
       if (statement !== undefined) await saveProof(values.statement!, statement, output);
       if (values.proof !== undefined) {
         await saveProof(values.proof, proof, output);
@@ -105,13 +116,13 @@ const get = defineCommand({
           output.warn,
         );
       }
-      printResult(context, { key, ...row }, [JSON.stringify(row.value)]);
+      printResult(context, { key, ...row, ...json }, [JSON.stringify(shown)]);
     };
     checkedKey(key, null);
     const archived =
       mirror === undefined ? undefined : await archivedVersion(context, mirror, values);
     const known = archived && oneRow(await archived.prove([key]));
-    if (known && values.statement === undefined) return report(known);
+    if (known && values.statement === undefined) return report(archived.table, known);
     const at = archived ? undefined : parseAt(values.at);
     const named = { ...values, table: archived ? hex(archived.table) : values.table };
     return withTables(context, named, 'read', async ({ tables, table, session }) => {
@@ -120,9 +131,10 @@ const get = defineCommand({
         (at === undefined
           ? await tables.get(table, key)
           : oneRow(await tables.getMany(table, [key], { at })));
-      if (values.statement === undefined) return report(row);
+      if (values.statement === undefined) return report(tables.address(table), row);
       const { statementOfProof } = await import('../../client/tables/statements.ts');
       return report(
+        tables.address(table),
         row,
         (await statementOfProof(session, tables.address(table), row.version, row.proof)).statement,
       );

@@ -34,6 +34,7 @@ import {
   withTables,
 } from './open.ts';
 import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
+import { tableGroupKey } from './private-fields.ts';
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import { tableLines, tableReadCommands } from './read.ts';
@@ -267,6 +268,7 @@ export const tableCommands = [
   tableApply,
   ...tableReadCommands,
   tableStatements,
+  tableGroupKey,
   tableWatch,
   tableMirror,
   restore,

@@ -78,6 +78,7 @@ function unsalted(place: FieldPlace, value: unknown): Omit<FieldOpening, 'salt'>
   return { table, key, field, value: parseJsonText(privateValueText(place, value)) };
 }
 
+/** The options of {@link hideField}. */
 export type HideOptions = {
   /** Makes the field differ from others with the same value and place. Reuse it in a retry. */
   readonly variant?: string | undefined;

@@ -34,6 +34,7 @@ const isHex = (text: unknown, bytes: number): text is string =>
 export const isJsonObject = (data: unknown): data is Readonly<Record<string, unknown>> =>
   typeof data === 'object' && data !== null && !Array.isArray(data);
 
+/** Whether a value has the form of a private field. */
 export function isPrivateField(data: unknown): data is PrivateField {
   if (!isJsonObject(data)) return false;
   const { hash, box = '', ...others } = data;
