@@ -14,11 +14,9 @@ import { checkOpening, type FieldPlace } from '../../../../node/verifier/tables/
 import { valueText } from '../../../../protocol/table/row.ts';
 import { rounds } from '../../../support/effort.ts';
 
-const runs = { seed: Number(process.env.SEED ?? 88), numRuns: rounds(300) };
-const [groupKey, otherKey] = ['11', '22'].map((byte) => `anwansi-group-1:${byte.repeat(32)}`) as [
-  string,
-  string,
-];
+const runs = { numRuns: rounds(300) };
+const groupKey = `anwansi-group-1:${'11'.repeat(32)}`;
+const otherKey = `anwansi-group-1:${'22'.repeat(32)}`;
 const here: FieldPlace = { table: 'ab'.repeat(32), key: 'deal-1', field: 'price' };
 
 const name = fc.string({ unit: fc.constantFrom(...'ab"\\\n, é😀'), minLength: 1 });
