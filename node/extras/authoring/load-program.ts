@@ -81,7 +81,7 @@ export async function buildExample(name: string): Promise<Uint8Array> {
 }
 
 /** The example table programs. They ship as source because their modules contain a JavaScript engine. */
-const tableExamples: readonly string[] = ['bank', 'ledger', 'ledger2', 'certificates'];
+const tableExamples: readonly string[] = ['bank', 'ledger', 'ledger2', 'certificates', 'deals'];
 const builtExamples = new Map<string, Promise<Program>>();
 
 /** The content ids of table examples in earlier releases. Rows are never removed. */

@@ -87,7 +87,7 @@ export const cryptoModule = 'anwansi:crypto';
 const providedModules: Plugin = {
   name: 'provided modules',
   setup: (bundler) => {
-    bundler.onResolve({ filter: /^anwansi:(crypto|requests)$/ }, ({ path }) => ({
+    bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, ({ path }) => ({
       namespace: 'anwansi',
       path: path.slice('anwansi:'.length),
       sideEffects: false,
@@ -210,7 +210,7 @@ function reworded(text: string): string {
   if (text.startsWith('Top-level await')) return 'programs are synchronous: remove await';
   const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
   if (missing.startsWith('anwansi:'))
-    return `there is no ${missing}, only anwansi:crypto and anwansi:requests`;
+    return `there is no ${missing}, only anwansi:crypto, anwansi:private and anwansi:requests`;
   if (isBuiltin(missing))
     return `there is no ${missing}: a program has no files, no network and no clock`;
   const isInstallable = /^[@\w]/.test(missing);

@@ -19,7 +19,7 @@
  * A script that has only a `map` turns files into files, and `programs/runtime/javascript/files.js` supplies
  * the rest. Similarly, `noise.js` supports a script that encodes its items, and `table.js` supports
  * the step of a table. `programs/runtime/transactions/transact.js` supports a table's transactions, whose
- * reads reach the host through `read-rows.ts`. A script that imports `anwansi:crypto` or `anwansi:requests`
+ * reads reach the host through `read-rows.ts`. A script that imports one of the `anwansi:` modules
  * gets compiled code from `programs/runtime/signatures/`, through `crypto.ts`.
  *
  * The module also carries the script as text, for readers of its receipts. The same sources and

@@ -223,6 +223,6 @@ test('is linked into a step that imports it, and not into other programs', async
 
 test('names the modules that exist', async () => {
   await expect(buildTableProgram("export { step } from 'anwansi:other';")).rejects.toThrow(
-    'there is no anwansi:other, only anwansi:crypto and anwansi:requests',
+    'there is no anwansi:other, only anwansi:crypto, anwansi:private and anwansi:requests',
   );
 });
