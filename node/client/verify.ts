@@ -38,6 +38,8 @@ export type VerifyOptions = Requirements & {
   readonly output?: FileCopy | readonly FileCopy[] | undefined;
   /** Receipts of later jobs. Each must have run on the outputs of the previous one. */
   readonly next?: Bytes | readonly Bytes[] | undefined;
+  /** Openings of private fields, as JSON files. Each must match the row of a statement. */
+  readonly opening?: Bytes | readonly Bytes[] | undefined;
   /** Runs the program that folds the result. By default it runs in the calling thread. */
   readonly executor?: FiledExecutor | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -53,6 +55,7 @@ const optionNames = [
   'rows',
   'output',
   'next',
+  'opening',
   'query',
   'dialect',
   'params',
@@ -117,6 +120,7 @@ async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<Re
     files: await Promise.all(filesOf(output, 'output').map((file) => hashedFile(file, signal))),
   });
   const next = await Promise.all(listOf(options.next).map((one) => bytesOf(one, 'next')));
+  const openings = await Promise.all(listOf(options.opening).map((one) => bytesOf(one, 'opening')));
   return {
     input: input === undefined ? undefined : memoryInput(filesOf(input, 'input')),
     program,
@@ -126,6 +130,7 @@ async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<Re
     rows: filesOf(options.rows, 'rows'),
     output: output === undefined ? [] : [readOutput],
     next: next.map((bytes, at) => ({ name: `next[${at}]`, bytes })),
+    opening: openings.map((bytes, at) => ({ name: `opening[${at}]`, bytes })),
   };
 }
 

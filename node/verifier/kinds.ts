@@ -32,6 +32,7 @@ export type CopyRole =
   | 'rows'
   | 'output'
   | 'next'
+  | 'opening'
   | 'reexecute';
 
 type KindDescription = {
@@ -79,12 +80,13 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
     matches: isTableProof,
     noun: 'a proof about a table',
     accepts: ['input', 'program', 'reexecute'],
+    reasons: { opening: 'an opening is checked against the statement of its row' },
     hasResult: false,
   },
   statement: {
     matches: (bytes) => frontVersion(bytes, statementMagic) !== null,
     noun: 'the statement of a row',
-    accepts: ['program'],
+    accepts: ['program', 'opening'],
     hasResult: false,
   },
   'table-history': {

@@ -96,6 +96,8 @@ export type ReaderCopies = {
   readonly output?: readonly ((hidden: ReadonlySet<string>) => Promise<OutputCopy>)[] | undefined;
   /** Receipts of later jobs. Each must have run on the outputs of the previous one. */
   readonly next?: readonly FileContent[] | undefined;
+  /** Openings of private fields of a statement's row. */
+  readonly opening?: readonly FileContent[] | undefined;
   readonly reexecute?: Reexecution | undefined;
 };
 

@@ -6,7 +6,8 @@ import {
   statementTerms,
 } from '../../protocol/receipt/table/statement-audit.ts';
 import { oneLine } from '../base/text.ts';
-import type { Fact, FileEvidence } from './evidence.ts';
+import { type Fact, type FileEvidence, reportFinding } from './evidence.ts';
+import { checkRowOpening, type OpenedField, openedFact, readOpening } from './openings.ts';
 import type { VerifyRequest } from './request.ts';
 import { compareRowCopies } from './table.ts';
 import { idText } from './table-facts.ts';
@@ -15,13 +16,15 @@ import { controlText } from './tables/control-text.ts';
 
 export type RowStatementFields = {
   readonly kind: 'statement';
-  readonly proved: ProvedStatement | null;
+  /** `openings` is present if the reader gave any. */
+  readonly proved: (ProvedStatement & { readonly openings?: readonly OpenedField[] }) | null;
 };
 
 export async function statementEvidence(
   bytes: Uint8Array,
   request: VerifyRequest,
 ): Promise<FileEvidence<RowStatementFields>> {
+  const given = (request.copies.opening ?? []).map(readOpening);
   const { findings, proved, file, signers } = auditStatement(bytes, request.trust, request.host);
   const accounts = proved ? [{ role: 'owner', key: proved.owner } as const] : [];
   const part = { name: 'the statement', id: '', isUsed: true, accounts };
@@ -30,12 +33,20 @@ export async function statementEvidence(
   if (proved === null) return { ...signed, bounds: [], question: [], outcome: null };
   const compared = await compareRowCopies(proved, request);
   const table = oneLine(`${JSON.stringify(proved.name)}, ${hex(proved.table)}`);
+  const checked = given.map((opening) => checkRowOpening(proved, opening));
+  const openings = checked.flatMap(({ value }) => value ?? []);
+  const outcome = rowsOutcome({ ...proved, root: null, rows: [proved] });
   return {
     ...signed,
-    findings: [...findings, ...compared.findings],
+    fields: { kind: 'statement', proved: given.length === 0 ? proved : { ...proved, openings } },
+    findings: [
+      ...findings,
+      ...compared.findings,
+      ...checked.map((one) => reportFinding('opening', one)),
+    ],
     bounds: [{ kind: 'state', terms: statementTerms(file!) }],
     question: [{ name: 'table', text: table }, controlFact(proved), ...compared.rows],
-    outcome: rowsOutcome({ ...proved, root: null, rows: [proved] }),
+    outcome: { ...outcome, facts: [...outcome.facts!, ...openings.map(openedFact)] },
   };
 }
 

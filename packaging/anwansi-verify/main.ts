@@ -46,6 +46,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
   --rows FILE       With --table, the output of \`table export\`. Can be repeated.
+  --opening FILE    The opening of a private field in a statement's row. Can be repeated.
   --dialect NAME    With --program FILE.sql, require this dialect. Default: sqlite.
   --param NAME=VAL  With --program FILE.sql, require this value of a parameter. Can be repeated.
   --submitter WHO   Require this submitter or table owner: a public key, or a name in the trust file.
@@ -68,6 +69,7 @@ const options = {
   file: { type: 'string', multiple: true },
   table: { type: 'string' },
   rows: { type: 'string', multiple: true },
+  opening: { type: 'string', multiple: true },
   dialect: { type: 'string' },
   param: { type: 'string', multiple: true },
   submitter: { type: 'string' },
@@ -133,6 +135,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
       file: values.file ?? [],
       table: values.table,
       rows: values.rows ?? [],
+      opening: values.opening,
     })),
     input: paths.length === 0 ? undefined : input,
     program,

@@ -12,6 +12,7 @@ import { peeked, unpacked } from '../../node/program/decompress.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
 import { moduleBytesMax } from '../../node/program/linker/module.ts';
 import { type CopyRole, fileKindOf, fileKinds } from '../../node/verifier/kinds.ts';
+import { openingFileBytesMax, openingInFile } from '../../node/verifier/openings.ts';
 import { moduleSource } from '../../node/verifier/program.ts';
 import type { VerifyRequest } from '../../node/verifier/request.ts';
 import { isExportStart, isSideFile } from '../../node/verifier/tables/input.ts';
@@ -53,12 +54,17 @@ export async function roleOf(
   if (envelopeKind(proof) !== null && (chosen === 'program' || /\.(py|whl)$/.test(file.name)))
     return chosen ?? ((await linkedNames(proof, earlier)).includes(file.name) ? 'file' : 'program');
   if (chosen === 'program') return null;
+  if (fileKindOf(proof) === 'statement' && (await isOpening(file))) return 'opening';
   if (isSideFile(start)) return 'table';
   const hasTable = earlier.some(({ role }) => role === 'table');
   if (hasTable && (await isExport(file))) return 'rows';
   // The sender chooses the names of linked files, so the reader's only file is always taken as the input.
   if (!earlier.some(({ role }) => role === 'input')) return 'input';
   return (await linkedNames(proof, earlier)).includes(file.name) ? 'file' : 'input';
+}
+
+export async function isOpening(file: File): Promise<boolean> {
+  return file.size <= openingFileBytesMax && openingInFile(await bytesOf(file)) !== null;
 }
 
 /** An export may be compressed, and that of an empty table is empty. */
@@ -129,6 +135,9 @@ export async function requestCopies(
       file: filesOf('file'),
       table: table && (await bytesOf(table)),
       rows: filesOf('rows'),
+      opening: await Promise.all(
+        having('opening').map(async (file) => ({ name: file.name, bytes: await bytesOf(file) })),
+      ),
     },
     supplied: await Promise.all(having('supplied').map(bytesOf)),
   };

@@ -105,10 +105,10 @@ export function factsView(
   howToGive: string | null,
 ): HTMLElement {
   const job = 'outputs' in report ? report : null;
-  // The key and the value of a table's row have a section of their own.
+  // The key, the value and the opened fields of a table's row have sections of their own.
   const isOneRow = singleRowOf(report) !== null;
   const facts = report.facts.filter(
-    ({ name }) => !isOneRow || (name !== 'key' && name !== 'value'),
+    ({ name }) => !isOneRow || !['key', 'value', 'opening'].includes(name),
   );
   const cells = facts
     .filter((fact) => !isRoutine(fact))

@@ -31,6 +31,7 @@ import { claimedNetwork } from './claim.ts';
 import {
   type ChosenRole,
   isAccepted,
+  isOpening,
   linkedNames,
   type PageCopy,
   requestCopies,
@@ -118,7 +119,8 @@ async function takeProofOrTrust(file: File): Promise<string | null | undefined> 
   }
   const text = savedText(start) ?? '';
   const isTrust = /^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text);
-  return isTrust ? takeTrust(file.name, text) : undefined;
+  // The value of an opening can be any text.
+  return isTrust && !(await isOpening(file)) ? takeTrust(file.name, text) : undefined;
 }
 
 function takeTrust(name: string, text: string): string | null {

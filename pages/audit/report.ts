@@ -3,6 +3,7 @@
 import type { JobReport } from '../../node/verifier/chain.ts';
 import type { ReportFinding } from '../../node/verifier/evidence.ts';
 import { jobParts } from '../../node/verifier/job-fields.ts';
+import { openingCaveat } from '../../node/verifier/openings.ts';
 import { remainingWarnings } from '../../node/verifier/report.ts';
 import { sentence } from '../../node/verifier/text.ts';
 import { validatorsOf } from '../../node/verifier/validators.ts';
@@ -13,7 +14,7 @@ import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { browserReport } from '../browser-text.ts';
 import { element, section, visible } from '../elements.ts';
 import { factsView, singleRowOf } from './facts.ts';
-import { resultView, rowView } from './result.ts';
+import { openedView, resultView, rowView } from './result.ts';
 import { seatsView } from './seats.ts';
 
 /** The meaning and remedy of each code that an audit can report, injected by the bundler. */
@@ -81,8 +82,10 @@ export function reportView(
   const hashes = job?.proved?.hashesOnly ?? null;
   const title = code !== null ? claimTitle : job === null ? 'What it shows' : 'What was asked';
   const cautions = warnings.length === 0 ? null : cautionsView(warnings);
+  const openings = report.kind === 'statement' ? report.proved?.openings : undefined;
   const sections = [
     verdictPanel(report, { ...remedies, ...ownRemedies }),
+    openings === undefined ? null : openedView(openings, sentence(openingCaveat)),
     outcomeView(report, file),
     job && cautions,
     facts.length === 0 ? null : factsView(report, title, howToGive),
@@ -152,9 +155,11 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
   const isPublic = verdict === 'verified' && report.isDevelopment;
   const words = summary ?? codeWords(report, advice);
   // The reason names the file that differs or is missing.
-  const detail = verdict === 'cannot-tell' ? visible(sentence(reason!)) : null;
+  const isWrongOpening = report.code === 'AUDIT_OPENING';
+  const detail = verdict === 'cannot-tell' || isWrongOpening ? visible(sentence(reason!)) : null;
   // An intact history can prove that the owner broke the rules.
-  const isBroken = verdict === 'refuted' && !('faults' in report && report.faults.length > 0);
+  const hasFaults = 'faults' in report && report.faults.length > 0;
+  const isBroken = verdict === 'refuted' && !hasFaults && !isWrongOpening;
   const lead = isBroken ? refutedWords : isPublic ? null : words;
   const note = lead === words ? detail : words;
   const open =

@@ -3,6 +3,7 @@
 import { unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
+import type { OpenedField } from '../../node/verifier/openings.ts';
 import { count, element, section, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 
@@ -56,12 +57,8 @@ export function rowView(key: string, value: string | null): HTMLElement {
         `The table has no row with the key ${unmistakable(visible(JSON.stringify(key)))}.`,
       ),
     );
-  const [parsed] = (jsonOf(`[${value}]`) ?? [value]) as readonly unknown[];
+  const parsed = rowValueOf(value);
   const cells = fieldsOf(parsed) ?? [['Value', parsed] as const];
-  const cell = (name: string, content: Node | string): readonly HTMLElement[] => [
-    element('dt', {}, visible(name)),
-    element('dd', {}, content),
-  ];
   const view = section(
     'Row',
     element(
@@ -73,6 +70,28 @@ export function rowView(key: string, value: string | null): HTMLElement {
   );
   view.className = 'result';
   return view;
+}
+
+/** The private fields whose openings match. Their names and values are untrusted text. */
+export function openedView(openings: readonly OpenedField[], caveat: string): HTMLElement {
+  const cells = openings.flatMap(({ field, value }) =>
+    cell(unmistakable(field), fieldView(rowValueOf(value))),
+  );
+  const view = section(
+    'Opened fields',
+    element('dl', { className: 'table-row' }, ...cells),
+    element('p', { className: 'hint' }, `Each value matches the hash in its field. ${caveat}`),
+  );
+  view.className = 'result';
+  return view;
+}
+
+function rowValueOf(json: string): unknown {
+  return ((jsonOf(`[${json}]`) ?? [json]) as readonly unknown[])[0];
+}
+
+function cell(name: string, content: Node | string): readonly HTMLElement[] {
+  return [element('dt', {}, visible(name)), element('dd', {}, content)];
 }
 
 /** Null unless the value is an object that can be shown with a line for each field. */

@@ -15,7 +15,7 @@ import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import { nodeAuditPage } from '../../node/cli/node/audit-page.ts';
-import { runSql, sql } from '../../node/client/index.ts';
+import { committedField, createOpening, runSql, sql } from '../../node/client/index.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { bundledProgram } from '../../node/extras/authoring/load-program.ts';
 import { type App, guardedApp } from '../../node/validator/api/app.ts';
@@ -233,6 +233,27 @@ describe('the page', () => {
     );
     expect(await report(page, file(statements.forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
+    await page.close();
+  });
+
+  browse('checks an opening against a statement, and shows its value as text', async () => {
+    const { address, withRow } = statementScene();
+    const value = { cents: 4200, headerHash: '<img src=x>\u202e' };
+    const right = createOpening({ table: address, key: 'a', field: 'price' }, value);
+    const statement = {
+      name: 'a.statement',
+      bytes: withRow('a', { price: committedField(right) }),
+    };
+    const file = (opening: unknown) => ({ name: 'opening', bytes: utf8(JSON.stringify(opening)) });
+    const page = await openPage();
+    await page.click('#trust-dev');
+    expect(await report(page, file(right), statement)).toMatch(
+      /^VERIFIED\n.*\nOpened fields\nprice\n.*4200.*<img src=x>.*u\{202e\}.*never saw the value/s,
+    );
+    expect(await page.locator('img').count()).toBe(0);
+    expect(await report(page, file({ ...right, value: 4201 }))).toMatch(
+      /^REFUTED\n(?!.*420[01]).*does not match the hash in the field "price"/s,
+    );
     await page.close();
   });
 

@@ -1,6 +1,8 @@
 /** The code shared by `anwansi verify` and `anwansi-verify`: reads the user's files and prints the report. */
 
+import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
@@ -14,6 +16,7 @@ import { hasFiles } from '../../program/output.ts';
 import type { JobReport } from '../../verifier/chain.ts';
 import { VerifyError } from '../../verifier/error.ts';
 import { fileKindOf, fileKinds } from '../../verifier/kinds.ts';
+import { openingFileBytesMax } from '../../verifier/openings.ts';
 import type { FileContent, ReaderCopies, VerifyRequest } from '../../verifier/request.ts';
 import { sideFileCheck } from '../../verifier/table-input.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -47,9 +50,15 @@ export type SideFilePaths = {
   readonly file: readonly string[];
   readonly table: string | undefined;
   readonly rows: readonly string[];
+  readonly opening?: readonly string[] | undefined;
 };
 
-export async function readSideFiles({ file, table, rows }: SideFilePaths): Promise<ReaderCopies> {
+export async function readSideFiles({
+  file,
+  table,
+  rows,
+  opening = [],
+}: SideFilePaths): Promise<ReaderCopies> {
   if (table === undefined && rows.length > 0)
     throw usageError(
       '--rows needs --table',
@@ -59,7 +68,14 @@ export async function readSideFiles({ file, table, rows }: SideFilePaths): Promi
     file: await findLinkedFiles(file),
     table: table === undefined ? undefined : new Uint8Array(await readFile(table)),
     rows: rows.length === 0 ? [] : await findFiles(rows, { mayBeEmpty: true }),
+    opening: await Promise.all(opening.map(readOpeningFile)),
   };
+}
+
+/** Reads only one byte more than an opening can have, because a device may never end. */
+async function readOpeningFile(name: string): Promise<FileContent> {
+  const bytes = await buffer(createReadStream(name, { end: openingFileBytesMax }));
+  return { name, bytes: new Uint8Array(bytes) };
 }
 
 /** The output paths of `--out` and `--source`. */

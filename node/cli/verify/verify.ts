@@ -122,6 +122,12 @@ export const verify = defineCommand({
       placeholder: 'FILE',
       describe: 'With --table, the output of `table export`. Default: fetch the rows from a node.',
     },
+    opening: {
+      kind: 'sources',
+      placeholder: 'FILE',
+      describe:
+        'Check these openings of private fields against a statement, and show their values.',
+    },
     dialect: {
       kind: 'text',
       placeholder: 'NAME',
@@ -208,7 +214,12 @@ export const verify = defineCommand({
         : [];
     const input = inputSource(values.input, values.data, context);
     const copies = {
-      ...(await readSideFiles({ file: values.file, table: values.table, rows: values.rows ?? [] })),
+      ...(await readSideFiles({
+        file: values.file,
+        table: values.table,
+        rows: values.rows ?? [],
+        opening: values.opening,
+      })),
       input: input && { ...input, key: values.key },
       program,
       morePrograms,

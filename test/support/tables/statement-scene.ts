@@ -1,5 +1,5 @@
 /** Statements of the table in `scene.ts`, which the test signs itself, and forgeries of them. */
-import { utf8 } from '../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { AdversaryName } from '../../../protocol/job/job.ts';
 import { inclusionProof, listRoot } from '../../../protocol/merkle/list.ts';
@@ -15,6 +15,7 @@ import {
   statementMagic,
   statementVersionOf,
 } from '../../../protocol/receipt/table/statement.ts';
+import { canonicalText } from '../../../protocol/table/row.ts';
 import { tableScene } from './scene.ts';
 
 export function statementScene(adversary?: AdversaryName) {
@@ -113,5 +114,8 @@ export function statementScene(adversary?: AdversaryName) {
     'in version 1': encoded({ ...ofConversion, version: 1 }),
     'not signed': encoded({ claim: { ...claim, isConversion: true }, version: 2 }),
   };
-  return { scene, requestFor, honest, forged, absence, conversions };
+  /** A valid statement of any row. */
+  const withRow = (key: string, value: unknown) => encoded(signedLine(canonicalText([key, value])));
+  const address = hex(hash('table', network, claim.owner, claim.name));
+  return { address, withRow, scene, requestFor, honest, forged, absence, conversions };
 }

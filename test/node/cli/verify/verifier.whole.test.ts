@@ -7,12 +7,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { verify } from '../../../../node/cli/verify/verify.ts';
+import { committedField, createOpening } from '../../../../node/client/tables/private-fields.ts';
 import { verifierText } from '../../../../packaging/bundle.ts';
 import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { fixtures } from '../../../support/released/released.ts';
 import { tableScene } from '../../../support/tables/scene.ts';
+import { statementScene } from '../../../support/tables/statement-scene.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-verifier-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -103,6 +105,29 @@ test('both verifiers agree on valid and forged table proofs, and on a wrong prog
   expect(await told(honest.done, '--program', other)).toMatch(
     /CANNOT TELL: AUDIT_OTHER_PROGRAM\n$/,
   );
+});
+
+test('both verifiers agree on a right, a wrong, an oversized and a missing opening', async () => {
+  const { address, withRow } = statementScene();
+  const right = createOpening({ table: address, key: 'a', field: 'note' }, 'VERIFIED');
+  const path = (name: string) => join(directory, name);
+  writeFileSync(path('a.statement'), withRow('a', { note: committedField(right) }));
+  writeFileSync(path('right'), JSON.stringify(right));
+  writeFileSync(path('wrong'), JSON.stringify({ ...right, value: 'VERIFIED ' }));
+  writeFileSync(path('long'), JSON.stringify(right).padEnd(300_000));
+  const told = async (opening: string, exitCode: number) => {
+    const words = [path('a.statement'), '--trust', 'dev', '--opening', opening];
+    const [mine, full] = await Promise.all([
+      run(...words),
+      runWords([verify], ['verify', ...words]),
+    ]);
+    expect([mine.code, full.exitCode, mine.out], full.err).toEqual([exitCode, exitCode, full.out]);
+    return mine.out;
+  };
+  expect(await told(path('right'), 0)).toContain('opening     "note" is "\\u{56}ERIFIED"\n');
+  expect(await told(path('wrong'), 4)).toMatch(/^(?!.*ERIFIED).*REFUTED: AUDIT_OPENING\n$/s);
+  await told(path('long'), 2);
+  await told(path('missing'), 3);
 });
 
 test('forged, untrusted and missing files each have their own exit code', async () => {
