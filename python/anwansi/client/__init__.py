@@ -12,6 +12,7 @@ The node is never believed. Everything that is returned has been checked against
 - `transaction.py` builds what is signed, for the entry point that `programs.py` finds.
 - `reader.py` fetches proofs through `node.py`, and gives them to `anwansi.checker`.
 - `outcomes.py` and `ranges.py` check what is too large to come with its proof.
+- `private.py` hides and opens private fields. Import its functions from there.
 """
 
 from ..errors import AnwansiError
