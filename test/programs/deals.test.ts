@@ -22,11 +22,9 @@ import { memoryTable } from '../support/tables/memory-table.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 
 const table = '0'.repeat(64);
-const [ama, jonas, mei] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [
-  string,
-  string,
-  string,
-];
+const ama = 'a'.repeat(64);
+const jonas = 'b'.repeat(64);
+const mei = 'c'.repeat(64);
 
 let sandbox: TableSandbox;
 beforeAll(async () => {
@@ -57,7 +55,8 @@ test('a buyer accepts only the price that it has read', async () => {
   const key = 'deal/1';
   const groupKey = createGroupKey();
   const priceOf = (cents: number) => hideField(groupKey, { table, key, field: 'price' }, cents);
-  const [low, high] = [await priceOf(1), await priceOf(2)];
+  const low = await priceOf(1);
+  const high = await priceOf(2);
   const offer = (price: unknown) => ({ kind: 'offer', buyer: jonas, price });
   const accept = ({ hash }: { hash: string }) => ({ kind: 'accept', hash });
   const rows = await play([
@@ -79,11 +78,9 @@ test('the highest bid that its own bidder opens in time wins', async () => {
   const keyOf = (bidder: string) => `auction/1/${bidder}`;
   const sealed = (bidder: string, cents: unknown) =>
     createOpening({ table, key: keyOf(bidder), field: 'cents' }, cents);
-  const [late, odd, low] = ['d', 'e', 'f'].map((digit) => digit.repeat(64)) as [
-    string,
-    string,
-    string,
-  ];
+  const late = 'd'.repeat(64);
+  const odd = 'e'.repeat(64);
+  const low = 'f'.repeat(64);
   const bids = {
     [ama]: sealed(ama, 50),
     [jonas]: sealed(jonas, 70),

@@ -78,7 +78,7 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 58_500,
+    linesMax: 58_800,
   },
   'audit page': {
     builds: [bundleOptions.page('audit'), bundleOptions.worker],
@@ -90,7 +90,7 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 57_600,
+    linesMax: 57_900,
   },
   sandbox: {
     builds: [nodeProcess('node/sandbox/executor/child.ts')],

@@ -3,7 +3,8 @@ import { createCipheriv, createHash, createHmac } from 'node:crypto';
 import type { FieldPlace } from '../../../node/verifier/tables/opening.ts';
 
 const keyOf = (byte: string): string => `anwansi-group-1:${byte.repeat(32)}`;
-const [groupKey, otherKey] = [keyOf('01'), keyOf('02')] as const;
+const groupKey = keyOf('01');
+const otherKey = keyOf('02');
 const place = { table: '07'.repeat(32), key: 'deal/1', field: 'price' };
 
 const placeText = ({ table, key, field }: FieldPlace): string =>
