@@ -7,14 +7,14 @@ import { anwansi, newPlace, startAnwansi } from '../support/cli/anwansi-process.
 import { until } from '../support/until.ts';
 import { wrongClock } from '../support/wrong-clock.ts';
 
-test('every kind of command works while chain time catches up', async () => {
+test.each([5, 6])('under rules %i, every kind of command works after the pause', async (rules) => {
   const place = newPlace();
   onTestFinished(place.remove);
   writeFileSync(join(place.directory, 'accounts.csv'), 'id,cents\nann,100\nbob,0\n');
   const payment = '{"key":"ann","message":{"to":"bob","cents":1}}\n';
   writeFileSync(join(place.directory, 'pay.jsonl'), payment);
   const session = async (nodeOptions: string[], lines: string[]) => {
-    const words = 'dev --nodes 4 --api-port 0 --data-dir net'.split(' ');
+    const words = `dev --nodes 4 --rules ${rules} --api-port 0 --data-dir net`.split(' ');
     const network = startAnwansi(words, { place, nodeOptions });
     onTestFinished(() => void network.child.kill('SIGKILL'));
     const api = () => /http:\/\/127.0.0.1:\d+/.exec(network.out())?.[0];
@@ -47,5 +47,6 @@ test('every kind of command works while chain time catches up', async () => {
       'account send --to dev1 --tokens 1',
     ],
   );
-  expect(outputs[1], 'the audit ran before chain time was current').toMatch(/^time .*behind/m);
+  // Under rules 5, the audit has run while chain time was still catching up.
+  expect(/^time .*behind/m.test(outputs[1]!)).toBe(rules === 5);
 });

@@ -145,7 +145,9 @@ export const job = (d: Draw): Job => ({
     ? { kind: 'list', root: d.digest(), items: d.int(1_048_576, 1) }
     : { kind: 'generated', items: d.int(1_048_576, 1) },
   ...{ cut: d.pick(cutRules), parameters: d.bytes(d.below(60)), subtasks: d.int(65_536, 1) },
-  ...{ tier: d.pick(tiers), lossExponent: d.int(15, 1), adversary: d.pick(adversaryShares) },
+  tier: d.pick(tiers),
+  lossExponent: d.int(15, 1),
+  adversary: d.pick(adversaryShares),
   ...{ spare: d.int(255), fuelItem: d.big(fuel), fuelCombine: d.big(fuel), fuelFold: d.big(fuel) },
   ...{ fuelRender: d.big(fuel), slowItemMs: d.int(10_000), fee: d.big(tokens) },
   ...{ anchorHeight: d.int(height), anchorHash: d.digest(), includeByMs: d.int(time) },
@@ -238,7 +240,9 @@ const genesis = (d: Draw) => ({
 const record = (d: Draw) => ({
   ...{ state: d.pick(jobStates), reason: d.text(20), submitter: d.digest() },
   ...{ items: d.int(1_048_576, 1), subtasks: d.int(65_536, 1), lossExponent: d.int(15, 1) },
-  ...{ adversary: d.pick(adversaryShares), slowItemMs: d.int(10_000), waves: d.int(64, 1) },
+  adversary: d.pick(adversaryShares),
+  slowItemMs: d.int(10_000),
+  waves: d.int(64, 1),
   ...{ fuelItem: d.big(fuel), fee: d.big(tokens), escrow: d.big(tokens) },
   includedHeight: d.int(height),
   ...{ parentView: d.int(view), anchorView: d.int(view), anchorHeight: d.int(view) },

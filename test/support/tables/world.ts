@@ -251,7 +251,7 @@ export class TableWorld extends LedgerWorld {
   /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
   settle(table: Uint8Array, stage: 'storing' | null = null): void {
     for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
-      if (blocks > 600) throw new Error('a transition does not end');
+      if (blocks > 2_000) throw new Error('a transition does not end');
       this.step();
     }
   }

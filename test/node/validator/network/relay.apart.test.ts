@@ -100,7 +100,8 @@ test('a seat that is not connected reports its votes through a relay', async () 
   const { rules, keys } = simulatedNetwork(4, 1);
   const report = { key: keys(1).publicKey, votes: 'kept', epoch: 0, view: 1, block: null } as const;
   const member = star();
-  const [a, hub] = [await member('a'), await member('hub')];
+  const a = await member('a');
+  const hub = await member('hub');
   await member('b', {
     answer: async (_, body) => signReport(rules.network, body, report, keys(1)),
   });
