@@ -36,6 +36,10 @@ const safeguards = {
   rows: { guesses: 'from', home: 'pass `rows` to `tables.create`' },
   program: { guesses: '', home: 'pass `program` to `tables.apply` or `tables.writer`' },
   entry: { guesses: 'entryPoint', home: 'pass `entry` to `tables.apply` or `tables.writer`' },
+  groupKey: {
+    guesses: 'private privateFields',
+    home: 'put the result of `hideField` or `committedField` into the message or row',
+  },
   inPieces: { guesses: 'pieces', home: 'pass `inPieces` to `tables.apply`' },
   fuel: { guesses: 'fuelLimit', home: 'pass `fuel` to `tables.apply` or `tables.writer`' },
   rounds: { guesses: 'maxRounds', home: 'pass `rounds` to `tables.apply`' },

@@ -135,7 +135,7 @@ const calls = {
   ],
   'tables.writer': [{ ...deadline, program: true, entry: true, fuel: true }, allSafeguards],
   'writer.send': [deadline, allSafeguards],
-  'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent']],
+  'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent', 'groupKey']],
   'tables.configure': [settings, [...adminSafeguards, 'lossExponent']],
   'tables.convert': [{ onProgress: true }, adminSafeguards],
   'tables.cancel': [{}, adminSafeguards],

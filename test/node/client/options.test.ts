@@ -63,6 +63,9 @@ test.each([
   ['apply', { idempotencyKey: 'a' }, 'write `id`'],
   ['apply', { keys: {} }, 'open the account'],
   ['apply', { tryProgram: new Uint8Array() }, 'tables.dryRun'],
+  ['apply', { private: 'price' }, '`hideField`'],
+  ['writer', { groupKey: 'a' }, '`hideField`'],
+  ['create', { private: ['price'] }, '`hideField`'],
   ['send', { entry: 'step' }, 'tables.writer'],
   ['dryRun', { edit: true }, 'write `isEdit`'],
   ['line', { id: 'a' }, 'beside `messages`'],
@@ -103,9 +106,9 @@ test('each flag of `table apply` that could change a payment is an option or is 
   for (const flag of flags) await errorOf('apply', { [flag]: 1 });
   const ignored = warnings.map((text) => /no option "(.*?)"/.exec(text)![1]);
   expect(flags.length).toBeGreaterThan(ignored.length);
-  // These name the command's own files, or say how to read them.
+  // These name the command's own files, say how to read them, or need `private`.
   expect(ignored.join(' ')).toBe(
-    'token-file data-dir trust key text type header-line decimal date-format null delimiter quote escape comment sheet receipt refusals',
+    'token-file data-dir trust key text type header-line decimal date-format null delimiter quote escape comment sheet variant opening receipt refusals',
   );
 });
 
