@@ -13,7 +13,7 @@ import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
 import { projectFiles } from './support/project-files.ts';
 import { machineTypes } from './support/spec/machine-cases.ts';
-import { tableTypes, trieTypes } from './support/spec/table-cases.ts';
+import { sixTypes, tableTypes, trieTypes } from './support/spec/table-cases.ts';
 import { fourTypes, wireTypes } from './support/spec/wire-cases.ts';
 
 type Step = string | number;
@@ -40,6 +40,10 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'waiting batch': ['machine', 'inbox', 0],
   failure: ['machine', 'lastFailure'],
   'table failure': ['transition', 'outcome', 'failure'],
+  'waiting order': ['group log in rules 6', 'orders', 0],
+  'ended order': ['order in rules 6'],
+  terms: ['group log in rules 6', 'terms'],
+  result: ['group result in rules 6', 'results', 0],
   signer: ['block item in rules 4', 'signers', 0],
 };
 
@@ -81,14 +85,19 @@ function find(type: string): Found {
     ...fourTypes,
     ...tableTypes,
     ...trieTypes,
+    ...sixTypes,
   ].find((one) => one.name === name)!;
   const read = (from: unknown): Fields | null =>
     way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
   // The table for one variant of a union is named after that variant.
-  const kind = /^(\w+) outcome$/.exec(type)?.[1];
-  const samples = Array.from({ length: 256 }, (_, index) => value(index)).filter(
+  const kind = /^(applied|failed|ended) /.exec(type)?.[1];
+  const all = Array.from({ length: 256 }, (_, index) => value(index)).filter(
     (one) => read(one) !== null && (kind === undefined || read(one)!.kind === kind),
   );
+  // A table lists the optional fields too.
+  const fieldCount = (one: unknown): number => Object.keys(read(one)!).length;
+  const most = Math.max(...all.map(fieldCount));
+  const samples = all.filter((one) => fieldCount(one) === most);
   // A list's limits can be tested only if the sample has at least one entry.
   const isFull = (one: unknown): boolean =>
     Object.values(read(one)!).every((field) => field !== null && `${field}` !== '');

@@ -286,8 +286,8 @@ test('every file and every path of a node belongs to a known kind', async () => 
   ];
   expect(names).toContain('journal');
   expect(names.filter((name) => !fs.existsSync(join(backup, name)))).toEqual([
-    resumeRequest,
     restoringMark,
+    resumeRequest,
   ]);
 
   const stray = join(backup, 'tables', 'new-kind');
