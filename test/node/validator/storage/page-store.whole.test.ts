@@ -223,6 +223,23 @@ test.each([1, 2])('seed %i: files stay bounded, and readable during collection',
   expect(diskBytes(directory)).toBe(0);
 });
 
+test('a replaced row stays on disk for as long as its file is needed, as the reference says', async () => {
+  const directory = newFolder();
+  const shelf = await shelfAt(directory);
+  const pages = pagesOf(0, 20);
+  const isOnDisk = (): boolean =>
+    filesIn(directory).some((path) => fs.readFileSync(path).includes(Buffer.from(pages[0]!.bytes)));
+  const yearMs = 365 * 86_400_000;
+  await shelf.put(table, pages, { isHeld: true });
+  await keepOnly(shelf, pages.slice(1), yearMs);
+  expect([await countLost(shelf, pages), isOnDisk()]).toEqual([1, true]);
+  await keepOnly(shelf, [], yearMs);
+  expect(isOnDisk()).toBe(false);
+  await shelf.close();
+  const reference = new URL('../../../../docs/reference/tables.md', import.meta.url);
+  expect(fs.readFileSync(reference, 'utf8')).toContain('can stay on disk indefinitely');
+});
+
 test('damaged, truncated and deleted files lose only their own pages, which can be stored again', async () => {
   const directory = newFolder();
   const damaged = vi.fn();
