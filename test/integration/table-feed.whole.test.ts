@@ -2,7 +2,6 @@
 // A mirror alone proves the past, and never proves what was changed in its database.
 // Method: make random histories on four nodes in this process. The lies are replaced HTTP responses, and
 // a crash is a connection that closes at a random statement. mirror.long.test.ts kills real processes.
-import { randomBytes } from 'node:crypto';
 import { copyFileSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -15,19 +14,14 @@ import {
   verify,
   type WatchOptions,
 } from '../../node/client/index.ts';
-import { openSession } from '../../node/client/tables/tables.ts';
 import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { openArchived } from '../../node/extras/mirror/archive.ts';
 import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
-import { type MirrorOptions, runMirror } from '../../node/extras/mirror/mirror.ts';
 import { fastestSuite } from '../../node/job-host/host.ts';
-import { startApi } from '../../node/validator/api/server.ts';
-import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { auditTableProof, devTrust } from '../../protocol/verify.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { isLong } from '../support/effort.ts';
-import { testApi } from '../support/nodes/api.ts';
 import { all } from '../support/nodes/client-answers.ts';
 import {
   checkMirror,
@@ -36,50 +30,13 @@ import {
   startHistory,
   stepKinds,
 } from '../support/tables/history.ts';
+import { type Lie, startMirrorSite } from '../support/tables/mirror-site.ts';
 
 const seed = Number(process.env.SEED ?? 1);
 const directory = temporaryFolder('feed');
 afterAll(() => removeTemporaryFolder(directory));
 
-type Lie = (url: string, ask: (url: string) => Promise<Response>) => Promise<Response> | undefined;
-
-async function startSite(rules: 4 | 5 | 6) {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  const network = await startEmbedded({ ...plain, seats: 4, rules, nonce: randomBytes(32) });
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  const api = await startApi({
-    app,
-    host: '127.0.0.1',
-    port: 0,
-    allowRemote: false,
-    log: parts.log,
-  });
-  const client = (lie?: Lie) =>
-    createClient({
-      url: api.address,
-      fetch: (url, init) => lie?.(url, (other) => fetch(other, init)) ?? fetch(url, init),
-    });
-  const tables = await openTables({ node: client() });
-  const mirror = async (
-    name: string,
-    file: string,
-    options: Partial<MirrorOptions> = {},
-    lie?: Lie,
-  ) => {
-    const open = () => openDatabase(join(directory, file), 'write');
-    const session = await openSession({ node: client(lie) });
-    return runMirror(session, tables.address(name), { open, once: true, since: 0, ...options });
-  };
-  const stop = async (): Promise<void> => {
-    await api.stop();
-    await network.stop();
-  };
-  return { url: api.address, node: nodes[0]!, tables, mirror, stop };
-}
+const startSite = (rules: 4 | 5 | 6) => startMirrorSite(rules, directory);
 
 async function inDatabase<T>(
   file: string,

@@ -68,11 +68,11 @@ export const tableWatch = defineCommand({
     }),
 });
 
-function progressText({ version, latest, timeMs }: MirrorProgress): string {
-  if (version < 0) return 'copying the rows';
+function progressText({ prefix, version, latest, timeMs }: MirrorProgress): string {
+  if (version < 0) return `${prefix}_rows: copying the rows`;
   const lag =
     timeMs === null ? '' : `, complete up to ${spanText(Math.max(0, Date.now() - timeMs))} ago`;
-  return `version ${version} of ${latest}${lag}`;
+  return `${prefix}_rows: version ${version} of ${latest}${lag}`;
 }
 
 export const tableMirror = defineCommand({
@@ -108,11 +108,23 @@ export const tableMirror = defineCommand({
         since,
         once,
         skipGaps,
+        onDestination: ({ prefix, tables, takenPrefix }) => {
+          output.note(`writing to the SQL tables ${tables.join(', ')}`);
+          if (takenPrefix !== null)
+            output.warn(
+              `${takenPrefix}_rows belongs to another table, such as one of another owner or network; query ${prefix}_rows, or use a new database`,
+            );
+        },
         onLaterStart: (first) =>
           output.warn(
             `this mirror begins at version ${first}; for the history since version ${since}, use a new database`,
           ),
-        onOutage: ({ message }) => output.warn(`${message}; connecting again`),
+        onUnflushed: () =>
+          output.warn(
+            "another program is using the database, so its latest rows are still in its -wal file; copy it with SQLite's .backup",
+          ),
+        onOutage: ({ message }, pauseMs) =>
+          output.warn(`${message}; connecting again in ${pauseMs / 1_000} s`),
         onProgress: (progress) => {
           const { version, timeMs } = progress;
           const pauseMs =
@@ -126,6 +138,6 @@ export const tableMirror = defineCommand({
           output.note(progressText(progress));
         },
       });
-      printResult(context, end, [`${end.prefix}_rows: ${progressText(end)}`]);
+      printResult(context, end, [progressText(end)]);
     }),
 });

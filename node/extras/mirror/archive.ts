@@ -32,19 +32,28 @@ type StoredChange = {
   readonly place: number;
 };
 
-const damaged = (what: string): TableError => new TableError('MIRROR_DAMAGED', what);
+export const damaged = (what: string): TableError => new TableError('MIRROR_DAMAGED', what);
 const unknown = (what: string): TableError => new TableError('TABLE_VERSION_UNKNOWN', what);
 const lineOf = ({ key, value }: StoredChange): string => `["${key}",${value}]`;
 
+export async function rowCount(database: MirrorDatabase, prefix: string): Promise<number> {
+  const sql = `select count(*) as count from ${prefix}_rows`;
+  return (await database.query<{ readonly count: number }>(sql))[0]!.count;
+}
+
+/** The caller has begun a transaction. The count reveals rows that reading in the order of keys skips. */
 export async function* currentLines(
   database: MirrorDatabase,
   prefix: string,
 ): AsyncGenerator<readonly string[]> {
   const sql = `select key, value from ${prefix}_rows where key > ? order by key limit ${readCount}`;
-  for (let last: string | undefined = ''; last !== undefined; ) {
-    const rows: readonly StoredChange[] = await database.query(sql, [last]);
+  let last = '';
+  for (let left = await rowCount(database, prefix); left > 0; ) {
+    const rows = await database.query<StoredChange>(sql, [last]);
+    if (rows.length === 0) throw damaged(`${prefix}_rows has a row with an empty or repeated key`);
     yield rows.map(lineOf);
-    last = rows.at(-1)?.key;
+    left -= rows.length;
+    last = rows.at(-1)!.key;
   }
 }
 

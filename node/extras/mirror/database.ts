@@ -4,6 +4,7 @@ import type { SQLInputValue, StatementSync } from 'node:sqlite';
 import { sqlite } from '../../base/sqlite.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { type MirrorFile, mirrorFile, openForReading } from './sqlite-file.ts';
 
 /** A statement inserts a power of two of rows, up to this many, so that few distinct ones are prepared. */
 const insertedCountMax = 512;
@@ -17,6 +18,8 @@ export type MirrorDatabase = {
   /** Parameters are written as `?`. @throws TableError MIRROR_UNREACHABLE, MIRROR_DATABASE */
   readonly query: <Row>(sql: string, values?: readonly MirrorValue[]) => Promise<readonly Row[]>;
   readonly close: () => Promise<void>;
+  /** Only for SQLite, and only for writing. */
+  readonly file?: MirrorFile;
 };
 
 export const isPostgresUrl = (target: string): boolean => /^postgres(ql)?:\/\//i.test(target);
@@ -35,10 +38,10 @@ export async function openDatabase(
     return new TableError(code, `${target}: ${(cause as Error).message}`, {}, { cause });
   };
   try {
-    const file = new (sqlite().DatabaseSync)(target, {
-      timeout: lockMsMax,
-      readOnly: access === 'read',
-    });
+    const file =
+      access === 'read'
+        ? openForReading(target, lockMsMax)
+        : new (sqlite().DatabaseSync)(target, { timeout: lockMsMax });
     if (access === 'write') file.exec('pragma journal_mode = wal; pragma synchronous = normal');
     file.exec('pragma cache_size = -131072');
     const prepared = new Map<string, StatementSync>();
@@ -53,7 +56,12 @@ export async function openDatabase(
         throw failed(cause);
       }
     };
-    return { dialect: 'sqlite', query, close: async () => file.close() };
+    return {
+      dialect: 'sqlite',
+      query,
+      close: async () => file.close(),
+      ...(access === 'write' && { file: mirrorFile(target, query, lockMsMax) }),
+    };
   } catch (cause) {
     throw failed(cause);
   }

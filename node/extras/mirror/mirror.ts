@@ -6,6 +6,8 @@
  * the database, which also detects any change that the mirror did not make.
  *
  * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
+ * - `destination.ts` confirms, before each report of progress, that the rows are still where they were.
+ * - `sqlite-file.ts` keeps a SQLite file fit to be copied, and reads one from a read-only folder.
  * - `archive.ts` rebuilds earlier versions from the history, and proves their rows without a node.
  *
  * The only evidence that is stored is one state proof for each version, and a proved head every hour.
@@ -24,8 +26,15 @@ import { positionAt } from '../../client/feed/start.ts';
 import { messagesOf } from '../../client/feed/watch.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { currentLines, type MirroredVersion, rebuild } from './archive.ts';
+import { currentLines, damaged, type MirroredVersion, rebuild, rowCount } from './archive.ts';
 import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
+import {
+  destinationOf,
+  type MirrorDestination,
+  otherVersionError,
+  storedVersion,
+  watchDestination,
+} from './destination.ts';
 import {
   type MirrorEntry,
   mirrorFormats,
@@ -39,6 +48,8 @@ import {
 const headPauseMs = 3_600_000;
 const behindPauseMs = 1_000;
 const reconnectMs = { first: 250, most: 15_000 };
+/** The pauses between these tries add up to half a minute, which covers a usual failover. */
+const onceTryCountMax = 8;
 /** The number of changes or messages that are held in memory as rows of the database. */
 const chunkCount = 4_096;
 
@@ -55,11 +66,26 @@ export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
   readonly open: () => Promise<MirrorDatabase>;
   /** The first version of a new mirror. Default: the latest. */
   readonly since?: number | undefined;
+  /** Called before any progress, and again if the names have changed after an outage. */
+  readonly onDestination?: ((destination: MirrorDestination) => void) | undefined;
   /** Called if an existing mirror begins after `since`. */
   readonly onLaterStart?: ((first: number) => void) | undefined;
   readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
+  /** Called if `once` ends while another connection keeps rows out of the SQLite file. */
+  readonly onUnflushed?: (() => void) | undefined;
   /** Called before the database is opened again. */
-  readonly onOutage?: ((error: TableError) => void) | undefined;
+  readonly onOutage?: ((error: TableError, pauseMs: number) => void) | undefined;
+  /** Waits between two tries. Default: a timer. */
+  readonly pause?: typeof wait | undefined;
+};
+
+/** What a run remembers when it opens the database again. */
+type MirrorMemory = {
+  /** The number of tries that have failed since the mirror last stored a version or was up to date. */
+  failures: number;
+  prefix: string | undefined;
+  /** The first stored version. If the database loses everything, the history begins there again. */
+  first: number | undefined;
 };
 
 /** Runs until the session's signal fires, or with `once` until the mirror has caught up. */
@@ -68,26 +94,29 @@ export async function runMirror(
   table: Uint8Array,
   options: MirrorOptions,
 ): Promise<MirrorProgress> {
+  const { once, pause = wait } = options;
   const source = nodeSource(session, table);
   // A wrong name must not create a database, and a wrong address of the database must not be retried.
   await source.head();
   let database: MirrorDatabase | undefined = await options.open();
-  for (let failures = 0; ; ) {
-    const onProgress = (progress: MirrorProgress): void => {
-      failures = 0;
-      options.onProgress?.(progress);
-    };
+  const memory: MirrorMemory = { failures: 0, prefix: undefined, first: undefined };
+  for (;;) {
+    let outage: TableError;
     try {
       database ??= await options.open();
-      return await follow({ session, table, source, database }, { ...options, onProgress });
+      return await follow({ session, table, source, database, memory }, options);
     } catch (error) {
       if (!(error instanceof TableError) || error.code !== 'MIRROR_UNREACHABLE') throw error;
-      options.onOutage?.(error);
+      outage = error;
     } finally {
       await database?.close();
       database = undefined;
     }
-    await wait(backoffMs(++failures, reconnectMs.first, reconnectMs.most), session.signal);
+    memory.failures++;
+    if (once && memory.failures >= onceTryCountMax) throw outage;
+    const pauseMs = backoffMs(memory.failures, reconnectMs.first, reconnectMs.most);
+    options.onOutage?.(outage, pauseMs);
+    await pause(pauseMs, session.signal);
   }
 }
 
@@ -96,44 +125,51 @@ type MirrorParts = {
   readonly table: Uint8Array;
   readonly source: FeedSource;
   readonly database: MirrorDatabase;
+  readonly memory: MirrorMemory;
 };
 
 async function follow(
-  { session, table, source, database }: MirrorParts,
+  { session, table, source, database, memory }: MirrorParts,
   options: MirrorOptions,
 ): Promise<MirrorProgress> {
-  const { once, skipGaps, since } = options;
+  const { once, skipGaps } = options;
   const { head } = await source.head();
   const entry = await openEntry(database, table, head);
   const { prefix } = entry;
+  if (prefix !== memory.prefix) options.onDestination?.(destinationOf(entry));
+  memory.prefix = prefix;
+  const confirm = await watchDestination(database, entry);
+  let progress: MirrorProgress = {
+    prefix,
+    version: entry.version,
+    latest: head.version,
+    timeMs: null,
+  };
+  const report = async (change: Partial<MirrorProgress>): Promise<void> => {
+    progress = { ...progress, ...change };
+    await confirm(progress.version);
+    options.onProgress?.(progress);
+  };
   // A node that is behind the mirror cannot confirm the mirror's version yet.
   for (
     let latest = head.version;
     latest < entry.version;
     latest = (await source.head()).head.version
   ) {
-    const stalled = { prefix, version: entry.version, latest, timeMs: null };
-    options.onProgress?.(stalled);
-    if (once) return stalled;
+    await report({ latest });
+    if (once) return progress;
     await wait(behindPauseMs, session.signal);
   }
-  const after = await inTransaction(database, 'read', () => checkpointOf(database, prefix, source));
-  if (after !== undefined && since !== undefined) {
+  const after = await inTransaction(database, 'read', () => checkpointOf(database, entry, source));
+  progress = { ...progress, version: after?.version ?? -1 };
+  const since = memory.first ?? options.since;
+  if (after !== undefined && memory.first === undefined) {
     const [first] = await database.query<Pick<MirroredVersion, 'version'>>(
       `select version from ${prefix}_versions order by version limit 1`,
     );
-    if (first!.version > since) options.onLaterStart?.(first!.version);
+    memory.first = first!.version;
+    if (since !== undefined && memory.first > since) options.onLaterStart?.(memory.first);
   }
-  let progress: MirrorProgress = {
-    prefix,
-    version: after?.version ?? -1,
-    latest: head.version,
-    timeMs: null,
-  };
-  const report = (change: Partial<MirrorProgress>): void => {
-    progress = { ...progress, ...change };
-    options.onProgress?.(progress);
-  };
   let savedMs = -Infinity;
   const onCurrent = async ({
     head: { version, isDeleted },
@@ -148,10 +184,13 @@ async function follow(
       );
       savedMs = timeMs;
     }
-    report({ timeMs });
+    const isFlushed = (await database.file?.flush()) ?? true;
+    if (once && !isFlushed) options.onUnflushed?.();
+    await report({ timeMs });
+    memory.failures = 0;
   };
   const snapshot = after || since === undefined ? undefined : await positionAt(source, since);
-  const onHead = ({ head: { version } }: FeedHead): void => report({ latest: version });
+  const onHead = ({ head: { version } }: FeedHead): Promise<void> => report({ latest: version });
   for await (const next of followFeed(session, table, source, {
     after,
     snapshot,
@@ -166,20 +205,28 @@ async function follow(
       if (separator !== undefined && ['snapshot', 'delete', 'conversion'].includes(kind))
         await storeSeparator(database, prefix, version, separator);
     });
-    report({ version, timeMs: next.timeMs ?? progress.timeMs });
+    memory.first ??= version;
+    await report({ version, timeMs: next.timeMs ?? progress.timeMs });
+    memory.failures = 0;
   }
   return progress;
 }
 
 async function checkpointOf(
   database: MirrorDatabase,
-  prefix: string,
+  { address, prefix }: MirrorEntry,
   source: FeedSource,
 ): Promise<FeedOptions['after']> {
   const [last] = await database.query<MirroredVersion>(
     `select * from ${prefix}_versions order by version desc limit 1`,
   );
-  if (last === undefined) return undefined;
+  const stored = await storedVersion(database, address);
+  if (stored !== (last?.version ?? -1))
+    throw damaged(`${prefix}_versions does not end with the last version that the mirror stored`);
+  if (last === undefined) {
+    if ((await rowCount(database, prefix)) === 0) return undefined;
+    throw damaged(`${prefix}_rows has rows, although the mirror has stored none`);
+  }
   const built = await rebuild(database, prefix, currentLines(database, prefix), last);
   const { version } = last;
   const root = parseCid(last.root)!;
@@ -191,8 +238,7 @@ async function checkpointOf(
   const isEmptyTrie = 'trie' in built && built.trie.top === null;
   const isSame =
     proved === null || sameBytes(proved.root, root) || (proved.proof === null && isEmptyTrie);
-  if (!isSame)
-    throw new TableError('MIRROR_DAMAGED', `the rows are not those of version ${version}`);
+  if (!isSame) throw damaged(`the rows are not those of version ${version}`);
   return { version, root, next: proved?.next ?? unknownRecord, built };
 }
 
@@ -216,11 +262,7 @@ async function store(
     'update anwansi_mirrors set version = ? where address = ? and version = ? returning format',
     [version, address, last],
   );
-  if (moved === undefined)
-    throw new TableError(
-      'MIRROR_IN_USE',
-      `another process has changed the mirror since version ${last}`,
-    );
+  if (moved === undefined) throw otherVersionError(await storedVersion(database, address), last);
   const format = next.separator === undefined ? moved.format : mirrorFormats.trie;
   if (format !== moved.format) await upgradeMirror(database, prefix);
   const insert = (
