@@ -453,6 +453,7 @@ describe.each(isLong ? [1, 2] : [1])('one history in format %i', (format) => {
     'postgres://u:s3cret@127.0.0.1:1/db',
     'postgres://u:s3/cret@127.0.0.1:1/db',
     'mysql://u:s3cret@127.0.0.1:1/db',
+    'dbname=s3cret',
   ])('never prints the password of %s', async (url) => {
     const { exitCode, out, err } = await command(`mirror bank ${url} --once`);
     expect(exitCode).not.toBe(0);

@@ -39,13 +39,13 @@ export function parseAt(at: string | undefined): number | 'before' | undefined {
 export function databaseOpener(
   target: string,
   access: 'read' | 'write',
-  { resolvePath }: Context,
+  { environment, resolvePath }: Context,
 ): () => Promise<MirrorDatabase> {
   return async () => {
     const { isPostgresUrl, openDatabase } = await import('../../extras/mirror/database.ts');
-    if (isPostgresUrl(target)) return openDatabase(target, access);
+    if (isPostgresUrl(target)) return openDatabase(target, access, { environment, resolvePath });
     // Such a text may contain a password, so it must not become a file's name or a part of a message.
-    if (/:\/\/|password=/i.test(target))
+    if (/:\/\/|password=|(^|\s)(host|hostaddr|dbname|service) *=/i.test(target))
       throw usageError(
         'this kind of database is not supported',
         'Give a SQLite file, or a URL that starts with postgres://.',

@@ -1,14 +1,15 @@
 /** One small interface over SQLite and PostgreSQL. Values are always parameters, never part of a statement. */
 import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { SQLInputValue, StatementSync } from 'node:sqlite';
 import { sqlite } from '../../base/sqlite.ts';
-import { systemCode } from '../../base/system-error.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { openPostgres } from './postgres.ts';
+import { type PostgresCaller, postgresSettings } from './postgres-url.ts';
 import { type MirrorFile, mirrorFile, openForReading } from './sqlite-file.ts';
 
 /** A statement inserts a power of two of rows, up to this many, so that few distinct ones are prepared. */
 const insertedCountMax = 512;
-const connectMsMax = 10_000;
 const lockMsMax = 10_000;
 
 export type MirrorValue = string | number | Uint8Array | null;
@@ -28,8 +29,9 @@ export const isPostgresUrl = (target: string): boolean => /^postgres(ql)?:\/\//i
 export async function openDatabase(
   target: string,
   access: 'read' | 'write',
+  caller: PostgresCaller = { environment: process.env, resolvePath: resolve },
 ): Promise<MirrorDatabase> {
-  if (isPostgresUrl(target)) return openPostgres(target);
+  if (isPostgresUrl(target)) return openPostgres(postgresSettings(target, caller), access);
   if (access === 'read' && !existsSync(target))
     throw new TableError('MIRROR_DATABASE', `there is no file ${target}`);
   const failed = (cause: unknown): TableError => {
@@ -67,58 +69,6 @@ export async function openDatabase(
   }
 }
 
-async function openPostgres(url: string): Promise<MirrorDatabase> {
-  const { Client, types } = await import('pg').catch(() => {
-    throw new TableError('MIRROR_DATABASE', 'the optional package pg is not installed');
-  });
-  // A URL that does not parse can put its password into the host or the path, which messages quote.
-  const parsed = URL.parse(url);
-  if (parsed === null || `${parsed.pathname}${parsed.search}${parsed.hash}`.includes('@'))
-    throw new TableError(
-      'MIRROR_DATABASE',
-      'the database URL is malformed; percent-encode its user name and password',
-    );
-  // The cause is left out, because the error of a library can carry the settings of its connection.
-  const failed = (cause: unknown): TableError => {
-    const { severity, code, message } = cause as {
-      severity?: string;
-      code?: string;
-      message: string;
-    };
-    // These classes of SQLSTATE are lost connections, rolled back transactions, locks, and a server that stops.
-    const isLasting =
-      severity === undefined
-        ? /SASL|SSL|certificate/.test(`${code} ${message}`)
-        : !/^(08|40|53|55P03|57)/.test(code!);
-    const text = `PostgreSQL at ${parsed.host}${parsed.pathname}: ${message || systemCode(cause)}`;
-    return new TableError(isLasting ? 'MIRROR_DATABASE' : 'MIRROR_UNREACHABLE', text);
-  };
-  const getTypeParser = (id: number) =>
-    id === types.builtins.INT8 ? Number : types.getTypeParser(id);
-  const client = new Client({
-    connectionString: url,
-    connectionTimeoutMillis: connectMsMax,
-    keepAlive: true,
-    keepAliveInitialDelayMillis: connectMsMax,
-    lock_timeout: lockMsMax,
-    types: { getTypeParser },
-  });
-  // The next query reports a connection that has broken while it was idle.
-  client.on('error', () => undefined);
-  await client.connect().catch((cause: unknown) => Promise.reject(failed(cause)));
-  const query = async <Row>(
-    sql: string,
-    values: readonly MirrorValue[] = [],
-  ): Promise<readonly Row[]> => {
-    let count = 0;
-    const text = sql.replaceAll('?', () => `$${++count}`);
-    return (
-      await client.query(text, [...values]).catch((cause: unknown) => Promise.reject(failed(cause)))
-    ).rows;
-  };
-  return { dialect: 'postgres', query, close: () => client.end().catch(() => undefined) };
-}
-
 /** Runs a statement for all rows. `sql` gets the placeholders for some of them. */
 export async function forRows(
   database: MirrorDatabase,
@@ -144,7 +94,7 @@ export async function inTransaction<T>(
 ): Promise<T> {
   const modes = {
     sqlite: { read: '', write: 'immediate' },
-    postgres: { read: 'isolation level repeatable read', write: '' },
+    postgres: { read: 'isolation level repeatable read', write: 'isolation level read committed' },
   };
   await database.query(`begin ${modes[database.dialect][access]}`);
   const result = await work();

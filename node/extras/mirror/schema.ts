@@ -8,6 +8,8 @@ import { inTransaction, type MirrorDatabase } from './database.ts';
 export const mirrorFormats = { paged: 1, trie: 2 } as const;
 /** PostgreSQL's names have up to 63 bytes, including our suffixes. */
 const prefixLengthMax = 36;
+/** The key of the advisory lock that mirrors take while they look for their tables: "anwansi" in ASCII. */
+const creationLock = 0x61_6e_77_61_6e_73_69n;
 
 /** A row of `anwansi_mirrors`. `version` is the last one that is stored, or -1. */
 export type MirrorEntry = {
@@ -61,19 +63,35 @@ function checked(entry: MirrorEntry): MirrorEntry {
 const entriesOf = (database: MirrorDatabase) =>
   database.query<MirrorEntry>('select * from anwansi_mirrors');
 
+/** In any other encoding, one writer's row could stop the mirror for good. */
+async function requireUtf8(database: MirrorDatabase): Promise<void> {
+  const [server] = await database.query<{ readonly encoding: string }>(
+    "select current_setting('server_encoding') as encoding",
+  );
+  if (server!.encoding === 'UTF8') return;
+  throw new TableError(
+    'MIRROR_DATABASE',
+    `the database has the encoding ${server!.encoding}, which cannot hold every row; create one with "createdb --encoding UTF8 --template template0"`,
+  );
+}
+
 /** Finds the mirror of a table, or creates its empty tables. */
 export function openEntry(
   database: MirrorDatabase,
   table: Uint8Array,
   { name, owner }: TableHead,
 ): Promise<MirrorEntry> {
+  const isPostgres = database.dialect === 'postgres';
   return inTransaction(database, 'write', async () => {
+    // PostgreSQL's `if not exists` fails in parallel, and two mirrors could choose the same prefix.
+    if (isPostgres) await database.query(`select pg_advisory_xact_lock(${creationLock})`);
     await database.query(`create table if not exists anwansi_mirrors (address text primary key, name text not null,
       owner text not null, prefix text not null unique, format integer not null, version bigint not null)`);
     const address = hex(table);
     const entries = await entriesOf(database);
     const known = entries.find((entry) => entry.address === address);
     if (known !== undefined) return checked(known);
+    if (isPostgres) await requireUtf8(database);
     const plain = name
       .toLowerCase()
       .replace(/\W/g, '_')
@@ -102,6 +120,9 @@ export function openEntry(
 
 /** Adds what a table of format 2 needs. The caller has begun a transaction. */
 export async function upgradeMirror(database: MirrorDatabase, prefix: string): Promise<void> {
+  // If a publication includes a table without a primary key, PostgreSQL otherwise refuses to update it.
+  if (database.dialect === 'postgres')
+    await database.query(`alter table ${prefix}_messages replica identity full`);
   for (const statement of [
     `create table if not exists ${prefix}_separators (version bigint primary key, separator text)`,
     `alter table ${prefix}_messages add column entry text not null default 'step'`,

@@ -1,4 +1,4 @@
-/** A PostgreSQL server from Debian's package, on loopback, with a password. */
+/** A PostgreSQL server from Debian's package, with a password, on loopback and on a socket in its folder. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ const [programs] = globSync('/usr/lib/postgresql/*/bin');
 export const lacksPostgres = programs === undefined;
 export const postgresPassword = 'made-up-s3cret';
 
-export async function startPostgres() {
+export async function startPostgres(addresses = '127.0.0.1') {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-postgres-'));
   // The server refuses to run as root.
   const user = process.getuid!() === 0 ? { uid: 65_534, gid: 65_534 } : null;
@@ -28,7 +28,7 @@ export async function startPostgres() {
   const start = async (): Promise<void> => {
     server = spawn(
       join(programs!, 'postgres'),
-      ['-D', 'data', '-h', '127.0.0.1', '-p', `${port}`, '-k', ''],
+      ['-D', 'data', '-h', addresses, '-p', `${port}`, '-k', directory],
       options,
     );
     const answers = () =>
@@ -45,6 +45,10 @@ export async function startPostgres() {
   await start();
   return {
     url,
+    port,
+    directory,
+    /** Runs a program as the server's user, in its folder. */
+    spawnOptions: options,
     start,
     crash,
     remove: () => crash().then(() => rmSync(directory, { recursive: true })),
