@@ -5,6 +5,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import {
@@ -20,6 +21,8 @@ import { until } from '../support/until.ts';
 
 const pgbouncer = '/usr/sbin/pgbouncer';
 const login = `mirror:${postgresPassword}`;
+// Some containers have no IPv6.
+const hasIpv6 = networkInterfaces().lo?.some(({ address }) => address === '::1');
 type Server = Awaited<ReturnType<typeof startPostgres>>;
 
 const psql = (url: string, ...commands: string[]): string =>
@@ -65,7 +68,8 @@ describe.skipIf(lacksPostgres || !existsSync(pgbouncer))('with PostgreSQL', () =
     const address = 'host(inet_server_addr())';
     const socket = `postgres://${login}@/postgres?host=${directory}&port=${port}&sslmode=require`;
     expect(await ask(open(socket), address)).toBeNull();
-    expect(await ask(open(`postgres://${login}@[::1]:${port}/postgres`), address)).toBe('::1');
+    if (hasIpv6)
+      expect(await ask(open(`postgres://${login}@[::1]:${port}/postgres`), address)).toBe('::1');
     const variables = {
       PGHOST: '127.0.0.1',
       PGPORT: `${port}`,
@@ -170,7 +174,6 @@ describe.skipIf(lacksPostgres || !existsSync(pgbouncer))('with PostgreSQL', () =
     await standby.crash();
     await expect(reader.query('select')).rejects.toMatchObject({ code: 'MIRROR_UNREACHABLE' });
     expect(await chosen(both, 'any', 'write')).toBe(server.port);
-    await standby.start();
   });
 
   /** Starts PgBouncer with one session for all of its clients. */
