@@ -54,7 +54,7 @@ const packed = [
   'dist',
   'docs',
   'node',
-].concat(['package.json', 'packaging', 'programs', 'python', 'spec']);
+].concat(['package.json', 'packaging', 'programs', 'spec']);
 const write = (name: string, text: string) => writeFileSync(join(project, name), text);
 
 beforeAll(async () => {
