@@ -140,11 +140,12 @@ export function withGate<Components extends { readonly peerId: PeerId }>(
         stream.unwrap();
         return secured;
       };
-    return Object.assign(inner, {
+    return {
+      ...inner,
       protocol: '/anwansi/closed/1',
       secureInbound: gated(inner.secureInbound, false),
       secureOutbound: gated(inner.secureOutbound, true),
-    });
+    };
   };
 }
 

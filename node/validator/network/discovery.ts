@@ -1,14 +1,7 @@
 /** Discovers new peers through connected ones (Kademlia). */
 
 import { randomBytes } from 'node:crypto';
-import {
-  KEEP_ALIVE,
-  type PeerId,
-  type Startable,
-  type Stream,
-  start,
-  stop,
-} from '@libp2p/interface';
+import { type PeerId, type Startable, start, stop } from '@libp2p/interface';
 import { type KadDHT, type KadDHTComponents, kadDHT, passthroughMapper } from '@libp2p/kad-dht';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { mark } from '../../../protocol/assert.ts';
@@ -17,12 +10,12 @@ import {
   foundAddressCountMax,
   type NetworkNames,
   namedPeerCountMax,
-  searchBytesMax,
   searchMs,
   searchMsMax,
   searchPauseFactor,
   searchSoonMs,
 } from './limits.ts';
+import { restrictToSearches, withoutDials } from './patches/kademlia.ts';
 
 /** A peer that another peer reported. */
 export type ReportedPeer = {
@@ -37,9 +30,6 @@ export type Discovery = Startable & {
   /** Asks connected peers, and the peers that they report, for peers near a key. */
   readonly search: (key: Uint8Array, signal: AbortSignal) => AsyncIterable<ReportedPeer>;
 };
-
-type ConnectionManager = KadDHTComponents['connectionManager'];
-type DialTarget = Parameters<ConnectionManager['openStream']>[0];
 
 /** Maximum number of search streams with a peer, in each direction. */
 const inboundCountMax = 4;
@@ -73,84 +63,14 @@ export function discovery(names: NetworkNames): (components: KadDHTComponents) =
       routingTableUpdateMaxQueueSize: updateCountMax,
       maxInboundStreams: inboundCountMax,
       maxOutboundStreams: outboundCountMax,
-    })(withoutDials(components)) as Inside;
-    restrict(table);
+    })(withoutDials(components));
+    restrictToSearches(table);
     return {
       start: () => start(table),
       stop: () => stop(table),
       search: (key, signal) => search(table, key, signal),
     };
   };
-}
-
-/** The host's components, changed so that searches never dial anyone. */
-function withoutDials(components: KadDHTComponents): KadDHTComponents {
-  const { connectionManager, peerStore, ping } = components;
-  const needHere = (peer: DialTarget): void => {
-    const id = peer.toString();
-    const isHere = connectionManager.getConnections().some((one) => `${one.remotePeer}` === id);
-    if (!isHere) throw new Error('only connected peers can be queried');
-  };
-  const openStream: ConnectionManager['openStream'] = async (peer, protocol, options) => {
-    needHere(peer);
-    return connectionManager.openStream(peer, protocol, options);
-  };
-  const pingHere: typeof ping.ping = async (peer, options) => {
-    needHere(peer);
-    return ping.ping(peer, options);
-  };
-  // The host redials a peer with such a tag when it disconnects, even if it was just banned.
-  const merge: typeof peerStore.merge = (peer, { tags = {}, ...data }, options) => {
-    const kept = Object.entries(tags).filter(([name]) => !name.startsWith(KEEP_ALIVE));
-    return peerStore.merge(peer, { ...data, tags: Object.fromEntries(kept) }, options);
-  };
-  const replaced = new Map<unknown, unknown>([
-    ['openStream', openStream],
-    // Nothing is dialled here; it is enough that the addresses are valid.
-    ['isDialable', async () => true],
-  ]);
-  const parts = new Map<unknown, unknown>([
-    ['connectionManager', instead(connectionManager, (key) => replaced.get(key))],
-    ['peerStore', instead(peerStore, (key) => (key === 'merge' ? merge : undefined))],
-    ['ping', instead(ping, (key) => (key === 'ping' ? pingHere : undefined))],
-  ]);
-  return instead(components, (key) => parts.get(key));
-}
-
-/** The same object with some members replaced. */
-function instead<T extends object>(object: T, other: (key: string | symbol) => unknown): T {
-  return new Proxy(object, {
-    get: (target, key) => {
-      const value: unknown = other(key) ?? Reflect.get(target, key);
-      return typeof value === 'function' ? (value.bind(target) as unknown) : value;
-    },
-  });
-}
-
-/** Reduces the library's protocol to the query for near peers, and limits its answers. */
-function restrict({ rpc, network }: Inside): void {
-  for (const kind of Object.keys(rpc.handlers))
-    if (kind !== 'FIND_NODE' && kind !== 'PING') delete rpc.handlers[kind];
-  const answer = rpc.onIncomingStream.bind(rpc);
-  rpc.onIncomingStream = async (stream, connection) => {
-    bound(stream);
-    // An aborted stream reports that itself.
-    await answer(stream, connection).catch((cause: Error) => stream.abort(cause));
-  };
-  const exchange = network._writeReadMessage.bind(network);
-  network._writeReadMessage = (stream, message, options) => {
-    bound(stream);
-    return exchange(stream, message, options);
-  };
-}
-
-/** Aborts a stream that delivers more bytes than a few answers need. */
-function bound(stream: Stream): void {
-  let bytes = 0;
-  stream.addEventListener('message', ({ data }) => {
-    bytes += data.byteLength;
-    if (bytes > searchBytesMax) stream.abort(new Error('its answer is too long'));
-  });
 }
 
 async function* search(
@@ -224,14 +144,3 @@ export function startSearches(
     },
   };
 }
-
-/** Members of the library that are missing in its public types. */
-type Inside = KadDHT & {
-  readonly rpc: {
-    readonly handlers: Record<string, unknown>;
-    onIncomingStream: (stream: Stream, connection: unknown) => Promise<void>;
-  };
-  readonly network: {
-    _writeReadMessage: (stream: Stream, message: unknown, options: unknown) => Promise<unknown>;
-  };
-};

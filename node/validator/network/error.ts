@@ -6,6 +6,10 @@ const messages = {
   NETWORK_LISTEN: (detail: { addresses: readonly string[]; reason: string }) =>
     `cannot listen on ${detail.addresses.join(', ')} (${detail.reason}): choose another ` +
     'address, or stop the process that is using it',
+  NETWORK_LIBRARY_CHANGED: (detail: { members: readonly string[] }) =>
+    `the installed libp2p lacks ${detail.members.join(', ') || 'a part that this release uses'}, ` +
+    'so the node could not enforce its limits on peers: install Anwansi again, without ' +
+    'overriding its dependencies',
   NETWORK_ADDRESS: (detail: { address: string; reason: string }) =>
     `${detail.address} is not a valid peer address (${detail.reason}): write it like ` +
     '/ip4/192.0.2.1/tcp/26900/p2p/12D3…',

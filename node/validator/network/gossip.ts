@@ -17,9 +17,6 @@ import { gossipBytesMax } from '../../../protocol/params.ts';
 import type { NetworkHandlers, Topic } from '../../base/interfaces.ts';
 import { tokenBucket } from '../../base/token-bucket.ts';
 import { NetworkError } from './error.ts';
-import { boundGossip, type GossipStores } from './gossip-bounds.ts';
-import { gossipDirectly, publishToPreferred } from './gossip-direct.ts';
-import { type GossipInternals, repairGossip } from './gossip-patches.ts';
 import {
   controlCountMax,
   gossipFrameBytesMax,
@@ -36,6 +33,10 @@ import {
   topics,
   unwantedBytesMin,
 } from './limits.ts';
+import { gossipDirectly, publishToPreferred } from './patches/gossip-direct.ts';
+import { type GossipChecks, screenGossip } from './patches/gossip-incoming.ts';
+import { internalsOf } from './patches/gossip-internals.ts';
+import { repairGossip } from './patches/gossip-repairs.ts';
 import type { PeerBudgets } from './peer-budget.ts';
 
 /** Scores below which a peer gets no gossip, gets none of our own messages, or is ignored. */
@@ -117,7 +118,7 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     seenTTL: seenMs,
     fallbackToFloodsub: false,
     ...meshShape(0),
-    // One copy to each peer of the mesh, encoded once; `gossip-direct.ts` may choose all peers.
+    // One copy to each peer of the mesh, encoded once; `patches/gossip-direct.ts` may choose all peers.
     floodPublish: false,
     batchPublish: true,
     mcacheGossip: lazyHeartbeatCount,
@@ -164,8 +165,8 @@ export type Gossip = {
   readonly mesh: (topic: Topic) => readonly string[];
   /** Adapts the mesh to the number of connected peers. */
   readonly fit: (peerCount: number) => void;
-  /** Stops listening. Returns a function to call when the host has stopped. */
-  readonly stop: () => () => void;
+  /** Stops listening. */
+  readonly stop: () => void;
 };
 
 /**
@@ -185,7 +186,9 @@ export function startGossip(
   // Passes the payload from the validator to the listener below, so that it is copied and validated
   // once.
   const accepted = new WeakMap<Message, Uint8Array>();
-  const inside = pubsub as unknown as GossipInternals;
+  const inside = internalsOf(pubsub);
+  const direct = directTopic(names);
+  const replays = replayLimit(budgets.isPreferred);
   const judge = judgeOf(handlers, log, ruined);
   const listen = ({ detail }: CustomEvent<GossipsubMessage>): void => {
     const topic = names.topicOf(detail.msg.topic);
@@ -196,11 +199,16 @@ export function startGossip(
     const sentMs = sentAt(detail.msg.data);
     const from = detail.propagationSource.toString();
     budgets.accepted();
-    countReplay(detail.msg.topic, payload, from);
+    replays.count(from, detail.msg.topic, payload);
     queueMicrotask(() => handlers.heard(topic, payload, from, sentMs));
   };
   repairGossip(inside);
-  const countReplay = limitReplays(inside, budgets.isPreferred);
+  screenGossip(inside, {
+    spend: budgets.spend,
+    directTopic: direct,
+    takeDirectFrame: directFrameReceiver(handlers, log, ruined, budgets.accepted),
+    isExcessReplay: replays.isExceeded,
+  });
   pubsub.addEventListener('gossipsub:message', listen);
   for (const topic of topics) {
     pubsub.topicValidators.set(names.topic(topic), (peer: PeerId, message: Message) => {
@@ -228,18 +236,16 @@ export function startGossip(
     // repeated.
     pubsub.publish(names.topic(topic), wrapMessage(Date.now(), payload)).catch(() => undefined);
   };
-  const stop = (): (() => void) => {
+  const stop = (): void => {
     pubsub.removeEventListener('gossipsub:message', listen);
     pubsub.topicValidators.clear();
-    const { status } = inside;
-    // Otherwise the library's heartbeat runs once more after its host has stopped.
-    return () => clearTimeout(status?.heartbeatTimeout);
   };
-  const send = directFrames(inside, directTopic(names), handlers, log, ruined, budgets.accepted);
-  boundGossip(pubsub as unknown as GossipStores, budgets);
+  if (handlers.received !== undefined) pubsub.subscribe(direct);
   return {
     publish,
-    send,
+    send: (peer, data) =>
+      inside.topics.get(direct)?.has(peer) === true &&
+      inside.sendRpc(peer, { subscriptions: [], messages: [{ topic: direct, data }] }),
     score: (peer) => inside.getScore(peer),
     gossips: (peer) => inside.streamsInbound.has(peer) && inside.streamsOutbound.has(peer),
     mesh: (topic) => inside.getMeshPeers(names.topic(topic)),
@@ -253,20 +259,14 @@ export function startGossip(
   };
 }
 
-/**
- * Receives direct frames, and returns the function that sends them. They use the gossip streams, but
- * bypass the library's caches and are never relayed by it.
- */
-function directFrames(
-  inside: GossipInternals,
-  topic: string,
+/** Receives direct frames. They use the gossip streams, but bypass the library's caches. */
+function directFrameReceiver(
   { received }: Pick<NetworkHandlers, 'received'>,
   log: NetworkLog,
   ruined: (peer: string) => void,
   accepted: () => void,
-): Gossip['send'] {
+): GossipChecks['takeDirectFrame'] {
   const blame = blamer(ruined);
-  const handle = inside.handleReceivedMessage.bind(inside);
   const take = (peer: string, data: Uint8Array): void => {
     const verdict = received?.(data, peer);
     if (verdict?.verdict === 'accept') accepted();
@@ -274,44 +274,39 @@ function directFrames(
     log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
     if (verdict.verdict === 'reject') blame(peer, performance.now());
   };
-  inside.handleReceivedMessage = async (from, message) => {
-    if (message.topic !== topic) return handle(from, message);
+  return (peer, data) => {
     try {
-      take(from.toString(), new Uint8Array(message.data ?? []));
+      take(peer, data);
     } catch (cause) {
       const error = new NetworkError({ code: 'NETWORK_JUDGE_FAILED', topic: 'direct' }, cause);
       log({ kind: 'error', error });
     }
   };
-  if (received !== undefined) inside.subscribe(topic);
-  return (peer, data) =>
-    inside.topics.get(topic)?.has(peer) === true &&
-    inside.sendRpc(peer, { subscriptions: [], messages: [{ topic, data }] });
 }
+
+type ReplayLimit = {
+  readonly isExceeded: GossipChecks['isExcessReplay'];
+  /** Call it for each accepted message. */
+  readonly count: (peer: string, topic: string, payload: Uint8Array) => void;
+};
 
 /**
  * A recorded message stays valid, and its relayed copies use the time of the seats' shares.
- * @returns A function to call for each accepted message.
  * @see spec/protocol/network.md W8
  */
-function limitReplays(
-  inside: GossipInternals,
-  isPreferred: PeerBudgets['isPreferred'],
-): (topic: string, payload: Uint8Array, from: string) => void {
+function replayLimit(isPreferred: PeerBudgets['isPreferred']): ReplayLimit {
   const known = recent<true>(repeatCountMax);
   const allowance = tokenBucket(replayRate);
-  const handle = inside.handleReceivedMessage.bind(inside);
-  // The library must not see a dropped message, or it would take a seat's copy for a duplicate.
-  inside.handleReceivedMessage = async (from, message) => {
-    const { topic, data = new Uint8Array(0) } = message;
-    const isLimited = allowance.left() < 1 && !isPreferred(from.toString());
-    if (!isLimited || !known.get(messageKey(topic, data.subarray(tickBytes))))
-      await handle(from, message);
-  };
-  return (topic, payload, from) => {
-    const key = messageKey(topic, payload);
-    if (known.get(key) && !isPreferred(from)) allowance.spend(1);
-    known.set(key, true);
+  return {
+    isExceeded: (peer, topic, data) =>
+      allowance.left() < 1 &&
+      !isPreferred(peer) &&
+      known.get(messageKey(topic, data.subarray(tickBytes))) === true,
+    count: (peer, topic, payload) => {
+      const key = messageKey(topic, payload);
+      if (known.get(key) && !isPreferred(peer)) allowance.spend(1);
+      known.set(key, true);
+    },
   };
 }
 

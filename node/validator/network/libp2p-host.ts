@@ -1,14 +1,13 @@
 /** Builds the libp2p host, and connects it to the budgets of its peers. */
 
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
-import { type IdentifyComponents, identify } from '@libp2p/identify';
+import { identify } from '@libp2p/identify';
 import type { MultiaddrConnection, PeerId, PrivateKey } from '@libp2p/interface';
 import type { KadDHTComponents } from '@libp2p/kad-dht';
 import { noise } from '@libp2p/noise';
 import { ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
-import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { protocolName } from '../../../protocol/params.ts';
 import { type GateParts, withGate } from './closed.ts';
@@ -16,7 +15,10 @@ import { type Discovery, discovery } from './discovery.ts';
 import type { BanList } from './expiring-peer-list.ts';
 import { gossipOptions } from './gossip.ts';
 import {
+  addressBytesMax,
+  advertisedCountMax,
   dialMsMax,
+  foundAddressCountMax,
   gossipQueueBytesMax,
   handshakesPerSecondMax,
   inboundStreamCountMax,
@@ -24,10 +26,11 @@ import {
   type NetworkNames,
   streamProtocols,
 } from './limits.ts';
-import { withSodiumCipher } from './noise-cipher.ts';
-import { batching, thrifty } from './packets.ts';
+import { ignoreObservedAddresses } from './patches/host-internals.ts';
+import { withSodiumCipher } from './patches/noise-cipher.ts';
+import { batching, thrifty } from './patches/packets.ts';
+import { boundPeerRecords } from './patches/peer-records.ts';
 import type { PeerBudgets } from './peer-budget.ts';
-import { boundPeerRecords } from './peer-records.ts';
 
 /**
  * Maximum number of streams on one connection: our protocols in both directions, gossip, identify,
@@ -65,12 +68,10 @@ export async function createHost(
   const isDenied = (peer: PeerId, raw: MultiaddrConnection): boolean =>
     isBanned(peer) || !budgets.admit(peer.toString(), raw);
   let found: Discovery | null = null;
-  const identifying = (components: IdentifyComponents) => {
-    // The library would remember, forever, every address at which a peer claims to see us.
-    components.addressManager.addObservedAddr = () => undefined;
-    return identify()(components);
+  const services = {
+    identify: identify({ maxListenAddresses: advertisedCountMax }),
+    pubsub: gossipsub(gossipOptions(names)),
   };
-  const services = { identify: identifying, pubsub: gossipsub(gossipOptions(names)) };
   // The search pings the peers that it asks.
   const finding = {
     ping: ping({ protocolPrefix: names.ping }),
@@ -122,6 +123,10 @@ export async function createHost(
     },
     // It closes a connection whose ping is late, even while data arrives. `line.ts` replaces it.
     connectionMonitor: { enabled: false },
+    peerStore: {
+      maxAddresses: foundAddressCountMax,
+      addressFilter: (_peer, { bytes }) => bytes.length <= addressBytesMax,
+    },
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyDialPeer: isBanned,
@@ -131,23 +136,7 @@ export async function createHost(
     },
     services: (discover ? { ...services, ...finding } : services) as typeof services,
   });
+  ignoreObservedAddresses(host);
   host.addEventListener('connection:open', ({ detail }) => budgets.opened(detail));
   return { host, discovery: found as Discovery | null, forgetPeers: boundPeerRecords(host) };
-}
-
-/** The addresses that a host actually listens on, with its peer id, regardless of what it announces. */
-export function listeningOf(host: Host): readonly string[] {
-  const { components } = host as unknown as {
-    components: { transportManager: { getAddrs: () => readonly Multiaddr[] } };
-  };
-  return components.transportManager.getAddrs().map((address) => `${address}/p2p/${host.peerId}`);
-}
-
-/** Stops a host, including a timer that the library would leave running. */
-export async function stopHost(host: Host): Promise<void> {
-  await host.stop();
-  const { components } = host as unknown as {
-    components?: { addressManager?: { _updatePeerStoreAddresses?: { stop?: () => void } } };
-  };
-  components?.addressManager?._updatePeerStoreAddresses?.stop?.();
 }

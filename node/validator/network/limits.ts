@@ -130,6 +130,8 @@ export const politeMs = 400;
 /** Discovered peers: maximum number, and maximum number of addresses of each. */
 export const foundPeerCountMax = 128;
 export const foundAddressCountMax = 8;
+/** Number of a peer's own addresses that are considered. A host with containers has dozens. */
+export const advertisedCountMax = 64;
 /** Maximum size of a stored address; a DNS name with a port and a peer id fits. */
 export const addressBytesMax = 320;
 /** Number of connections at which no more discovered peers are dialed. */

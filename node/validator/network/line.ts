@@ -5,6 +5,7 @@ import { wait } from '../../base/async.ts';
 import { awakeMs } from '../../base/awake.ts';
 import type { PeerLine } from '../../base/interfaces.ts';
 import { createPacer, type Pacer } from './pacer.ts';
+import { type Ping, yamuxLine } from './patches/yamux-line.ts';
 
 /** Numbers of checks without incoming data before a ping is sent, and before the connection is closed. */
 const quietCheckCount = 3;
@@ -17,20 +18,6 @@ export const recentPingCount = 30;
 export const restCheckCount = 5;
 const probeMsMax = 3_000;
 const probeSampleMs = 10;
-
-/** Yamux counts its own pings and streams from 0, so it never reaches these ids. */
-const ownIdMin = 2 ** 31;
-const yamuxHeaderBytes = 12;
-
-type Decoding = { readonly decoder: { readonly buffer: { readonly byteLength: number } } };
-
-/** The private parts of Yamux that we use. It offers only one ping at a time, and hides partial frames. */
-type YamuxInternals = Decoding & {
-  readonly maConn: Decoding & EventTarget;
-  readonly send: (frame: Uint8Array) => void;
-  readonly sendPing: (id: number) => void;
-  handlePingResponse: (id: number) => void;
-};
 
 export type ConnectionLine = PeerLine & {
   readonly pacer: Pacer;
@@ -47,17 +34,13 @@ export function lineOf(connection: Connection): ConnectionLine {
 }
 
 function createLine(connection: Connection): ConnectionLine {
-  const { muxer } = connection as unknown as { readonly muxer: YamuxInternals };
-  const ping = createPing(muxer);
+  const { ping, partialBytes, onData, sendPadding } = yamuxLine(connection);
   const pacer = createPacer(ping);
-  // An older node sends frames so large that one can take many seconds.
-  const partialBytes = (): number =>
-    muxer.decoder.buffer.byteLength + muxer.maConn.decoder.buffer.byteLength;
   let responseBytes = 0;
   let checkedPartialBytes = 0;
   let silentChecks = 0;
   const distance = watchDistance(ping);
-  muxer.maConn.addEventListener('message', () => {
+  onData(() => {
     silentChecks = 0;
   });
 
@@ -78,12 +61,9 @@ function createLine(connection: Connection): ConnectionLine {
     receivedBytes: () => responseBytes + partialBytes(),
     isDistant: distance.isDistant,
     bytesPerMs: pacer.bytesPerMs,
-    probe: (bytesMax) => probe(pacer, (bytes) => muxer.send(padding(bytes)), bytesMax),
+    probe: (bytesMax) => probe(pacer, sendPadding, bytesMax),
   };
 }
-
-/** Resolves to the round trip in milliseconds. It stays pending if the connection closes. */
-type Ping = () => Promise<number>;
 
 type Distance = Pick<PeerLine, 'isDistant'> & { readonly check: (mustPing: boolean) => void };
 
@@ -108,35 +88,6 @@ export function watchDistance(ping: Ping): Distance {
       });
     },
   };
-}
-
-function createPing(muxer: YamuxInternals): Ping {
-  const waiting = new Map<number, () => void>();
-  const handleOther = muxer.handlePingResponse.bind(muxer);
-  muxer.handlePingResponse = (id) => (waiting.get(id >>> 0) ?? handleOther)(id);
-  let count = 0;
-  return () =>
-    new Promise((resolve) => {
-      const id = ownIdMin + (count++ % ownIdMin);
-      const sentMs = awakeMs();
-      waiting.set(id, () => {
-        waiting.delete(id);
-        resolve(awakeMs() - sentMs);
-      });
-      try {
-        muxer.sendPing(id);
-      } catch {
-        // The connection has closed, which its streams report.
-      }
-    });
-}
-
-/** A data frame for a stream that does not exist, which the peer discards. */
-function padding(bytes: number): Uint8Array {
-  const frame = Buffer.alloc(yamuxHeaderBytes + bytes);
-  frame.writeUInt32BE(ownIdMin, 4);
-  frame.writeUInt32BE(bytes, 8);
-  return frame;
 }
 
 /** Fills the line, and returns its rate in the second half of that time, when the window has grown. */

@@ -18,6 +18,7 @@
  * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
  * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
  *   limits these requests and reserves capacity for seats.
+ * - `patches/` has every change that we make to libp2p, and the order in which gossip is checked.
  *
  * Names of topics and protocols begin with the network's id, so that networks never mix. A peer of
  * another network is a *stranger*, and is disconnected with a reason.
@@ -56,7 +57,7 @@ import { type ReportedPeer, type Searches, startSearches } from './discovery.ts'
 import { NetworkError } from './error.ts';
 import { type BanList, banList } from './expiring-peer-list.ts';
 import { type Gossip, startGossip } from './gossip.ts';
-import { createHost, type Host, listeningOf, stopHost } from './libp2p-host.ts';
+import { createHost, type Host } from './libp2p-host.ts';
 import {
   type NetworkEvent,
   type NetworkLog,
@@ -67,14 +68,14 @@ import {
 } from './limits.ts';
 import { lineOf } from './line.ts';
 import { type NameExchange, nameExchange } from './name-exchange.ts';
+import { listeningOf, stopHost } from './patches/host-internals.ts';
+import { checkLibrary } from './patches/library-check.ts';
 import { type PeerBudgets, peerBudgets } from './peer-budget.ts';
 import { connectionTo, createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 
 /** Bytes of the seed of a peer id. */
 const seedBytes = 32;
-/** Number of a peer's own addresses that are considered. A host with containers has dozens. */
-const advertisedCountMax = 64;
 
 /** The options of a network. */
 export type Libp2pNetworkOptions = {
@@ -135,10 +136,14 @@ export type Libp2pNetwork = Network & {
   readonly mesh: (topic: Topic) => readonly string[];
 };
 
-/** Creates a network, which is not started yet. @throws {@link NetworkError} `NETWORK_ADDRESS` */
+/**
+ * Creates a network, which is not started yet.
+ * @throws {@link NetworkError} `NETWORK_ADDRESS`, `NETWORK_LIBRARY_CHANGED`
+ */
 export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promise<Libp2pNetwork> {
   const { privateKeySeed, listen = ['/ip4/127.0.0.1/tcp/0'], peers = [], announce = [] } = options;
   assert(privateKeySeed.length === seedBytes, 'a peer id comes from 32 bytes');
+  await checkLibrary();
   const { gate = null } = options;
   const log: NetworkLog = options.log ?? (() => undefined);
   const privateKey = await generateKeyPairFromSeed('Ed25519', privateKeySeed);
@@ -406,11 +411,10 @@ async function startOn(
     endPeers();
     asker.stop();
     endAnswers();
-    const endGossip = gossip.stop();
+    gossip.stop();
     await redial.stop();
     here.clear();
     await stopHost(host);
-    endGossip();
   };
   return { host, gossip, asker, stop };
 }
@@ -475,11 +479,7 @@ function found(host: Host, { redial }: Setup, { peer, addresses, from }: Reporte
 function ownAddresses({ peerId, connection, listenAddrs }: IdentifyResult): readonly Multiaddr[] {
   const { direction, remoteAddr } = connection;
   const reached = direction === 'outbound' ? [remoteAddr] : [];
-  return dialable(
-    peerId.toString(),
-    [...reached, ...listenAddrs.slice(0, advertisedCountMax)],
-    remoteAddr,
-  );
+  return dialable(peerId.toString(), [...reached, ...listenAddrs], remoteAddr);
 }
 
 /** @param source - The address of the peer that has reported the addresses. */

@@ -6,7 +6,7 @@
  *
  * - *Time*: a socket is read only while its share has time left (`time-share.ts`). Each preferred peer
  *   has a share. All strangers have one together, because peer ids are free.
- * - *Held bytes* are those that wait to be sent, or to become a whole message (`socket-meter.ts`).
+ * - *Held bytes* are those that wait to be sent, or to become a whole message (`patches/socket-meter.ts`).
  * - *Messages* and *new streams* are counted per second. A new connection counts as many streams.
  * - *Connections* and handshakes have slots (`connection-slots.ts`).
  *
@@ -33,8 +33,8 @@ import {
   strangersHeldBytesMax,
   timeRates,
 } from './limits.ts';
+import { meterSocket, type SocketMeter, socketOf } from './patches/socket-meter.ts';
 import { addressOf, type ConfiguredPeer, preferredPeers } from './preferred-peers.ts';
-import { meterSocket, type SocketMeter } from './socket-meter.ts';
 import { type TimeShare, timeShare } from './time-share.ts';
 
 export type PeerBudgets = {
@@ -191,10 +191,7 @@ export function peerBudgets(
       if (spend(peer, 'streams', connectionCostInStreams)) makeRoom(socket);
       return sockets.has(raw);
     },
-    opened: (connection) => {
-      const { maConn } = connection as unknown as { readonly maConn: MultiaddrConnection };
-      sockets.get(maConn)?.meter.follow(connection);
-    },
+    opened: (connection) => sockets.get(socketOf(connection))?.meter.follow(connection),
     spend: (peer, count) => spend(peer, 'messages', count),
     chargeStranger: (peer, ms) => {
       if (!isPreferred(peer)) strangersShare.charge(ms);

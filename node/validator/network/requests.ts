@@ -17,7 +17,7 @@ import {
   waitingCountMax,
 } from './limits.ts';
 import { lineOf } from './line.ts';
-import { setHeldBytes } from './socket-meter.ts';
+import { setHeldBytes } from './patches/socket-meter.ts';
 
 /** First byte of a response: an answer, the reason for a refusal, or a compressed answer follows. */
 export const answered = 0;
@@ -277,10 +277,7 @@ export function responseFrame(kind: number, content: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(...prefix, rest, kind), content]);
 }
 
-/**
- * The library's decoder would read an endless length prefix byte by byte, which costs 6
- * microseconds for each byte of a hostile peer.
- */
+/** The library limits the length of the prefix, but does not export its decoder. */
 function decodeLength(prefix: { byteLength: number; get: (index: number) => number }): number {
   let length = 0;
   for (let i = 0; i < prefix.byteLength; i++) {
@@ -288,14 +285,10 @@ function decodeLength(prefix: { byteLength: number; get: (index: number) => numb
     length += (byte & 127) * 128 ** i;
     if (byte < 128) return length;
   }
-  if (prefix.byteLength < prefixBytesMax) throw new RangeError('the length prefix is incomplete');
-  throw new PrefixError('a length prefix has at most 4 bytes');
+  throw new RangeError('the length prefix is incomplete');
 }
 
-/**
- * An overlong prefix, or a length above the limit. The library keeps reading after a RangeError, but not
- * after this error.
- */
+/** A length above the limit. The library keeps reading after a RangeError, but not after this error. */
 export class PrefixError extends Error {
   override readonly name = 'PrefixError';
 }

@@ -25,10 +25,10 @@ import {
   unpacedBytesMax,
 } from './limits.ts';
 import { type ConnectionLine, lineOf } from './line.ts';
+import { setHeldBytes } from './patches/socket-meter.ts';
 import type { PeerBudgets } from './peer-budget.ts';
 import { answered, compressed, type Frames, framesOf, refused, responseFrame } from './requests.ts';
 import { watchSilence } from './silence.ts';
-import { setHeldBytes } from './socket-meter.ts';
 
 /** A longer answer has waited for the disk, which is not the peer's doing. */
 const syncChargeMsMax = 50;

@@ -8,9 +8,10 @@ import { onTestFinished } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
 import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
 import { startGossip } from '../../../../node/validator/network/gossip.ts';
-import type { GossipInternals } from '../../../../node/validator/network/gossip-patches.ts';
-import { createHost, stopHost } from '../../../../node/validator/network/libp2p-host.ts';
+import { createHost } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
+import type { GossipInternals } from '../../../../node/validator/network/patches/gossip-internals.ts';
+import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
 import { peerBudgets } from '../../../../node/validator/network/peer-budget.ts';
 import { registerAnswers } from '../../../../node/validator/network/responses.ts';
 import { until } from '../../../support/until.ts';
@@ -33,10 +34,9 @@ export async function victim(handlers: Partial<NetworkHandlers> = {}) {
   const gossip = startGossip(host.services.pubsub, names, all, log, () => {}, budgets);
   onTestFinished(async () => {
     endAnswers();
-    const endGossip = gossip.stop();
+    gossip.stop();
     for (const connection of host.getConnections()) connection.abort(new Error('the test is over'));
     await stopHost(host);
-    endGossip();
   });
   const address = multiaddr(host.getMultiaddrs()[0]);
   const excesses = () => events.filter((event) => event.kind === 'over-budget');

@@ -3,7 +3,7 @@
 import { streamPair } from '@libp2p/utils';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { repairByteLists } from '../../../../node/validator/network/byte-lists.ts';
+import { repairByteLists } from '../../../../node/validator/network/patches/byte-lists.ts';
 
 type List = {
   readonly bufs: Uint8Array[];

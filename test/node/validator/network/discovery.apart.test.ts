@@ -13,13 +13,14 @@ import {
   rememberedPeerCountMax,
 } from '../../../../node/validator/network/address-book.ts';
 import { createRedial, type Redial } from '../../../../node/validator/network/dial-peers.ts';
-import { createHost, type Host, stopHost } from '../../../../node/validator/network/libp2p-host.ts';
+import { createHost, type Host } from '../../../../node/validator/network/libp2p-host.ts';
 import {
   foundMsMax,
   foundPeerCountMax,
   networkNames,
   wantedPeerCountMax,
 } from '../../../../node/validator/network/limits.ts';
+import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { reachEveryLine, specLines } from '../../../support/spec/lines.ts';

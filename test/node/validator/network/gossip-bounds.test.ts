@@ -3,20 +3,20 @@
 // These tests fail if an update renames a private member that our bounds use.
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
-import type { GossipStores } from '../../../../node/validator/network/gossip-bounds.ts';
-import type { GossipInternals } from '../../../../node/validator/network/gossip-patches.ts';
 import {
+  addressBytesMax,
   backoffSecondsMax,
   controlCountMax,
   foundAddressCountMax,
   scoredPeerCountMax,
   seenCountMax,
 } from '../../../../node/validator/network/limits.ts';
+import type { GossipInternals } from '../../../../node/validator/network/patches/gossip-internals.ts';
 import { until } from '../../../support/until.ts';
 import { attacker, control, victim } from './budget-rig.ts';
 import { bare, names } from './hosts.ts';
 
-type Library = GossipStores & {
+type Library = GossipInternals & {
   readonly idontwants: Map<string, Map<string, number>>;
   readonly backoff: Map<string, Map<string, number>>;
   readonly seenCache: { put: (id: string) => void; has: (id: string) => boolean };
@@ -40,7 +40,8 @@ test('a record keeps few addresses and no invented protocol, and goes when its p
     const { addressManager } = (host as unknown as { components: { addressManager: object } })
       .components;
     const many = Array.from({ length: 100 }, (_, at) => multiaddr(`/ip4/127.0.0.1/tcp/${at + 1}`));
-    Object.assign(addressManager, { getAddresses: () => many });
+    const long = multiaddr(`/dns4/${'a'.repeat(addressBytesMax)}.invalid/tcp/1`);
+    Object.assign(addressManager, { getAddresses: () => [long, ...many] });
     await host.peerStore.patch(host.peerId, { peerRecordEnvelope: undefined as never });
     await host.handle('/invented', () => {});
   });
@@ -60,6 +61,9 @@ test('a record keeps few addresses and no invented protocol, and goes when its p
   expect(theirs.addresses.length).toBeGreaterThan(foundAddressCountMax);
   expect(theirs.protocols).toContain('/invented');
   expect(ours.addresses).toHaveLength(foundAddressCountMax);
+  const hasLong = ({ addresses }: typeof ours): boolean =>
+    addresses.some(({ multiaddr }) => multiaddr.bytes.length > addressBytesMax);
+  expect([hasLong(ours), hasLong(theirs)]).toEqual([false, true]);
   expect(ours.protocols).not.toContain('/invented');
   expect([ours.metadata.size, ours.peerRecordEnvelope]).toEqual([0, undefined]);
 

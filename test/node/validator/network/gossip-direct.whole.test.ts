@@ -5,7 +5,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import { startGossip } from '../../../../node/validator/network/gossip.ts';
-import type { GossipInternals } from '../../../../node/validator/network/gossip-patches.ts';
+import type { GossipInternals } from '../../../../node/validator/network/patches/gossip-internals.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { accept } from '../../../../protocol/errors.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -29,9 +29,8 @@ async function startOne() {
     hostParts(false).budgets,
   );
   onTestFinished(async () => {
-    const end = gossip.stop();
+    gossip.stop();
     await host.stop();
-    end();
   });
   const handle = inside.handleReceivedMessage;
   inside.handleReceivedMessage = (from, message) => {

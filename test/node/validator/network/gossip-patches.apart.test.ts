@@ -6,12 +6,13 @@ import { type GossipSub, gossipsub } from '@chainsafe/libp2p-gossipsub';
 import type { PeerId } from '@libp2p/interface';
 import { afterEach, expect, test, vi } from 'vitest';
 import { gossipOptions, wrapMessage } from '../../../../node/validator/network/gossip.ts';
-import {
-  type GossipInternals,
-  type RawMessage,
-  repairGossip,
-} from '../../../../node/validator/network/gossip-patches.ts';
 import { gossipFrameBytesMax } from '../../../../node/validator/network/limits.ts';
+import { screenGossip } from '../../../../node/validator/network/patches/gossip-incoming.ts';
+import type {
+  GossipInternals,
+  RawMessage,
+} from '../../../../node/validator/network/patches/gossip-internals.ts';
+import { repairGossip } from '../../../../node/validator/network/patches/gossip-repairs.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { eventually, listen } from '../interfaces/network.ts';
 import { addressOf, bare, names, ours } from './hosts.ts';
@@ -80,6 +81,7 @@ test('the author field is stripped before a message is cached and forwarded', as
       kept.push(message);
       put(id, message, valid);
     };
+    const rejected = vi.spyOn(inside.score, 'rejectInvalidMessage');
     const heard: RawMessage[] = [];
     to.handleReceivedMessage = async (_, message) => void heard.push(message);
     await hearer.dial(relay.getMultiaddrs());
@@ -92,15 +94,50 @@ test('the author field is stripped before a message is cached and forwarded', as
     const data = wrapMessage(0, utf8('one'));
     const messages = [{ topic, data, from: new Uint8Array(1_900_000) }];
     from.sendRpc(relayId, { subscriptions: [], messages });
-    await eventually('it went on', () => heard.length > 0);
-    expect(Buffer.compare(heard[0]!.data!, data)).toBe(0);
-    expect(inside.getScore(sender.peerId.toString())).toBeGreaterThanOrEqual(0);
-    return { author: heard[0]!.from?.length, keptBytes: kept[0]!.data!.buffer.byteLength };
+    await eventually('it has arrived', () => heard.length + rejected.mock.calls.length > 0);
+    return { data, heard, kept, rejectedCount: rejected.mock.calls.length };
   };
-  expect(await pass(repair)).toEqual({ author: undefined, keptBytes: 8 + 'one'.length });
-  const twin = await pass(leave);
-  expect(twin.author).toBe(1_900_000);
-  expect(twin.keptBytes).toBeGreaterThan(1_900_000);
+  const { data, heard, kept, rejectedCount } = await pass((inside) =>
+    screenGossip(inside, {
+      spend: () => true,
+      directTopic: 'direct',
+      takeDirectFrame: leave,
+      isExcessReplay: () => false,
+    }),
+  );
+  expect(Buffer.compare(heard[0]!.data!, data)).toBe(0);
+  expect(heard[0]!.from).toBeUndefined();
+  expect([kept[0]!.data!.buffer.byteLength, rejectedCount]).toEqual([data.length, 0]);
+  // The library would penalize a node of 0.1, which relays the field.
+  expect(await pass(leave)).toMatchObject({ heard: [], rejectedCount: 1 });
+});
+
+test('incoming gossip is checked in order, and a failed check ends it', async () => {
+  const from = { toString: () => 'peer' } as PeerId;
+  const stepsOf = async (name: string, { budget = 9, isReplay = false, sender = 'peer' } = {}) => {
+    const steps: string[] = [];
+    const inside = {
+      streamsInbound: new Map([[sender, {}]]),
+      pipePeerReadStream: leave,
+      handleReceivedRpc: async (peer: PeerId, { messages }: { messages: RawMessage[] }) =>
+        inside.handleReceivedMessage(peer, messages[0]!),
+      handleReceivedMessage: async () => void steps.push('library'),
+    } as unknown as GossipInternals;
+    screenGossip(inside, {
+      spend: () => steps.push('budget') <= budget,
+      directTopic: 'direct',
+      takeDirectFrame: () => void steps.push('direct'),
+      isExcessReplay: () => steps.push('replay') > 0 && isReplay,
+    });
+    await inside.handleReceivedRpc(from, { subscriptions: [], messages: [{ topic: name }] });
+    return steps.join(' ');
+  };
+  expect(await stepsOf(topic)).toBe('budget budget replay library');
+  expect(await stepsOf(topic, { isReplay: true })).toBe('budget budget replay');
+  expect(await stepsOf('direct', { isReplay: true })).toBe('budget budget direct');
+  expect(await stepsOf('direct', { budget: 1 })).toBe('budget budget');
+  expect(await stepsOf(topic, { budget: 0 })).toBe('budget');
+  expect(await stepsOf(topic, { sender: 'another' })).toBe('');
 });
 
 test('a peer whose stream never opens does not block other peers', async () => {

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import {
   type NoiseCipher,
   withSodiumCipher,
-} from '../../../../node/validator/network/noise-cipher.ts';
+} from '../../../../node/validator/network/patches/noise-cipher.ts';
 import { sameBytes } from '../../../../protocol/bytes.ts';
 
 function cipherOf(load?: () => unknown): NoiseCipher {

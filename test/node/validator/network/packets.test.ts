@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
 import { batchBytesMax, heldCreditBytesMax } from '../../../../node/validator/network/limits.ts';
-import { batching, thrifty } from '../../../../node/validator/network/packets.ts';
+import { batching, thrifty } from '../../../../node/validator/network/patches/packets.ts';
 
 type Fake = MessageStream & { readonly sent: Uint8Array[]; onSend: () => void };
 
@@ -17,6 +17,7 @@ function fake(): Fake {
   const one = {
     status: 'open',
     writableNeedsDrain: false,
+    decoder: { lengthDecoder: () => 0 },
     sent,
     onSend: () => undefined,
     send: (data: Uint8Array) => {

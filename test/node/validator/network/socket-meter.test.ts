@@ -96,8 +96,10 @@ test('a response that was requested does not count, during or after its transfer
 test('a stream that never names its protocol is reset at the limit', async () => {
   const node = await victim();
   const peer = await attacker(node);
+  // The library answers a repeated header forever, so only the meter ends the stream.
+  const header = '\x13/multistream/1.0.0\n';
   const open = (id: number, bytes: number) =>
-    peer.secured.send(Buffer.concat([yamuxHeader(0, 1, id, bytes), Buffer.alloc(bytes, 0xff)]));
+    peer.secured.send(Buffer.concat([yamuxHeader(0, 1, id, bytes), Buffer.alloc(bytes, header)]));
   const ids = () => node.host.getConnections()[0]!.streams.map(({ id }) => id);
   open(1_001, smallStreamBytesMax.inbound);
   open(1_003, 10);

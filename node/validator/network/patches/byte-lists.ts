@@ -1,4 +1,5 @@
 /** Repairs the class in which every layer of libp2p buffers data, so that tiny pieces cannot freeze it. */
+import { patch } from './patches.ts';
 
 /** Below this many pieces, the library's own method is fast. */
 const pieceCountMin = 1_024;
@@ -17,10 +18,12 @@ export function repairByteLists(list: object): void {
   const methods = Object.getPrototypeOf(list) as ListMethods;
   if (repaired.has(methods)) return;
   repaired.add(methods);
+  // Each list calls it with its own `this`, so the bound function is of no use.
   const { consume } = methods;
-  methods.consume = function (bytes) {
+  function consumeTogether(this: PieceList, bytes: number): void {
     consume.call(this, this.bufs.length < pieceCountMin ? bytes : bytes - dropPieces(this, bytes));
-  };
+  }
+  patch(methods, 'consume', () => consumeTogether);
 }
 
 /** Drops the pieces that lie within the first `bytesMax` bytes, and returns their size. */

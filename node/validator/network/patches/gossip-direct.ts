@@ -2,9 +2,10 @@
  * In a small network, delivers each message to each node once: peers announce whom they send to directly.
  */
 import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
-import { mark } from '../../../protocol/assert.ts';
-import { utf8 } from '../../../protocol/bytes.ts';
-import type { GossipInternals } from './gossip-patches.ts';
+import { mark } from '../../../../protocol/assert.ts';
+import { utf8 } from '../../../../protocol/bytes.ts';
+import type { GossipInternals } from './gossip-internals.ts';
+import { patch } from './patches.ts';
 
 /** Maximum number of peers for which a node sends directly to all of them. */
 const directPeerCountMax = 16;
@@ -58,8 +59,7 @@ export function gossipDirectly(
   inside.subscribe(topic);
   inside.addEventListener('gossipsub:heartbeat', review);
 
-  const ofMesh = inside.selectPeersToForward.bind(inside);
-  inside.selectPeersToForward = (name, source, excluded) => {
+  patch(inside, 'selectPeersToForward', (ofMesh) => (name, source, excluded) => {
     // In a large network, one false list could withhold a message from many nodes.
     const served = isSmall ? lists.get(source ?? '')?.served : undefined;
     const peers = isDirect ? (inside.topics.get(name) ?? []) : ofMesh(name, source, excluded);
@@ -68,16 +68,15 @@ export function gossipDirectly(
       if (served?.has(peer)) mark('W64');
       else if (peer !== source && mayHear(peer)) chosen.add(peer);
     return chosen;
-  };
+  });
   // A list may be false, so also announce new messages to mesh peers. Lists are never gossiped.
-  const emit = inside.emitGossip.bind(inside);
-  inside.emitGossip = (candidates) => {
+  patch(inside, 'emitGossip', (emit) => (candidates) => {
     candidates.delete(topic);
     if (lists.size > 0)
       for (const [name, peers] of candidates)
         for (const peer of inside.getMeshPeers(name)) peers.add(peer);
     emit(candidates);
-  };
+  });
   return review;
 }
 
@@ -91,12 +90,11 @@ export function publishToPreferred(
   mayHear: (peer: string) => boolean,
   isPreferred: (peer: string) => boolean,
 ): void {
-  const select = inside.selectPeersToPublish.bind(inside);
-  inside.selectPeersToPublish = (topic, ...more) => {
+  patch(inside, 'selectPeersToPublish', (select) => (topic, ...more) => {
     const selected = select(topic, ...more);
     const preferred = [...(inside.topics.get(topic) ?? [])].filter(isPreferred);
     if (preferred.length <= directPeerCountMax)
       for (const peer of preferred.filter(mayHear)) selected.tosend.add(peer);
     return selected;
-  };
+  });
 }

@@ -6,7 +6,8 @@ import type {
   SecuredConnection,
   StreamMuxerFactory,
 } from '@libp2p/interface';
-import { batchBytesMax, heldCreditBytesMax, heldCreditCountMax } from './limits.ts';
+import { batchBytesMax, heldCreditBytesMax, heldCreditCountMax } from '../limits.ts';
+import { patch } from './patches.ts';
 
 /** A Yamux header: version 0, type, flags, stream, length; big-endian. */
 const headerBytes = 12;
@@ -24,22 +25,21 @@ export function thrifty<C>(
 ): (components: C) => StreamMuxerFactory {
   return (components) => {
     const inner = make(components);
-    const create = inner.createStreamMuxer.bind(inner);
-    return Object.assign(inner, {
-      createStreamMuxer: (connection: MessageStream) => {
+    return {
+      ...inner,
+      createStreamMuxer: (connection) => {
         hold(connection);
-        return create(connection);
+        return inner.createStreamMuxer(connection);
       },
-    });
+    };
   };
 }
 
 /** Wraps a connection so that it collects credit. */
 function hold(connection: MessageStream): void {
-  const send = connection.send.bind(connection);
   /** Credit of streams that was not sent yet, by stream number. */
   const held = new Map<number, number>();
-  connection.send = (data) => {
+  patch(connection, 'send', (send) => (data) => {
     if (data.byteLength !== headerBytes) return send(data);
     const header = data.subarray();
     const view = new DataView(header.buffer, header.byteOffset, headerBytes);
@@ -55,7 +55,7 @@ function hold(connection: MessageStream): void {
     const grant = new Uint8Array(header);
     new DataView(grant.buffer).setUint32(8, bytes);
     return send(grant);
-  };
+  });
 }
 
 // Sends everything that was written in one turn of the event loop at once: fewer, larger packets.
@@ -82,11 +82,11 @@ export function batching<C>(
 ): (components: C) => ConnectionEncrypter {
   return (components) => {
     const inner = make(components);
-    const { secureInbound, secureOutbound } = inner;
-    return Object.assign(inner, {
-      secureInbound: secured(secureInbound.bind(inner)),
-      secureOutbound: secured(secureOutbound.bind(inner)),
-    });
+    return {
+      ...inner,
+      secureInbound: secured(inner.secureInbound.bind(inner)),
+      secureOutbound: secured(inner.secureOutbound.bind(inner)),
+    };
   };
 }
 
@@ -95,16 +95,14 @@ type Secure = (raw: MessageStream, options?: SecureConnectionOptions) => Promise
 function secured(secure: Secure): Secure {
   return async (raw, options) => {
     // A ciphertext and its length prefix are two chunks, which the socket would send separately.
-    const send = raw.send.bind(raw);
-    raw.send = (data) => send(data.subarray());
+    patch(raw, 'send', (send) => (data) => send(data.subarray()));
     const result = await secure(raw, options);
     avoidEndError(result.connection);
     const outbox = gather(result.connection);
-    const close = raw.close.bind(raw);
-    raw.close = async (closing) => {
+    patch(raw, 'close', (close) => async (closing) => {
       outbox.flush();
       await close(closing);
-    };
+    });
     return result;
   };
 }
@@ -116,10 +114,8 @@ type FrameDecoder = { lengthDecoder: (data: { readonly length: number }) => numb
  * decrypting. Any length also ends its loop, because an empty buffer lacks even the prefix.
  */
 function avoidEndError(connection: MessageStream): void {
-  const { decoder } = connection as { readonly decoder?: FrameDecoder };
-  if (decoder === undefined) return;
-  const decode = decoder.lengthDecoder;
-  decoder.lengthDecoder = (data) => (data.length === 0 ? 0 : decode(data));
+  const { decoder } = connection as unknown as { readonly decoder: FrameDecoder };
+  patch(decoder, 'lengthDecoder', (decode) => (data) => (data.length === 0 ? 0 : decode(data)));
 }
 
 /** Wraps a connection with an outbox. */
@@ -140,7 +136,7 @@ function gather(connection: MessageStream): Outbox {
     }
   };
   const outbox: Outbox = { flush };
-  connection.send = (data) => {
+  patch(connection, 'send', () => (data) => {
     // A connection that accepts no more data reports that itself.
     if (connection.status !== 'open') return send(data);
     waiting.push(data.subarray());
@@ -152,7 +148,7 @@ function gather(connection: MessageStream): Outbox {
       isAwaited = true;
     }
     return !connection.writableNeedsDrain;
-  };
+  });
   return outbox;
 }
 

@@ -1,4 +1,5 @@
 /** Makes Yamux handle its frames in small portions, because a time share cannot interrupt a read. */
+import { patch } from './patches.ts';
 
 /** The size of a portion. Each frame counts a little, and so does its data unless we have asked for it. */
 const portionBytes = 16 * 1024;
@@ -39,12 +40,11 @@ export type FramePortions = {
  */
 export function framePortions(muxer: PortionedMuxer): FramePortions {
   const { decoder } = muxer;
-  const readFrame = decoder.readFrame.bind(decoder);
   let rest: YamuxFrame | undefined;
   let leftBytes = Infinity;
   let hasMore = false;
 
-  decoder.readFrame = () => {
+  patch(decoder, 'readFrame', (readFrame) => () => {
     hasMore = leftBytes <= 0;
     const frame = hasMore ? undefined : (rest ?? readFrame());
     if (frame === undefined) return undefined;
@@ -60,7 +60,7 @@ export function framePortions(muxer: PortionedMuxer): FramePortions {
     });
     rest = part(endFlags, bytes, header.length);
     return part(~endFlags, 0, bytes);
-  };
+  });
   const limit: FramePortions['limit'] = (deliver) => {
     leftBytes = portionBytes;
     try {

@@ -1,10 +1,11 @@
 /** Paces the reading of a socket, and measures the bytes that all layers above it hold for its peer. */
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
-import { mark } from '../../../protocol/assert.ts';
+import { mark } from '../../../../protocol/assert.ts';
+import { smallStreamBytesMax, streamProtocols } from '../limits.ts';
+import type { TimeShare } from '../time-share.ts';
 import { repairByteLists } from './byte-lists.ts';
 import { type FramePortions, framePortions, type PortionedMuxer } from './frame-portions.ts';
-import { smallStreamBytesMax, streamProtocols } from './limits.ts';
-import type { TimeShare } from './time-share.ts';
+import { patch } from './patches.ts';
 
 /** What it costs to keep a piece of data or a stream, apart from their bytes. */
 const pieceOverheadBytes = 256;
@@ -44,6 +45,11 @@ export type SocketMeter = {
   readonly follow: (connection: Connection) => void;
 };
 
+/** The socket below a connection. */
+export function socketOf(connection: Connection): MultiaddrConnection {
+  return (connection as unknown as { readonly maConn: MultiaddrConnection }).maConn;
+}
+
 export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): SocketMeter {
   const tcp = raw as TcpConnection;
   const deliver = tcp.onData.bind(tcp);
@@ -73,13 +79,13 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
     if (hasMore()) hooks.share().schedule(read);
     else tcp.socket.resume();
   };
-  tcp.onData = (chunk) => {
+  patch(tcp, 'onData', () => (chunk) => {
     if (unread.push(chunk) === 1) hooks.share().schedule(read);
     if (!hasMore()) return;
     // TCP then slows the sender down, and nothing is lost.
     mark('W112');
     tcp.socket.pause();
-  };
+  });
 
   return {
     heldBytes: () => {
@@ -91,14 +97,13 @@ export function meterSocket(raw: MultiaddrConnection, hooks: MeterHooks): Socket
     follow: (connection) => {
       muxer = (connection as unknown as { readonly muxer: Muxer }).muxer;
       portions = framePortions(muxer as unknown as PortionedMuxer);
-      const create = muxer._newStream.bind(muxer);
       muxer.streams.forEach(meterStream);
-      muxer._newStream = (...args) => {
+      patch(muxer, '_newStream', (create) => (...args) => {
         const stream = create(...args);
         meterStream(stream);
         if (stream.direction === 'inbound') hooks.onStream();
         return stream;
-      };
+      });
     },
   };
 }
@@ -140,14 +145,13 @@ function heldByMuxer({ decoder, maConn: secured, streams }: Muxer): number {
 }
 
 function meterStream(stream: MuxedStream): void {
-  const deliver = stream.onData.bind(stream);
-  stream.onData = (data) => {
+  patch(stream, 'onData', (deliver) => (data) => {
     const { bytes = 0, pieces = 0 } = delivered.get(stream) ?? {};
     delivered.set(stream, { bytes: bytes + data.byteLength, pieces: pieces + 1 });
     if (heldByReader(stream) > smallStreamBytesMax[stream.direction] && isSmall(stream))
       stream.abort(new Error('it sends more than its protocol needs'));
     else deliver(compact(data as ByteList));
-  };
+  });
 }
 
 /**

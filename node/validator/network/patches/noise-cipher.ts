@@ -1,6 +1,7 @@
 /** Runs Noise's ChaCha20-Poly1305 in libsodium, because Node creates a cipher object for each packet. */
 import type { ConnectionEncrypter } from '@libp2p/interface';
-import { requireSodium } from '../../base/sodium.ts';
+import { requireSodium } from '../../../base/sodium.ts';
+import { patch } from './patches.ts';
 
 const tagBytes = 16;
 
@@ -60,7 +61,9 @@ export function withSodiumCipher<C>(
   }
   return (components) => {
     const encrypter = make(components);
-    Object.assign((encrypter as { crypto?: NoiseCipher }).crypto ?? {}, cipher);
+    const { crypto } = encrypter as unknown as { readonly crypto: NoiseCipher };
+    patch(crypto, 'encrypt', () => cipher.encrypt);
+    patch(crypto, 'decrypt', () => cipher.decrypt);
     return encrypter;
   };
 }
