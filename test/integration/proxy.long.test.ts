@@ -99,6 +99,22 @@ describe.skipIf(!existsSync(nginx))('behind nginx', () => {
     expect(await ask('GET', other)).toEqual([403, undefined]);
   });
 
+  test('a refused upload gets the status of the node, not 502', async () => {
+    const options = {
+      method: 'POST',
+      headers: { authorization: 'Bearer wrong' },
+      ca: readFileSync(path('fullchain.pem')),
+      agent: false,
+    };
+    const body = Buffer.alloc(4_000_000);
+    for (let attempt = 0; attempt < 50; attempt++) {
+      const upload = request(`${url()}/v1/blobs`, options).end(body);
+      const [response] = await once(upload, 'response');
+      upload.on('error', () => {}).destroy();
+      expect(response.statusCode).toBe(401);
+    }
+  });
+
   test('the default limit of nginx is explained', async () => {
     writeFileSync(path('large.txt'), 'x'.repeat(3_000_000));
     const { err } = await remote('data put large.txt', ports.defaults).ended;
