@@ -126,6 +126,8 @@ function boundedServer(app: App, limits: ServerLimits, log: ApiLog): Server {
         log({ kind: 'connection-refused', reason: 'nothing moved' });
         socket.destroy();
       });
+      // Host is optional in HTTP/1.0, which load balancers use for probes. Browsers always send it.
+      if (request.httpVersion === '1.0') request.headers.host ??= 'localhost';
       void answer(request, response);
     }),
   );

@@ -100,6 +100,16 @@ test('rejects garbage, unknown hosts and malformed request lines with a reason',
   expect(await (await fetch(`http://127.0.0.1:${port}/livez`)).text()).toBe('live\n');
 });
 
+test('answers a probe in HTTP/1.0 without a host, but not with an unknown one', async () => {
+  const { port } = await listen();
+  const probe = (path: string, headers = '') =>
+    raw(port, `GET ${path} HTTP/1.0\r\n${headers}\r\n`).closed;
+  expect(await probe('/livez')).toMatch(/^HTTP\/1.1 200 [\s\S]*live\n$/);
+  const { status } = await fetch(`http://127.0.0.1:${port}/readyz`);
+  expect(await probe('/readyz')).toContain(`HTTP/1.1 ${status} `);
+  expect(await probe('/livez', 'Host: evil.example\r\n')).toContain('API_HOST_REFUSED');
+});
+
 test('answers pipelined requests in order', async () => {
   const { port } = await listen();
   const one = (path: string) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n`;
