@@ -52,7 +52,11 @@ export function rowEncoder(
   const promised = promisedByName(out, compression);
   if (promised !== undefined && promised !== format)
     warn(
-      `${out} will contain ${format === 'jsonl' ? 'JSON Lines' : format}${compression && ` in .${compression}`}, although its name says ${promised}; end the name with .jsonl, .csv, .tsv or .parquet, optionally followed by .gz or .zst`,
+      `${out} will contain ${format === 'jsonl' ? 'JSON Lines' : format}${compression && ` in .${compression}`}, although its name says ${promised}; end the name with .parquet, or with .jsonl, .csv or .tsv, optionally followed by .gz or .zst`,
+    );
+  else if (format === 'parquet' && compression !== '')
+    warn(
+      `${out} will contain Parquet inside .${compression}, which DuckDB and pyarrow cannot open; end the name with .parquet, which is already compressed`,
     );
   async function* encode(open: OpenRows): AsyncGenerator<string | Uint8Array> {
     if (format === 'jsonl') return yield* jsonLinesOf(open());

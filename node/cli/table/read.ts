@@ -156,7 +156,7 @@ const exportRows = defineCommand({
     ...versionOptions,
     out: {
       ...fileOption(
-        'Output file, written once the export is complete. It has JSON Lines, unless it is named .csv, .tsv or .parquet. Add .gz or .zst to compress it.',
+        'Output file, written once the export is complete. It has JSON Lines, unless it is named .csv, .tsv or .parquet. Add .gz or .zst to compress a text format.',
       ),
       orOutput: true,
     },

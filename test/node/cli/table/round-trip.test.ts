@@ -216,6 +216,11 @@ test.each([
   ['t.csv.bz2', 'its name says bz2'],
   ['t.xlsx.gz', 'JSON Lines in .gz, although its name says xlsx'],
   ['t.jsonl.gzip', 'its name says gzip'],
+  ['t.xlsx', 'JSON Lines, although its name says xlsx'],
+  ['t.pq', 'JSON Lines, although its name says parquet'],
+  ['t.csv.zstd', 'JSON Lines, although its name says zstd'],
+  ['t.parquet.gz', 'Parquet inside .gz'],
+  ['t.parquet.zst', 'Parquet inside .zst'],
   ...['csv', 'a.csv/t', 't.db.ndjson', 't.2026.bak', 't.json.csv.zst'].map((name) => [name, '']),
 ])('the name %s has the warning "%s"', async (name, warning) => {
   const { warnings } = await exported([], name!);
