@@ -3,13 +3,18 @@
  * files in dist/, the data that they read, and a package.json whose exports point to them. The
  * repository's own package.json is restored after packing.
  *
+ * npm ignores the lock file of a package that it installs. `bundleDependencies` therefore makes
+ * `npm pack` copy the dependencies from node_modules, and packing fails unless those are the locked ones.
+ *
  *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | explorer-page
+ *     node packaging/build.mjs installed FOLDER
  *
  * - `pack` runs before `npm pack`, and also writes the library reference. `packed` runs after it.
  * - `verifier` and `replicate` run before anwansi-verify/ and anwansi-replicate/ are packed.
  * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
  *   Anywhere else, it only repairs the link to the project's Node.
  * - `audit-page` writes that page to standard output, and `explorer-page` the explorer's files as JSON.
+ * - `installed` fails if the package that is installed in a folder has other versions than the lock file.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -62,8 +67,19 @@ function typescript() {
   }
 }
 
+/** Stops if the package in a folder would load other versions than those of the lock file. */
+async function requireLockedVersions(folder, remedy) {
+  const { differencesFromLock } = await import('./locked-versions.ts').catch(tooOld);
+  const { packages } = JSON.parse(readFileSync(at('package-lock.json'), 'utf8'));
+  const differences = differencesFromLock(packages, folder);
+  if (differences.length === 0) return;
+  const heading = `The dependencies of ${folder} differ from package-lock.json:`;
+  stop(`${[heading, ...differences].join('\n  ')}\n${remedy}`);
+}
+
 async function build() {
   const compiler = typescript();
+  await requireLockedVersions(root, 'Nothing is packed: run `npm ci` in this directory first.');
   rmSync(at('dist'), { recursive: true, force: true });
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
@@ -132,6 +148,9 @@ switch (process.argv[2]) {
     // Remove the compiled files, which would become stale when the sources change.
     rmSync(at('dist'), { recursive: true, force: true });
     break;
+  case 'installed':
+    await requireLockedVersions(process.argv[3], 'Install the package that this clone builds.');
+    break;
   case 'verifier': {
     const { verifierText } = await bundles();
     writeFileSync(at('packaging/anwansi-verify/anwansi-verify.mjs'), verifierText(), {
@@ -159,7 +178,7 @@ switch (process.argv[2]) {
     if (process.env.npm_config_global === 'true')
       stop(
         'npm cannot install a repository that it has to build for all projects. Make the package, ' +
-          'and install that: npm pack git+URL && npm install -g ./anwansi-*.tgz',
+          'and install that: npm pack --allow-git=all git+URL && npm install -g ./anwansi-*.tgz',
       );
     await pack();
     break;

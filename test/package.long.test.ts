@@ -54,8 +54,11 @@ const packed = [
   'dist',
   'docs',
   'node',
-].concat(['package.json', 'packaging', 'programs', 'spec']);
+].concat(['node_modules', 'package.json', 'packaging', 'programs', 'spec']);
 const write = (name: string, text: string) => writeFileSync(join(project, name), text);
+/** Rejects if the package in a folder has other versions than the lock file. */
+const compareWithLock = (folder: string) =>
+  run(process.execPath, join(packageRoot, 'packaging/build.mjs'), 'installed', folder);
 
 beforeAll(async () => {
   const cache = await execute('npm', ['config', 'get', 'cache'], { cwd: packageRoot });
@@ -71,6 +74,13 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }), 300_000);
 test('packing restores the package.json of the clone', () => {
   const { exports } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
   expect(exports['./verify']).toBe('./protocol/verify.ts');
+});
+
+test('has the locked versions, also after the project has installed another one', async () => {
+  await run('npm', 'install', 'uint8arraylist@2.4.8');
+  await run('npm', 'ci');
+  await compareWithLock('node_modules/anwansi');
+  await expect(compareWithLock('.')).rejects.toThrow('libp2p is missing');
 });
 
 test('includes the library reference', () => {
@@ -209,7 +219,8 @@ describe('the libraries', () => {
 });
 
 test('installing from a git repository gives the same contents as the package', async () => {
-  await run('npm', 'install', `git+file://${packageRoot}`);
+  await run('npm', 'install', '--allow-git=all', `git+file://${packageRoot}`);
+  await compareWithLock('node_modules/anwansi');
   const installed = readdirSync(join(project, 'node_modules', 'anwansi'));
   expect(installed.sort()).toEqual(packed);
   expect((await run('node_modules/.bin/anwansi', 'quote')).stdout).toMatch(/^seats/);
@@ -218,10 +229,11 @@ test('installing from a git repository gives the same contents as the package', 
 test('a global install from a git repository needs npm pack first, and says so', async () => {
   const repository = `git+file://${packageRoot}`;
   const all = ['--global', '--prefix', join(directory, 'global')];
-  const refused = run('npm', 'install', ...all, repository);
-  await expect(refused).rejects.toThrow('npm pack git+URL && npm install -g');
-  await run('npm', 'pack', repository);
+  const refused = run('npm', 'install', ...all, '--allow-git=all', repository);
+  await expect(refused).rejects.toThrow('npm pack --allow-git=all git+URL && npm install -g');
+  await run('npm', 'pack', '--allow-git=all', repository);
   await run('npm', 'install', ...all, ...readdirSync(project).filter((name) => /tgz$/.test(name)));
+  await compareWithLock('../global/lib/node_modules/anwansi');
   expect((await run('../global/bin/anwansi', 'quote')).stdout).toMatch(/^seats/);
 });
 
