@@ -1,8 +1,7 @@
 /** Measures the 22 queries of TPC-H from CSV files to verified results, against DuckDB on one thread. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, resolve } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import {
   generateTpch,
@@ -15,11 +14,14 @@ import { exactly, growthRow, paired, processor, type Taken, take, wall } from '.
 import { command } from './watched-command.ts';
 
 const scales = [0.1, 1];
-const main = fileURLToPath(new URL('../node/anwansi.mjs', import.meta.url));
+const ownRoot = resolve(import.meta.dirname, '..');
+/** An installed checkout of an earlier release, to compare with. */
+const released = process.env.BENCH_RELEASED;
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 /** Returns the peak memory. The command verifies its receipt before it prints the result. */
-async function runOurs(query: TpchQuery, folder: string): Promise<number> {
+async function runCheckout(root: string, query: TpchQuery, folder: string): Promise<number> {
+  const main = resolve(root, 'node/anwansi.mjs');
   const tables = Object.entries(tpchTables(query, folder)).flatMap((pair) => [
     '--table',
     pair.join('='),
@@ -61,18 +63,26 @@ async function run(): Promise<readonly Row[]> {
     for (const scale of scales) {
       const ours: Taken<number>[] = [];
       const theirs: Taken<void>[] = [];
+      const earlier: Taken<number>[] = [];
       for (const query of await generateTpch(scale, folder)) {
         theirs.push(await take(() => runDuckdb(query, folder)));
-        ours.push(await take(() => runOurs(query, folder)));
+        const turns = [{ root: ownRoot, taken: ours }];
+        if (released) turns.push({ root: released, taken: earlier });
+        // Neither checkout always runs first.
+        if (query.number % 2 === 0) turns.reverse();
+        for (const { root, taken } of turns)
+          taken.push(await take(() => runCheckout(root, query, folder)));
       }
-      const total = (what: string, of: typeof wall): Row =>
-        paired(`scale ${scale}, ${what}`, 's', [sum(of(ours)) / 1_000], {
-          name: 'DuckDB',
-          values: [sum(of(theirs)) / 1_000],
-        });
+      const totals = (name: string, peer: readonly Taken<unknown>[]): Row[] =>
+        Object.entries({ wall, processor }).map(([kind, of]) =>
+          paired(`scale ${scale}, ${kind} time of all 22`, 's', [sum(of(ours)) / 1_000], {
+            name,
+            values: [sum(of(peer)) / 1_000],
+          }),
+        );
       rows.push(
-        total('wall time of all 22', wall),
-        total('processor time of all 22', processor),
+        ...totals('DuckDB', theirs),
+        ...(released ? totals('the release', earlier) : []),
         paired(`scale ${scale}, wall time of a query`, 'ms', wall(ours), {
           name: 'DuckDB',
           values: wall(theirs),
