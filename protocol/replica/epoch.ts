@@ -105,13 +105,9 @@ export function enterEpoch(state: ReplicaState): boolean {
   });
   state.engine = started.state;
   state.begun.push(...started.effects);
-  for (const [id, { header }] of state.tree)
-    if (header.epoch !== ledger.epoch) state.tree.delete(id);
-  for (const id of [...state.unsettled.keys(), ...state.working])
-    if (!state.tree.has(id)) {
-      state.unsettled.delete(id);
-      state.working.delete(id);
-    }
+  state.tree.clear();
+  state.unsettled.clear();
+  state.working.clear();
   state.orphans.clear();
   state.waiting.clear();
   state.unsure = new Map();

@@ -62,7 +62,9 @@ export type ReceivedHeader = {
  */
 export function takeBlock(state: ReplicaState, arrival: ReceivedHeader): readonly TreeEntry[] {
   const { header } = arrival;
-  if (header.height <= state.finalRef.height || header.view <= state.finalRef.view) {
+  const isPast = header.height <= state.finalRef.height || header.view <= state.finalRef.view;
+  // Gossip is validated before it is queued, so the epoch may have changed since then.
+  if (isPast || header.epoch !== state.rules.ledger.epoch) {
     mark('R12');
     return [];
   }

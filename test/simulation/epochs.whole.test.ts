@@ -17,6 +17,7 @@ import {
   runEpochs,
 } from './epochs.ts';
 import { type Machine, realMachine } from './machine.ts';
+import { loadMachine } from './mutant.ts';
 
 reachEveryLine('epochs', linesElsewhere('epochs', [[40, 45]]));
 
@@ -81,4 +82,41 @@ test('under rules 4 no honest seat is slashed, however often it crashes and rest
     const outcome = runEpochs(one, epochWorld(one, { version: 4, chaos, skewMs: 300 }));
     expect(outcome, `seed ${seed}`).toMatchObject({ violations: [], convictions: 0 });
   }
+});
+
+/** Delivers each proposal again just after its epoch has ended, as a queue of validated gossip can. */
+function lateProposals(inner: Machine) {
+  const counts = { delivered: 0, kept: 0 };
+  const queues = new WeakMap<object, Parameters<Machine['step']>[1][]>();
+  const step: Machine['step'] = (state, input) => {
+    const { epoch } = state.rules.ledger;
+    if (input.kind === 'heard' && input.topic === 'proposals')
+      queues.set(state, [...(queues.get(state) ?? []), input]);
+    const effects = [...inner.step(state, input).effects];
+    if (state.rules.ledger.epoch === epoch) return { state, effects };
+    for (const late of queues.get(state) ?? []) {
+      effects.push(...inner.step(state, { ...late, now: input.now }).effects);
+      counts.delivered += 1;
+    }
+    queues.delete(state);
+    counts.kept += [...state.tree.values()].filter(({ header }) => header.epoch === epoch).length;
+    return { state, effects };
+  };
+  for (const seed of [0, 4]) {
+    const one = { ...epochCaseOf(seed, 4), seats: 4, weather: 'shuffled', role: 'none' } as const;
+    runEpochs(one, epochWorld(one, { newcomers: 1, machine: { ...inner, step } }));
+  }
+  return counts;
+}
+
+test('a proposal that waited in a queue does not enter the next epoch', async () => {
+  const { delivered, kept } = lateProposals(realMachine);
+  expect(delivered).toBeGreaterThan(0);
+  expect(kept).toBe(0);
+  const cut = {
+    file: 'replica/tree.ts',
+    text: ' || header.epoch !== state.rules.ledger.epoch',
+    by: '',
+  };
+  expect(lateProposals(await loadMachine([cut])).kept).toBeGreaterThan(0);
 });

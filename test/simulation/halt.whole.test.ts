@@ -53,6 +53,12 @@ test('a halted chain resumes without evidence or a lost block', () => {
   );
 });
 
+test('a bare quorum resumes although the first block of an epoch reached a witness early', () => {
+  const outcome = runHalt({ seats: 4, hasEpochs: true, isSwitching: true, seed: 77, version: 5 });
+  expect(outcome.violations).toEqual([]);
+  expect(outcome.seen).toContain('a seat that is gone');
+});
+
 /** Requires a violation within a number of seeds, and that the real code passes with that seed. */
 function expectCaught(twin: HaltTwin, pattern: RegExp, firstSeed = 0): void {
   const caseOf = (seed: number): HaltCase => ({ seed, seats: 4, version: 5, hasEpochs: false });
