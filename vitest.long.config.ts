@@ -33,7 +33,7 @@ const patterns = {
   others: '**/*',
 };
 
-const havocs = [1, 2, 4, 5].map((rules) => ({
+const havocs = [1, 2, 4, 5, 6].map((rules) => ({
   name: `havoc-${rules}`,
   include: [havoc],
   env: { RULES: `${rules}` },

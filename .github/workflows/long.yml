@@ -41,6 +41,7 @@ jobs:
           - havoc-2
           - havoc-4
           - havoc-5
+          - havoc-6
           - stages-1
           - stages-2
           - stages-3
