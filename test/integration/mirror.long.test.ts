@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { wait } from '../../node/base/async.ts';
+import { poll, wait } from '../../node/base/async.ts';
 import { openTables } from '../../node/client/index.ts';
 import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
 import { portableKeys } from '../../protocol/index.ts';
@@ -16,6 +16,8 @@ import { lacksPostgres, postgresPassword, startPostgres } from '../support/table
 import { until } from '../support/until.ts';
 
 const seed = Number(process.env.SEED ?? 1);
+/** A mirror that is killed every few seconds advances only when it happens to survive its start. */
+const stallMsMax = 900_000;
 const guide = readFileSync(join(packageRoot, 'docs/guides/mirror.md'), 'utf8');
 
 // It needs Debian's package postgresql.
@@ -57,16 +59,22 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     const database = await openDatabase(target, 'write');
     return work(database).finally(database.close);
   };
-  const reaches = (target: string, name: string, version: number) => {
-    const query = (database: MirrorDatabase) =>
-      database.query('select 1 from anwansi_mirrors where name = ? and version = ?', [
-        name,
-        version,
-      ]);
-    return until(
-      `the mirror has version ${version}`,
-      async () => (await inDatabase(target, query).catch(() => [])).length > 0,
-    );
+  /** Waits for as long as the mirror advances. */
+  const reaches = async (target: string, name: string, version: number): Promise<void> => {
+    const sql = 'select version from anwansi_mirrors where name = ?';
+    const query = (database: MirrorDatabase) => database.query<{ version: number }>(sql, [name]);
+    let reached = -1;
+    const laterVersion = async (): Promise<number | undefined> => {
+      const [entry] = await inDatabase(target, query).catch(() => []);
+      return entry !== undefined && entry.version > reached ? entry.version : undefined;
+    };
+    while (reached < version) {
+      // Each look opens a connection, so frequent ones would take processor time from the mirror.
+      const later = await poll(laterVersion, { intervalMs: 500, timeoutMs: stallMsMax });
+      if (later === undefined) break;
+      reached = later;
+    }
+    expect(reached, `the version of the mirror of ${name}`).toBe(version);
   };
   const account = () =>
     openTables({
