@@ -162,11 +162,7 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
   });
 
   test('large orders pass through a node with a slow line', async () => {
-    const options = {
-      checkouts: all.map(() => packageRoot),
-      logs: join(reports, 'orders'),
-      rules: 6,
-    };
+    const options = { checkouts: all.map(() => packageRoot), logs: join(reports, 'orders') };
     await withDeployment(options, async (deployment) => {
       const { area, nodes, directory } = deployment;
       await area.shape(mbitPerSecond);
@@ -181,7 +177,8 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
       // A transaction that waits behind too many others expires, and its messages fail.
       const writer = tables.writer(table);
       await Promise.all(messages.map((message) => writer.send(message)));
-      await tables.apply(table, { messages: messages.slice(0, 580) });
+      // Without an id, a table of format 1 would get this as a bulk batch.
+      await tables.apply(table, { id: 'large', messages: messages.slice(0, 580) });
       await area.shape(mbitPerSecond);
       expect((await tables.get(table, 'payee')).value).toEqual({ cents: 1_980 });
       await expectAgreement(deployment);
