@@ -18,7 +18,9 @@ const fastRate = 50;
 const queryMsMax = 600_000;
 const catchUpMsMax = 240_000;
 const missedBlocks = 1_000;
-/** The most that one block advances chain time. */
+/** Chain time cannot jump under these rules, so an old genesis makes a long chain. Release 0.3 has them too. */
+const steppingRules = 4;
+/** The most that one block then advances chain time. */
 const blockMs = 4_000;
 
 export type Measured = {
@@ -51,7 +53,12 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     runs: 1,
     measure: (checkout, logs) =>
       withDeployment(
-        { checkouts: Array(5).fill(checkout), logs, ageMs: missedBlocks * blockMs },
+        {
+          checkouts: Array(5).fill(checkout),
+          logs,
+          rules: steppingRules,
+          ageMs: missedBlocks * blockMs,
+        },
         measureCatchUp,
       ),
   },

@@ -14,6 +14,7 @@ import { ignore } from '../../protocol/errors.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { snapshotRequestCodec } from '../../protocol/snapshot/wire.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { type Fleet, inspect, startFleet } from '../support/nodes/process-network.ts';
@@ -53,8 +54,11 @@ async function votes(machine: number): Promise<boolean> {
 }
 
 beforeAll(async () => {
-  fleet = await startFleet(4, { ageMs: 1_100_000, epochMs: 10_000, to: 10_000 });
+  // Under rules 5, an old genesis gives hundreds of blocks at once. Later rules would catch up in one.
+  fleet = await startFleet(4, { rules: 5, ageMs: 1_100_000, epochMs: 10_000, to: 10_000 });
   await until(0, async () => Date.now() - (await status(0)).final.timeMs < 3_000);
+  for (const { paths } of fleet.machines) await writeFile(paths.ready, `${defaultRules}\n`);
+  await until(0, async () => (await status(0)).rules === defaultRules);
   oldJob = await settledJob(0);
   // Enough pages that every seat holds some.
   const rows = Array.from(

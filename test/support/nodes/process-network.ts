@@ -72,7 +72,7 @@ export type FleetSetup = {
   readonly rules?: number;
   /** The epoch length. Set it so that seats can change. */
   readonly epochMs?: number;
-  /** The age of the genesis. The chain makes blocks quickly until its time has caught up. */
+  /** The age of the genesis. Before rules 6, the chain makes blocks quickly until its time has caught up. */
   readonly ageMs?: number;
   /** The timeout for a process to become ready. Default: one minute. */
   readonly readyMsMax?: number;

@@ -1,6 +1,6 @@
 // Goal: after an outage, a job that its node could not broadcast is resubmitted once and settles.
 // Method: four real nodes whose chain time is five minutes behind, with the submitter's node
-// disconnected.
+// disconnected. They have rules 5, because later rules catch up before a job can be signed.
 import { afterAll, describe, expect, test } from 'vitest';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { followJob, submitRenewing } from '../../../../node/client/jobs/follow.ts';
@@ -21,7 +21,11 @@ describe('after an outage of five minutes', async () => {
   let cut = false;
   const linked = (a: string, b: string): boolean => !cut || (a !== 'seat 0' && b !== 'seat 0');
   const genesisMs = Date.now() - 300_000;
-  const machines = await createMachines(4, { genesisMs, faults: { linked } });
+  const machines = await createMachines(4, {
+    genesisMs,
+    faults: { linked },
+    changes: { version: 5 },
+  });
   afterAll(() => machines.remove());
 
   test('a job that its node could not broadcast settles under a new id', async () => {
