@@ -5,6 +5,8 @@
  *
  * - `http/` is the HTTP client of a node. All other folders use it.
  * - `jobs/` runs programs, queries, commands and scripts: `run`, `sql`, `exec`, `python`.
+ * - `engines/` turns each of those requests into a job, and `preflight/` checks it before it is paid for.
+ * - `data-sets/` stores inputs for later jobs, and `attest/` collects signatures for smart contracts.
  * - `tables/` creates tables, applies batches and reads rows with proofs.
  * - `requests/` lets end users sign requests to a table with their own keys, and verify the outcomes.
  * - `feed/` follows a table, and verifies each version by running it again.

@@ -36,7 +36,10 @@ type StoredForm = { readonly bytes: Uint8Array; readonly difference: PageDiffere
 
 const hasId = ({ name }: Lease, page: Uint8Array): boolean => name.endsWith(hash('sha256', page));
 
-/** A hash would take a fifth of a validator's time on a large table, so a page gets only one. */
+/**
+ * Checks SHA-256 once, and CRC-32 on later reads. On a large table, hashing every read would take a fifth
+ * of a validator's time.
+ */
 function isLeasedPage(lease: Lease, page: Uint8Array): boolean {
   if (lease.pageChecksum === null && hasId(lease, page)) lease.pageChecksum = crc32(page);
   return lease.pageChecksum === crc32(page);
