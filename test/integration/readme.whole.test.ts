@@ -31,16 +31,21 @@ afterAll(async () => {
   place.remove();
 });
 
-test('the ledger runs, and its audit verifies with both programs after an upgrade', async () => {
+test('the ledger of the README runs', () =>
+  run(codeBlocks('README.md', 'sh').find((block) => block.includes('table create'))!));
+
+test('an audit verifies with both programs after an upgrade', async () => {
   symlinkSync(join(packageRoot, 'programs'), join(place.directory, 'programs'));
-  await run(codeBlocks('README.md', 'sh').find((block) => block.includes('table create'))!);
-  await run(`anwansi table configure bank --program ledger
+  await run(`anwansi table create bank --from programs/bank/accounts.csv --key id
+    echo '{"key":"acct-0001","message":{"to":"acct-0002","cents":2500}}' | anwansi table apply bank -
+    anwansi table get bank acct-0002 --statement bank.statement
+    anwansi table configure bank --program ledger
     anwansi table audit bank --since 1 --program bank --program ledger --save bank.audit
     anwansi verify bank.audit --trust dev --program ledger --program bank   # VERIFIED`);
   const verify = (file: string) =>
     run(`anwansi verify ${file} --trust dev --program bank --program primes`);
   await expect(verify('bank.audit')).rejects.toThrow('AUDIT_OTHER_PROGRAM');
-  await expect(verify('balance.statement')).rejects.toThrow('only one program');
+  await expect(verify('bank.statement')).rejects.toThrow('only one program');
 });
 
 // It needs a Python with pandas and pyarrow.
