@@ -100,9 +100,8 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
   test('the guide prints what it says, and its queries work in both databases', async () => {
     for (const file of ['accounts.csv', 'transfers.jsonl'])
       cpSync(join(packageRoot, 'programs/bank', file), path(file));
-    await cli('a', `table create bank --from accounts.csv --key id ${key}`);
     const lines = [...guide.matchAll(/^anwansi (.*?) +# (.*)$/gm)];
-    expect(lines).toHaveLength(7);
+    expect(lines).toHaveLength(8);
     for (const [, text, told] of lines) {
       const { out, err } = await cli(
         'a',

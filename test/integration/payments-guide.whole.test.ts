@@ -27,7 +27,8 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     INIT_CWD: undefined,
   };
   const options = { cwd: path(), env };
-  const [setUp, ...uses] = blocks('sh');
+  // The first two blocks install the package and prepare a development network.
+  const [setUp, ...uses] = blocks('sh').slice(2);
   await paste(setUp!, options);
 
   mkdirSync(path('node_modules'));
