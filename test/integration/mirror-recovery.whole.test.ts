@@ -247,6 +247,28 @@ describe('a lasting outage', () => {
     expect([pauses, reported]).toEqual([growing, growing]);
   });
 
+  test.each([
+    [true, []],
+    [false, growing],
+  ])('at the start ends a mirror with once = %s after the pauses %j', async (isOnce, expected) => {
+    const pauses: number[] = [];
+    const run = once('', {
+      open: () => Promise.reject(outage),
+      once: isOnce,
+      pause: async (ms) => expect(pauses.push(ms)).toBeLessThan(20),
+    });
+    await expect(run).rejects.toBe(outage);
+    expect(pauses).toEqual(expected);
+  });
+
+  test('at the start is waited for if it ends in time', async () => {
+    const file = newFile();
+    let failuresLeft = growing.length;
+    const open = () => (failuresLeft-- > 0 ? Promise.reject(outage) : openDatabase(file, 'write'));
+    const { pauses } = await running(file, { open });
+    expect([pauses, await lastVersionIn(file)]).toEqual([growing, latest()]);
+  });
+
   test('does not end a running mirror, whose pauses are short again after a commit', async () => {
     const file = newFile();
     let failuresLeft = 9;

@@ -49,7 +49,7 @@ const headPauseMs = 3_600_000;
 const behindPauseMs = 1_000;
 const reconnectMs = { first: 250, most: 15_000 };
 /** The pauses between these tries add up to half a minute, which covers a usual failover. */
-const onceTryCountMax = 8;
+const tryCountMax = 8;
 /** The number of changes or messages that are held in memory as rows of the database. */
 const chunkCount = 4_096;
 
@@ -96,14 +96,18 @@ export async function runMirror(
 ): Promise<MirrorProgress> {
   const { once, pause = wait } = options;
   const source = nodeSource(session, table);
-  // A wrong name must not create a database, and a wrong address of the database must not be retried.
+  // A wrong name must not create a database.
   await source.head();
-  let database: MirrorDatabase | undefined = await options.open();
+  // An outage at the start can be a wrong address. A single run then fails at once, and any other after its
+  // tries, because a service manager gives up on a program that keeps failing quickly.
+  let database: MirrorDatabase | undefined = once ? await options.open() : undefined;
+  let waitsForever = false;
   const memory: MirrorMemory = { failures: 0, prefix: undefined, first: undefined };
   for (;;) {
     let outage: TableError;
     try {
       database ??= await options.open();
+      waitsForever = !once;
       return await follow({ session, table, source, database, memory }, options);
     } catch (error) {
       if (!(error instanceof TableError) || error.code !== 'MIRROR_UNREACHABLE') throw error;
@@ -113,7 +117,7 @@ export async function runMirror(
       database = undefined;
     }
     memory.failures++;
-    if (once && memory.failures >= onceTryCountMax) throw outage;
+    if (!waitsForever && memory.failures >= tryCountMax) throw outage;
     const pauseMs = backoffMs(memory.failures, reconnectMs.first, reconnectMs.most);
     options.onOutage?.(outage, pauseMs);
     await pause(pauseMs, session.signal);
