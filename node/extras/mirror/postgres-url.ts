@@ -43,6 +43,8 @@ const serverKinds = [
   'prefer-standby',
 ] as const;
 const sslModes = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full', 'no-verify'];
+/** The modes that get the weaker checks of psql from `uselibpqcompat`, a parameter of the package pg. */
+const compatibleModes: readonly unknown[] = ['prefer', 'require', 'verify-ca'];
 /** The older parameter `ssl`, as values of `sslmode`. */
 const sslAliases = new Map([
   ['true', 'verify-full'],
@@ -141,6 +143,7 @@ function impliedSslMode({ ssl, sslrootcert, sslcert, sslkey }: UrlParameters): s
 /** Unlike in psql, an explicit mode verifies both the certificate and the host's name. */
 function tlsOf(
   given: UrlParameters,
+  inUrl: UrlParameters,
   home: string,
   { resolvePath }: PostgresCaller,
 ): Pick<PostgresSettings, 'plainText'> & Pick<PostgresServer, 'tls'> {
@@ -161,8 +164,11 @@ function tlsOf(
     given.sslrootcert === 'system'
       ? [...getCACertificates('default'), ...getCACertificates('system')]
       : read('sslrootcert', 'root.crt');
-  // This parameter of the package pg selects the weaker checks of psql.
-  const isLikePsql = given.uselibpqcompat === 'true' && mode !== 'verify-full';
+  // Anyone can get a certificate from the system's authorities, so it proves nothing without its name.
+  const isLikePsql =
+    inUrl.uselibpqcompat === 'true' &&
+    compatibleModes.includes(inUrl.sslmode) &&
+    given.sslrootcert !== 'system';
   if (isLikePsql && mode === 'verify-ca' && ca === undefined)
     throw invalid("the database's sslmode verify-ca needs sslrootcert");
   const isUnverified =
@@ -186,7 +192,7 @@ function passwordLines(path: string): readonly (readonly string[])[] {
     if (process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0) return [];
     return readFileSync(path, 'utf8')
       .split(/\r?\n/)
-      .map((line) => [...line.matchAll(/((?:\\.|[^:])*)(?::|$)/g)].map(([, field]) => field!));
+      .map((line) => [...line.matchAll(/((?:\\.|\\$|[^:\\])*):?/g)].map(([, field]) => field!));
   } catch {
     return [];
   }
@@ -200,11 +206,15 @@ function storedPassword(path: string, wanted: readonly string[]): string | undef
   return plain(line?.[wanted.length]) || undefined;
 }
 
-function addressesOf(given: UrlParameters): Pick<PostgresServer, 'host' | 'address' | 'port'>[] {
+function addressesOf(
+  given: UrlParameters,
+  isVerified: boolean,
+): Pick<PostgresServer, 'host' | 'address' | 'port'>[] {
   const listed = given.host ?? given.hostaddr;
   if (listed === undefined && given.service !== undefined)
     throw invalid('service files are not supported; put the host into the database URL');
-  const hosts = listed?.split(',') ?? ['localhost', defaultSocketFolder];
+  // A socket has no TLS, so it must not stand in for a server that has failed verification.
+  const hosts = listed?.split(',') ?? ['localhost', ...(isVerified ? [] : [defaultSocketFolder])];
   const addresses = given.hostaddr?.split(',') ?? hosts;
   const ports = (given.port ?? '').split(',');
   if (addresses.length !== hosts.length || (ports.length > 1 && ports.length !== hosts.length))
@@ -245,8 +255,9 @@ export function postgresSettings(url: string, caller: PostgresCaller): PostgresS
       ? join(environment.APPDATA ?? home, 'postgresql', 'pgpass.conf')
       : join(home, '.pgpass');
   const passfile = resolvePath(given.passfile ?? defaultPassfile);
-  const { tls, plainText } = tlsOf(given, home, caller);
-  const servers = addressesOf(given).map(({ host, address, port }): PostgresServer => {
+  const { tls, plainText } = tlsOf(given, inUrl, home, caller);
+  const addresses = addressesOf(given, tls?.rejectUnauthorized === true);
+  const servers = addresses.map(({ host, address, port }): PostgresServer => {
     const stored = (name: string): string | undefined =>
       storedPassword(passfile, [name, `${port}`, database, user]);
     const password =

@@ -43,7 +43,12 @@ type SessionFacts = {
   readonly schemas: readonly string[];
   readonly mirrorSchema: string | null;
 };
-type PostgresSession = { readonly client: Client; readonly facts: SessionFacts };
+type PostgresSession = {
+  readonly client: Client;
+  readonly facts: SessionFacts;
+  /** Starts a timer that breaks the connection after `connect_timeout`. */
+  readonly startTimer: () => NodeJS.Timeout;
+};
 type PostgresFailure = { readonly reason: string; readonly isTemporary: boolean };
 type PostgresDriver = typeof import('pg');
 
@@ -58,7 +63,8 @@ function failureOf({ DatabaseError }: PostgresDriver, error: unknown): PostgresF
   const reason = (error as Error).message || code;
   if (error instanceof DatabaseError) return { reason, isTemporary: temporaryState.test(code) };
   // The driver gives a closed connection no code. Codes other than the network's are those of TLS, or ours.
-  return { reason, isTemporary: code === '' || /^E(?!RR_)/.test(code) };
+  // EPROTO is a TLS handshake that fails while a write is waiting.
+  return { reason, isTemporary: code === '' || /^E(?!RR_|PROTO$)/.test(code) };
 }
 
 /** It has no cause, because the error of a library can carry the settings of its connection. */
@@ -115,11 +121,10 @@ async function connect(
   });
   // The next query reports a connection that has broken while it was idle.
   client.on('error', () => undefined);
+  const startTimer = (): NodeJS.Timeout =>
+    setTimeout(() => socket.destroy(new Error('the connection timed out')), settings.connectMs);
   // This includes the first query, because a pooler accepts clients while its server is down.
-  const timer = setTimeout(
-    () => socket.destroy(new Error('the connection timed out')),
-    settings.connectMs,
-  );
+  const timer = startTimer();
   try {
     await client.connect();
     await client.query(`begin isolation level read committed; ${localSettings}`);
@@ -128,7 +133,7 @@ async function connect(
     const isOwnSession = facts.pid === Object(client).processID;
     if (isOwnSession && facts.hasIdleTimeout) await client.query('set idle_session_timeout = 0');
     await client.query('commit');
-    return { client, facts };
+    return { client, facts, startTimer };
   } catch (error) {
     socket.destroy();
     const failure = failureOf(driver, error);
@@ -173,7 +178,7 @@ function searchPathOf({ path, schemas, mirrorSchema }: SessionFacts): readonly s
 
 function databaseOf(
   driver: PostgresDriver,
-  { client, facts }: PostgresSession,
+  { client, facts, startTimer }: PostgresSession,
   failed: (error: unknown) => TableError,
 ): PostgresDatabase {
   const path = searchPathOf(facts).map(driver.escapeIdentifier).join() || "''";
@@ -186,7 +191,9 @@ function databaseOf(
   const run = async <Row>(sql: string, values: readonly unknown[]): Promise<readonly Row[]> => {
     if (/^begin\b/.test(sql)) {
       isInTransaction = true;
-      await client.query(`${sql}; ${settings}`);
+      // This never waits for a lock. TCP alone needs many minutes to give up on a host that has vanished.
+      const timer = startTimer();
+      await client.query(`${sql}; ${settings}`).finally(() => clearTimeout(timer));
       return [];
     }
     if (isInTransaction) {

@@ -19,6 +19,8 @@ const settingsOf = (rest: string, variables: Record<string, string> = {}) =>
 
 test.each([
   ['', {}, 'me me localhost:5432 /var/run/postgresql:5432'],
+  ['?sslmode=prefer', {}, 'me me localhost:5432'],
+  ['', { PGSSLMODE: 'verify-full' }, 'me me localhost:5432'],
   ['', { PGHOST: 'a,b', PGPORT: '7', PGUSER: 'u', PGDATABASE: 'd' }, 'u d a:7 b:7'],
   ['u@h:1/d', { PGHOST: 'a', PGPORT: '7', PGUSER: 'x', PGDATABASE: 'x' }, 'u d h:1'],
   ['u@a:1,[::1]:2,c/d', {}, 'u d a:1 ::1:2 c:5432'],
@@ -74,12 +76,25 @@ test.each([
   ['sslrootcert=ca.pem', { PGSSLMODE: 'disable' }, true, 'never'],
   ['ssl=true&uselibpqcompat=true', {}, true, 'never'],
   ['sslmode=require&uselibpqcompat=true', {}, false, 'never'],
+  ['sslmode=allow&uselibpqcompat=true', {}, true, 'if-not-offered'],
+  ['uselibpqcompat=true', { PGSSLMODE: 'require' }, true, 'never'],
   ['sslmode=no-verify', {}, false, 'never'],
   ['sslmode=disable', {}, undefined, 'never'],
   ['sslmode=require&host=/run/pg', {}, undefined, 'never'],
 ])('chooses the TLS of ?%s with %j', (query, variables, isVerified, expected) => {
   const { servers, plainText } = settingsOf(`h?${query}`, variables);
   expect([servers[0]!.tls?.rejectUnauthorized, plainText]).toEqual([isVerified, expected]);
+});
+
+test.each([
+  ['sslmode=require&sslrootcert=ca.pem', true],
+  ['sslmode=require&sslrootcert=ca.pem&uselibpqcompat=true', false],
+  ['sslmode=require&sslrootcert=system&uselibpqcompat=true', true],
+  ['sslmode=verify-full&sslrootcert=ca.pem&uselibpqcompat=true', true],
+])("?%s checks the host's name: %s", (query, isChecked) => {
+  const { tls } = settingsOf(`h?${query}`).servers[0]!;
+  expect(tls!.rejectUnauthorized).toBe(true);
+  expect(tls!.checkServerIdentity === undefined).toBe(isChecked);
 });
 
 test.each([
