@@ -48,7 +48,6 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     };
   };
   const stop = await serve();
-  const switching = uses.pop()!;
   expect(uses).toHaveLength(7);
   // Later blocks use the variables of earlier ones.
   await paste(uses.join('\n'), options);
@@ -81,6 +80,12 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     ${setUp!.trim().split('\n').at(-1)!.replace('payments', 'first')}`,
     options,
   );
+  // That ledger has no replies, so the server reads the row, as the upgrade notes say.
+  const replyOrRow = '[200, reply ?? (await tables.get(table, key)).value]';
+  writeFileSync(path('server.mjs'), blocks('js')[0]!.replace('[200, reply]', replyOrRow));
+  const switching = codeBlocks('docs/operating/upgrading.md', 'sh').find((block) =>
+    block.includes('--try-program ledger2'),
+  )!;
   const stopAgain = await serve();
   const repeats = uses[0]!.replace('"balance":0', '"balance":2500');
   await paste(`${uses[0]}${switching}${repeats}${uses[1]}`, options);
