@@ -50,6 +50,8 @@ import { linesOf, TableHost } from './model.ts';
 
 export const smallPages: PageLimits = { rows: 4, bytes: 200 };
 export const bankId = blobCid(utf8('the bank'));
+/** Enough for one job to expire. */
+export const settleBlocksMax = 600;
 const accountCount = 3;
 const funds = 10n ** 9n;
 
@@ -249,9 +251,9 @@ export class TableWorld extends LedgerWorld {
   }
 
   /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
-  settle(table: Uint8Array, stage: 'storing' | null = null): void {
+  settle(table: Uint8Array, stage: 'storing' | null = null, blocksMax = settleBlocksMax): void {
     for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
-      if (blocks > 2_000) throw new Error('a transition does not end');
+      if (blocks > blocksMax) throw new Error('a transition does not end');
       this.step();
     }
   }

@@ -23,7 +23,7 @@ import type { TableChangeOf } from '../../../../protocol/table/change.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { centsOf } from '../../../support/tables/model.ts';
-import { bankId, endOf, TableWorld } from '../../../support/tables/world.ts';
+import { bankId, endOf, settleBlocksMax, TableWorld } from '../../../support/tables/world.ts';
 
 reachEveryLine(
   'table',
@@ -272,9 +272,12 @@ test('a liar changes nothing, and a captured lane takes no more than the budget'
 
 test('orders without a result pay for no work', () => {
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
-  const sent = order(1);
-  expect(apply(sent, order(2))).toEqual(['TABLE_JOB_FAILED', 'TABLE_JOB_FAILED']);
-  expect(world.outcome(...sent)!.cost.work).toBe(0n);
+  const sent = [order(1), order(2)];
+  expect(world.step(...sent)).toEqual([null, null]);
+  // Three jobs expire: that of the group, and then one for each half.
+  world.settle(table, null, 3 * settleBlocksMax);
+  expect(ends(...sent)).toEqual(['TABLE_JOB_FAILED', 'TABLE_JOB_FAILED']);
+  expect(sent.map((one) => world.outcome(...one)!.cost.work)).toEqual([0n, 0n]);
 });
 
 test.each([
