@@ -94,14 +94,18 @@ describe.each([
     expect(growth(live)).toBeLessThan(linear);
   });
 
-  /** Checks that all blocks are in the tree. The seat may have proposed others as a leader. */
+  /**
+   * Checks that the tree has all blocks, and otherwise only the seat's own proposals. A leader needs its
+   * parent, which it has only in view 1 and once the chain is complete. Whether the seat leads those two
+   * views depends on the network's id, and so on the version of the rules.
+   */
   const expectAll = (one: ReturnType<typeof lone>, length: number): void => {
     const { tree } = one.state();
     expect(chain.slice(0, length).filter(({ hash }) => !tree.has(hex(hash)))).toEqual([]);
     const given = new Set(chain.map(({ hash }) => hex(hash)));
     const others = [...tree].filter(([hash]) => !given.has(hash));
-    expect(others.length).toBeLessThan(3);
-    for (const [, other] of others) expect(other.chain?.header.proposer).toBe(seat);
+    const ownViews = [1, length + 1].filter((view) => lab.leader(view) === seat);
+    expect(others.map(([, { header }]) => header.view)).toEqual(ownViews);
   };
 
   test('gets ancestors one by one while the chain grows at its end', () => {
