@@ -169,7 +169,8 @@ class Values(ClientTest):
         cycle.append(cycle)
         for value in (decimal.Decimal(1), b"", {1}, {1: 2}, float("nan"), 10**5_000, cycle):
             self.assert_code("TABLE_BATCH", self.encode, value)
-        self.assert_code("USAGE", encode_batch, [{"key": "k", "message": 1, "id": "a"}])
+        for name in ("id", "private"):
+            self.assert_code("USAGE", encode_batch, [{"key": "k", "message": 1, name: "a"}])
 
     def test_tuples_and_enums_are_plain_values(self) -> None:
         values = (enum.IntEnum("Size", "one").one, enum.StrEnum("Color", "red").red)

@@ -124,7 +124,13 @@ const line: OptionNames<TableMessage & TableRow> = {
 
 const adminSafeguards: readonly Safeguard[] = [...accountSafeguards, 'id', 'expected', 'budget'];
 /** A line often has further fields of a record that was spread into it, so few names are refused. */
-const lineSafeguards: readonly Safeguard[] = ['id', 'firstSentMs', 'dryRun', 'expected'];
+const lineSafeguards: readonly Safeguard[] = [
+  'id',
+  'firstSentMs',
+  'dryRun',
+  'expected',
+  'groupKey',
+];
 
 const calls = {
   openTables: [opening, [...accountSafeguards, 'budget']],
@@ -145,7 +151,7 @@ const calls = {
   'a read of a table': [{ at: true }, ['at']],
   'a list': [paging, []],
   'a line of a batch': [line, lineSafeguards],
-  'a row': [line, []],
+  'a row': [line, ['groupKey']],
 } as const;
 
 /** @throws JobError USAGE */

@@ -15,7 +15,7 @@ const failing = library.createClient({
   retries: 0,
 });
 const node = { ...failing, genesis: async () => genesis, status: async () => ({}) as never };
-const line = { key: 'a', message: { id: 1, dryRun: true } };
+const line = { key: 'a', message: { id: 1, dryRun: true, private: 'id' } };
 const warnings: string[] = [];
 
 beforeEach(() => {
@@ -35,6 +35,8 @@ const calls = {
   send: async (more: object) => (await open()).writer('t').send(line, more),
   sentLine: async (more: object) => (await open()).writer('t').send({ ...line, ...more }),
   create: async (more: object) => (await open()).create('?', more),
+  row: async (more: object) =>
+    (await open()).create('t', { adversary: 'max', rows: [{ key: 'a', value: 1, ...more }] }),
   configure: async (more: object) => (await open()).configure('t', more),
   get: async (more: object) => (await open()).get('t', 'a', more),
   rows: async (more: object) => (await open()).rows('t', more),
@@ -70,6 +72,11 @@ test.each([
   ['dryRun', { edit: true }, 'write `isEdit`'],
   ['line', { id: 'a' }, 'beside `messages`'],
   ['sentLine', { id: 'a' }, 'beside `messages`'],
+  ['line', { private: 'price' }, '`hideField`'],
+  ['line', { groupKey: 'a' }, '`hideField`'],
+  ['sentLine', { private: true }, '`hideField`'],
+  ['send', { private: 'price' }, '`hideField`'],
+  ['row', { privateFields: ['price'] }, '`hideField`'],
   ['send', { id: 'a' }, 'beside `messages`'],
   ['send', { timeout: 5 }, 'write `timeoutMs`'],
   ['writer', { budget: 1n }, 'tables.apply'],

@@ -395,6 +395,12 @@ test.each([
   await expect(versionOfRows(exportedRows(file, { note() {} }))).rejects.toThrow(reason);
 });
 
+test('a line that names a private field is refused, not sent in plain text', async () => {
+  const file = (more: string) => memoryFile('f', utf8(`{"key":"a","value":{"price":1}${more}}`));
+  await expect(imported(file(',"private":"price"'))).rejects.toMatchObject({ code: 'TABLE_FILE' });
+  await expect(imported(file(''))).resolves.toBeDefined();
+});
+
 test.each(['# May', '// May', '```json', '#value,key', '# May\n'.repeat(999)])(
   'JSON after comment %# is not read as CSV, under any name',
   async (comment) => {
