@@ -18,8 +18,7 @@ const isConnected = async (name: string) => (await client(name).status()).peers 
 let supply: string;
 
 beforeAll(async () => {
-  // These rules have no vote on an admitted key; motions.whole.test.ts covers the later ones.
-  supply = (await found('--closed --least-fee 0 --rules 5')).err;
+  supply = (await found('--closed --least-fee 0')).err;
   await Promise.all(founders.map((name) => start(name)));
   await init('e');
   await start('e');
@@ -115,18 +114,34 @@ test('job forget counts the validators itself', async () => {
   expect((await json('a', line)).confirmed).toBe(true);
 });
 
-test('an admitted key is refused for good, and is voted on if it joins', async () => {
-  const { key } = firms.e!;
+async function admitAndConnect(): Promise<void> {
   for (const name of ['a', 'b', 'c']) await cli(name, 'node admit e/validator.json');
-  await cli('a', `table create shared --program none --writers ${key} --key-file jobs.key`);
-  await cli('a', 'node token firm-e --scope read');
   await start('e');
   await advances('a', 'e');
+}
+
+test('a vote disconnects an admitted key, and lists what its firm may still hold', async () => {
+  const { key } = firms.e!;
+  await cli('a', `table create shared --program none --writers ${key} --key-file jobs.key`);
+  await cli('a', 'node token firm-e --scope read');
+  await admitAndConnect();
   const { out } = await cli('a', `node expel ${key.slice(0, 12)}`);
-  expect(out).toMatch(/refuses it for good\n.*until every partner/);
+  expect(out).toContain('has 1 of the 3 votes that it needs');
   expect(out).toMatch(/API tokens +firm-e.*\nown token .*a\/api-token/);
   expect(out).toMatch(/shared .*HAS A KEY OF THIS FIRM\n +small /);
-  for (const name of ['b', 'c', 'd']) await cli(name, `node expel ${key}`);
+  await cli('b', `node expel ${key}`);
+  await advances('a', 'e');
+  expect((await cli('c', `node expel ${key}`)).out).toContain('it has lost its admissions');
+  await until('it is disconnected', async () => !(await isConnected('e')));
+});
+
+test('an operator without a vote refuses an admitted key for good, and is told if it joins', async () => {
+  const { key } = firms.e!;
+  await admitAndConnect();
+  for (const name of founders) {
+    const { out } = await cli(name, `node expel ${key} --key-file other.key`);
+    expect(out).toMatch(/refuses it for good\n.*until every partner/);
+  }
   await until('it is disconnected', async () => !(await isConnected('e')));
   await stop('e');
   await start('a');
@@ -142,7 +157,7 @@ test('an admitted key is refused for good, and is voted on if it joins', async (
     state: 'warning',
     remedy: expect.stringContaining(`node expel ${key}`),
   });
-  expect((await cli('a', `node expel ${key}`)).out).toMatch(/votes that it needs|no vote on it/);
+  expect((await cli('a', `node expel ${key}`)).out).toContain('has 1 of the 3 votes that it needs');
 });
 
 test('the data directory of another network gets no refusal', async () => {

@@ -73,6 +73,10 @@ test('three of four owners require admission, and expel the fourth', async () =>
   await prints('status', /2 of 3 for `anwansi node require-admission`/);
   await prints('require-admission --key-file 2.key', /new validators need admission/);
   await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN/);
+  // These rules have no vote on an admitted key, so each node has to refuse it.
+  const newcomer = hex(nativeKeys(devSeatSeed(9)).publicKey);
+  await prints(`admit ${newcomer} --key-file 3.key`, /1 of/);
+  await prints(`expel ${newcomer} --key-file 0.key`, /no vote on it.*computer of each node/s);
   await prints('expel 3 --key-file 0.key', /1 of the 3 votes/);
   await prints(`expel ${key.slice(0, 8)} --key-file 1.key`, /2 of the 3 votes/);
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));

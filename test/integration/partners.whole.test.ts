@@ -82,7 +82,6 @@ async function start(seat: number, name: string, peers: readonly string[]): Prom
   return validator;
 }
 
-// Under later rules, the first block catches up, so nobody waits.
 test('a network that starts late dates its first receipt correctly, and names who computed it', async () => {
   const names = ['Acme Bank', 'City Archive', 'Harbor Trust', 'Zürich Labs'];
   for (const seat of names.keys()) await cli(`node init --data-dir n${seat}`);
@@ -90,13 +89,15 @@ test('a network that starts late dates its first receipt correctly, and names wh
   const startedMs = Date.now();
   const begin = new Date(startedMs - 20 * 60_000).toISOString().replace(/\.\d+/, '');
   await cli(
-    `genesis new --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin} --rules 5`,
+    `genesis new --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin}`,
   );
   await expect(start(0, 'Acme\\u202e', [])).rejects.toMatchObject({ code: 'CONFIG_VALUE' });
   const nodes = [await start(0, names[0]!, [])];
   const api = `--api ${nodes[0]!.servers[0]!.address}`;
   expect((await cli(`node status ${api}`)).out).toMatch(/time +chain time is 2\d min behind/);
-  const doctor = cli(`node doctor ${api}`, 'any');
+  // The first block will catch up, so only a node without a quorum shows the gap.
+  const doctor = await cli(`node doctor ${api}`, 'any');
+  expect(doctor.out).toMatch(/WARN +clock: chain time is .* catching up/);
   for (const seat of [1, 2, 3])
     nodes.push(
       await start(
@@ -108,12 +109,10 @@ test('a network that starts late dates its first receipt correctly, and names wh
   await until('a block is final', () => nodes[0]!.node.state().final.header.height > 0);
 
   const paid = `${api} --key-file n0/keys/seat.key`;
-  const submitted = await Promise.all([
+  await Promise.all([
     cli(`account send --to ${hex(trustIn('trust.json').seats[1]!.publicKey)} --tokens 1 ${paid}`),
     cli(`run primes --params {"from":0,"to":1000} --unchecked --receipt a.receipt ${paid}`),
   ]);
-  for (const { err } of submitted) expect(err).toContain('waiting to submit: chain time is');
-  expect((await doctor).out).toMatch(/WARN +clock: chain time is .* catching up/);
   const audit = auditReceipt(readFileSync(join(directory, 'a.receipt')), trustIn('trust.json'));
   expect(audit.question!.timeMs).toBeGreaterThan(startedMs - 10_000);
 

@@ -1,13 +1,20 @@
 // Goal: a node reports chain time that catches up, and clients wait for it without ever hanging.
 // Method: feed the meter with blocks on a virtual clock, and give the client scripted statuses.
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { nativeKeys } from '../../../../node/base/crypto.ts';
+import { transact } from '../../../../node/client/accounts/transaction.ts';
 import { awaitChainTime } from '../../../../node/client/http/catch-up.ts';
-import type { Status } from '../../../../node/client/http/http.ts';
+import type { Client, Status } from '../../../../node/client/http/http.ts';
+import { remoteGateway } from '../../../../node/client/jobs/gateway.ts';
 import { statusOf } from '../../../../node/validator/api/status-view.ts';
 import {
   type ChainLag,
   createLagMeter,
 } from '../../../../node/validator/runtime/stats/chain-lag.ts';
+import type { SignedTransaction } from '../../../../protocol/account/transaction.ts';
+import { hex } from '../../../../protocol/bytes.ts';
+import { networkId } from '../../../../protocol/ledger/genesis.ts';
+import { devGenesis, devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { busy } from '../../../support/ledger/steps.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import { type NodeSetup, viewNode } from '../../../support/nodes/view-node.ts';
@@ -124,6 +131,47 @@ describe('a client', () => {
     expect(await submit(() => behind(hourMs))).toMatchObject({ end: 'NETWORK_TIME_BEHIND' });
     const lost = await submit((poll) => (poll < 3 ? behind(hourMs) : stalled));
     expect(lost).toMatchObject({ end: 'NETWORK_NO_QUORUM', polls: 3 });
+  });
+});
+
+describe.concurrent('under rules 5, where catching up takes many blocks', () => {
+  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 5 });
+  const genesis = { ...dev, seats: dev.seats.toReversed() };
+  const note = expect.stringContaining('waiting to submit: chain time is 60 min behind');
+
+  /** A node whose chain time is behind until the client has said that it waits. */
+  function lateNode() {
+    const notes: string[] = [];
+    const sent: SignedTransaction[] = [];
+    const current = { ...statusWith(null), network: hex(networkId(genesis)), rules: 5 };
+    const at = (timeMs: number): Status => ({ ...current, final: { ...current.final, timeMs } });
+    const late = { ...at(hourMs), catchUp: { behindMs: hourMs, remainingMs: 5_000 } };
+    const node = {
+      genesis: async () => genesis,
+      status: async () => (notes.length === 0 ? late : at(2 * hourMs)),
+      account: async () => ({ tokens: '1', seats: [] }),
+      submitTransaction: async (signed: SignedTransaction) => {
+        sent.push(signed);
+        return { state: 'ordered' };
+      },
+    } as unknown as Client;
+    return { node, notes, sent, retryPolicy: { catchingUp: (text: string) => notes.push(text) } };
+  }
+
+  test('a transaction is signed only when chain time is current', async () => {
+    const { node, notes, sent, retryPolicy } = lateNode();
+    const to = genesis.seats[0]!.publicKey;
+    const actions = [{ kind: 'transfer', to, tokens: 1n }] as const;
+    await transact({ node, keys: nativeKeys(devSeatSeed(0)), actions, retryPolicy });
+    expect(notes).toEqual([note]);
+    expect(sent[0]!.transaction.latestMs).toBeGreaterThan(2 * hourMs);
+  });
+
+  test('a job is anchored only when chain time is current', async () => {
+    const { node, notes, retryPolicy } = lateNode();
+    const { signal } = new AbortController();
+    const gateway = await remoteGateway(node, { files: {} as never, signal, retryPolicy });
+    expect([(await gateway.anchor(signal)).timeMs, notes]).toEqual([2 * hourMs, [note]]);
   });
 });
 
