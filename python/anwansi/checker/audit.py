@@ -8,7 +8,7 @@ from fractions import Fraction
 from math import comb
 from time import time as clock
 
-from .hidden import HiddenLane, replay_hidden
+from .hidden import HiddenLane
 from .jumps import is_reachable
 from .lanes import (Lane, Table, adversarial, draws, items_of, lane_size, permutation, replay,
                     share_seats)
@@ -363,10 +363,7 @@ class Receipt(Proof):
         need((list_root(entries), len(entries)) == (closed.logRoot, closed.logSize),
              f'V30: the log of lane {number}')
         lane = self.new_lane(number)
-        if self.rules == 1:
-            replay(lane, closed, carried.log, self.draw_wave, self.headers)
-        else:
-            replay_hidden(lane, closed, carried.log, self.draw_wave)
+        replay(lane, closed, carried.log, self.draw_wave, self.headers)
         waves = [[wave.base, wave.skipped, wave.reopened,
                   sum(slot.wave == at for slot in lane.slots), wave.commit_close]
                  for at, wave in enumerate(lane.waves)]

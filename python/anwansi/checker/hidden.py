@@ -134,19 +134,18 @@ class HiddenLane(Lane):
         return {name for name in map(abstention, range(6))
                 if len({s.seat for s in self.slots if s.abstained == name}) > min(self.k, self.f)}
 
-    def end_block(self, height, over):
-        """`over`: whether the record says that commits, names or the lane ended here by time."""
+    def end_block(self, height, _, ends):
         wave = self.waves[-1]
         if len(self.published) > 1:
             self.outcome = 'contradiction'
         elif self.published:
             name = self.votes_for(self.published[0])[0]
-            if over['publish'] or all(one == name for one in self.ripe()):
+            if ends.lane or all(one == name for one in self.ripe()):
                 self.outcome, self.accepted = 'accepted', self.published[0]
         elif self.abstained() & JOB_CLASSES:
             self.outcome = 'abstained'
         elif wave.closed is None and wave.commit_close is None:
-            if over['commit'] or not any(map(self.silent, self.slots)):
+            if ends.commits or ends.wave or not any(map(self.silent, self.slots)):
                 if self.suffices():
                     self.close_commits(height)
                 else:
@@ -154,7 +153,7 @@ class HiddenLane(Lane):
         elif wave.closed is None:
             named = all(slot.commit is None or slot.equivocated or slot.name is not None
                         for slot in self.slots)
-            if over['name'] or (named and not self.ripe()):
+            if ends.wave or (named and not self.ripe()):
                 self.end_wave(height)
         if self.outcome != 'open':
             self.closed = height
@@ -168,29 +167,3 @@ class HiddenLane(Lane):
             self.outcome = 'expired'
         else:
             self.waves[-1].closed = height
-
-
-def replay_hidden(lane, closed, log, draw):
-    """Runs a lane through its log; heights of phases are those of the record (V72)."""
-    draw(lane, 0)
-    heights = {entry.height for entry in log} | {closed.closed}
-    for wave in closed.waves:
-        heights |= {wave.base, wave.base + 1}
-        if wave.commitClose is not None:
-            heights |= {wave.commitClose, wave.commitClose + 1}
-    left = list(log)
-    for height in sorted(height for height in heights if height > closed.waves[0].base):
-        following = closed.waves[len(lane.waves):][:1]
-        if following and following[0].base == height - 1:
-            need(lane.waves[-1].closed is not None, 'V27: a wave that was not awaited')
-            draw(lane, len(lane.waves))
-        while left and left[0].height == height:
-            lane.take(left.pop(0).signed.statement, height)
-        number = len(lane.waves)
-        drawn = number < len(closed.waves) and closed.waves[number].base == height
-        commits = closed.waves[number - 1].commitClose == height
-        lane.end_block(height, {'commit': drawn or commits, 'name': drawn,
-                                'publish': closed.closed == height})
-        if lane.outcome != 'open':
-            break
-    need(not left, 'V28: statements are left')

@@ -1,6 +1,6 @@
 """The history of a table, after table.md."""
 from .audit import Untold, audited, front
-from .table import checked_policy, proved_entry, table_name
+from .table import checked_policy, proved_entry, run_until_fault, table_name
 from .values import Refused, need, types
 
 MAGICS = ['anwansi-table-history']
@@ -107,12 +107,4 @@ def is_history(data):
 
 def audited_history(data, trust):
     """As `audited`."""
-    history, findings = History(data, trust), []
-    for check in ('file', 'table', 'policy'):
-        try:
-            findings.append((check, 'ok', getattr(history, check)()))
-        except Untold as why:
-            return history, [*findings, (check, 'unknown', str(why))], 'CANNOT TELL'
-        except Refused as why:
-            return history, [*findings, (check, 'failed', str(why))], 'REFUTED'
-    return history, findings, 'VERIFIED'
+    return run_until_fault(History(data, trust), ('file', 'table', 'policy'), [])

@@ -267,12 +267,12 @@ class Lane:
                 others += 1
         return False
 
-    def end_block(self, height, beacon, commits_close, time_ms):
-        """`commits_close`: the record says that the deadline of the commits was met here.
-        `time_ms`: chain time where it says that the wave closed here, else None."""
+    def end_block(self, height, header, ends):
+        """`ends`: whether the record says that the commits, the wave or the lane ended here."""
+        time_ms = header.timeMs if ends.wave else None
         wave, table = self.waves[-1], self.table()
         if wave.commit_close is not None and wave.commit_close + 1 == height:
-            wave.beacon = beacon
+            wave.beacon = header and header.beacon
         accepted = [c for c in range(len(self.claims)) if self.acceptable(c, table)]
         abstained = [{slot.seat for slot in self.slots if slot.abstained == name}
                      for name in map(abstention, range(6))]
@@ -284,7 +284,7 @@ class Lane:
         elif wave.commit_close is None:
             spoken = all(slot.commit or slot.abstained for slot in self.slots
                          if slot.wave == len(self.waves) - 1)
-            if spoken or commits_close:
+            if spoken or ends.commits:
                 wave.commit_close = height
         elif wave.closed is None and time_ms is not None and time_ms >= wave.close_ms:
             wave.closed = height
@@ -295,7 +295,7 @@ class Lane:
 
 
 def replay(lane, closed, log, draw, headers):
-    """Runs a lane through its log; heights of phases are those of the record (V27 to V29)."""
+    """Runs a lane through its log; heights of phases are those of the record (V27 to V29, V72)."""
     draw(lane, 0)
     heights = {entry.height for entry in log} | {closed.closed}
     for wave in closed.waves:
@@ -310,11 +310,12 @@ def replay(lane, closed, log, draw, headers):
             draw(lane, len(lane.waves))
         while left and left[0].height == height:
             lane.take(left.pop(0).signed.statement, height)
-        number, header = len(lane.waves), headers.get(height)
-        closes = number < len(closed.waves) and closed.waves[number].base == height
-        lane.end_block(height, header and header.beacon,
-                       closed.waves[number - 1].commitClose == height,
-                       header.timeMs if closes else None)
+        number = len(lane.waves)
+        ends = SimpleNamespace(
+            commits=closed.waves[number - 1].commitClose == height,
+            wave=number < len(closed.waves) and closed.waves[number].base == height,
+            lane=closed.closed == height)
+        lane.end_block(height, headers.get(height), ends)
         if lane.outcome != 'open':
             break
     need(not left, 'V28: statements are left')

@@ -247,7 +247,12 @@ def audited_table(data, trust, signed_by=signed_by):
         states, findings = [*states, state], findings or found
     proof = (RowsProof(carried, states, trust) if version in ROWS_PROOFS else
              TableProof(carried.about, states[0], trust))
-    for check in ('table', *proof.checks, 'policy'):
+    return run_until_fault(proof, ('table', *proof.checks, 'policy'), findings)
+
+
+def run_until_fault(proof, checks, findings):
+    """Unlike `run_checks`, it stops at a check that cannot be told, because the next depends on it."""
+    for check in checks:
         try:
             findings.append((check, 'ok', getattr(proof, check)()))
         except Untold as why:
