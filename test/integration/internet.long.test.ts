@@ -166,7 +166,8 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     await withDeployment(options, async (deployment) => {
       const { area, nodes, directory } = deployment;
       await area.shape(mbitPerSecond);
-      const table = await createBank(deployment);
+      // A table of format 1 would get a long batch in bulk.
+      const table = await createBank(deployment, '--table-format', '2');
       const trust = readFileSync(join(directory, 'trust.json'), 'utf8');
       const tables = await openTables({ node: nodes[0]!.client, keys: nodes[0]!.user, trust });
       await area.limit(0, 0.256);
@@ -177,8 +178,7 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
       // A transaction that waits behind too many others expires, and its messages fail.
       const writer = tables.writer(table);
       await Promise.all(messages.map((message) => writer.send(message)));
-      // Without an id, a table of format 1 would get this as a bulk batch.
-      await tables.apply(table, { id: 'large', messages: messages.slice(0, 580) });
+      await tables.apply(table, { messages: messages.slice(0, 580) });
       await area.shape(mbitPerSecond);
       expect((await tables.get(table, 'payee')).value).toEqual({ cents: 1_980 });
       await expectAgreement(deployment);
