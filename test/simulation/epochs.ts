@@ -25,6 +25,8 @@ export type EpochCase = {
 
 const epochMs = 3_000;
 const bond = 1_000n;
+/** A request pays by its weight, and one with new keys is the heaviest. */
+const requestCostMax = 7n;
 /** Virtual time after the last job in which everything must have ended. */
 const limitMs = 400_000;
 /** The account that submits jobs. */
@@ -78,7 +80,7 @@ export type EpochOutcome = ReturnType<EpochLaws['counts']> & {
 export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome {
   const { seed, epochs } = one;
   const { violate } = world.checker;
-  const laws = epochLaws(world, BigInt(2 * epochs));
+  const laws = epochLaws(world, BigInt(2 * epochs) * requestCostMax);
   const pick = chance(seed, 'epochs');
   const nextRequest = seatRequests(world, pick);
   const ids: Uint8Array[] = [];
