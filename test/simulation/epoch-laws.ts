@@ -11,6 +11,8 @@ export type EpochLaws = {
   readonly top: () => ChainState;
   /** The keys of members that an honest machine saw equivocate, and that have not been slashed. */
   readonly unpaid: () => readonly string[];
+  /** The same, including the keys that are no longer members. */
+  readonly unslashed: () => readonly string[];
   /** Counts of events, so that a test can detect a world in which nothing happened. */
   readonly counts: () => { readonly changes: number; readonly convictions: number };
 };
@@ -96,6 +98,7 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
         .members()
         .map(({ seat }) => keyOf(seat))
         .filter((key) => seen.has(key) && !convicted.has(key)),
+    unslashed: () => [...seen].filter((key) => !convicted.has(key)),
     counts: () => ({
       changes: [...announced].filter(
         ([epoch, seats]) => (announced.get(epoch - 1) ?? seats) !== seats,

@@ -116,7 +116,11 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
   if (world.checker.violations.length === 0) {
     if (!world.run(limitMs, () => world.ended(ordered())))
       violate('progress', 'a job has not ended');
-    if (!world.run(60_000, () => laws.unpaid().length === 0))
+    // An equivocator can also lose its seat for missed views. That excuses it only where the evidence may
+    // have been delayed, for example by the partitions of odd seeds.
+    const isUndisturbed = one.weather === 'calm' && !one.crashes && seed % 2 === 0;
+    const offenders = isUndisturbed ? laws.unslashed : laws.unpaid;
+    if (!world.run(60_000, () => offenders().length === 0))
       violate('evidence', 'an equivocation was not paid for');
     if (!world.run(60_000, () => 2 * ordered().length >= ids.length))
       violate('progress', 'most jobs were never ordered');

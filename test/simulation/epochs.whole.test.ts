@@ -84,6 +84,19 @@ test('under rules 4 no honest seat is slashed, however often it crashes and rest
   }
 });
 
+test('an equivocator is slashed, but not if nobody submits the evidence', async () => {
+  const calm = { weather: 'calm', crashes: false } as const;
+  const one = { ...calm, seed: 0, epochs: 4, seats: 6, role: 'equivocating' } as const;
+  expect(runEpochs(one)).toMatchObject({ violations: [], convictions: 1 });
+  const cut = {
+    file: 'replica/evidence.ts',
+    text: 'insertTransaction(transactions, signed, true, undefined, claim);',
+    by: '',
+  };
+  const world = epochWorld(one, { machine: await loadMachine([cut]) });
+  expect(runEpochs(one, world).violations.join()).toMatch(/evidence: /);
+});
+
 /** Delivers each proposal again just after its epoch has ended, as a queue of validated gossip can. */
 function lateProposals(inner: Machine) {
   const counts = { delivered: 0, kept: 0 };
