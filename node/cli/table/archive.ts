@@ -1,5 +1,6 @@
 /** The options `--at` and `--mirror`, with which a command reads an earlier version. */
 
+import { existsSync } from 'node:fs';
 import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import type { ArchivedVersion } from '../../extras/mirror/archive.ts';
@@ -36,6 +37,13 @@ export function parseAt(at: string | undefined): number | 'before' | undefined {
   );
 }
 
+/** Whether a target is a string of psql such as `host=db dbname=books`, and not a path that resembles one. */
+function isKeywordString(target: string, resolvePath: Context['resolvePath']): boolean {
+  if (!/(^|\s)(host|hostaddr|dbname|service) *=/i.test(target)) return false;
+  const [firstPart = ''] = target.split(/[/\\]/);
+  return !/\.(db|sqlite3?)$/i.test(target) && !existsSync(resolvePath(firstPart));
+}
+
 export function databaseOpener(
   target: string,
   access: 'read' | 'write',
@@ -45,7 +53,7 @@ export function databaseOpener(
     const { isPostgresUrl, openDatabase } = await import('../../extras/mirror/database.ts');
     if (isPostgresUrl(target)) return openDatabase(target, access, { environment, resolvePath });
     // Such a text may contain a password, so it must not become a file's name or a part of a message.
-    if (/:\/\/|password=|(^|\s)(host|hostaddr|dbname|service) *=/i.test(target))
+    if (/:\/\/|password=/i.test(target) || isKeywordString(target, resolvePath))
       throw usageError(
         'this kind of database is not supported',
         'Give a SQLite file, or a URL that starts with postgres://.',
