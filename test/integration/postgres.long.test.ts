@@ -237,6 +237,32 @@ auth_file = users\npool_mode = transaction\ndefault_pool_size = 1\n`;
     expect(psql(url, `select ${shown}`)).toBe('1min 1ms 1min serializable 1min');
   });
 
+  test('takes timeouts from the URL', async () => {
+    const query =
+      'statement_timeout=60000&lock_timeout=2s&idle_in_transaction_session_timeout=9000';
+    const shown = `concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'),
+      current_setting('idle_in_transaction_session_timeout'))`;
+    expect(await ask(open(`${server.url}?${query}`), shown)).toBe('1min 2s 9s');
+    await expect(open(`${server.url}?lock_timeout=1';select'`)).rejects.toMatchObject(
+      failure('MIRROR_DATABASE', 'invalid value for parameter "lock_timeout"'),
+    );
+    await expect(
+      ask(open(`${server.url}?query_timeout=2000`), 'pg_sleep(600)'),
+    ).rejects.toMatchObject(failure('MIRROR_UNREACHABLE', 'timeout'));
+  });
+
+  test('reads a + in a parameter as a space, or else as a plus sign', async () => {
+    psql(server.url, "create user spaced password 'a b'", "create user added password 'a+b'");
+    const as = (user: string, password: string) =>
+      open(`${server.url}?user=${user}&password=${password}`);
+    for (const user of ['spaced', 'added'])
+      expect(await ask(as(user, 'a+b'), 'current_user')).toBe(user);
+    await expect(as('spaced', 'a%2Bb')).rejects.toMatchObject({ code: 'MIRROR_DATABASE' });
+    await expect(as('added', 's3cret+')).rejects.toMatchObject(
+      failure('MIRROR_DATABASE', '[^;]*password authentication failed[^;]*$'),
+    );
+  });
+
   test('stays in its schema when another one appears before it, and refuses a missing one', async () => {
     const url = newDatabase('schemas');
     await startMirror(await open(url));

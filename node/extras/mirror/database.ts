@@ -5,7 +5,7 @@ import type { SQLInputValue, StatementSync } from 'node:sqlite';
 import { sqlite } from '../../base/sqlite.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { openPostgres } from './postgres.ts';
-import { type PostgresCaller, postgresSettings } from './postgres-url.ts';
+import type { PostgresCaller } from './postgres-url.ts';
 import { type MirrorFile, mirrorFile, openForReading } from './sqlite-file.ts';
 
 /** A statement inserts a power of two of rows, up to this many, so that few distinct ones are prepared. */
@@ -31,7 +31,7 @@ export async function openDatabase(
   access: 'read' | 'write',
   caller: PostgresCaller = { environment: process.env, resolvePath: resolve },
 ): Promise<MirrorDatabase> {
-  if (isPostgresUrl(target)) return openPostgres(postgresSettings(target, caller), access);
+  if (isPostgresUrl(target)) return openPostgres(target, access, caller);
   if (access === 'read' && !existsSync(target))
     throw new TableError('MIRROR_DATABASE', `there is no file ${target}`);
   const failed = (cause: unknown): TableError => {

@@ -45,6 +45,15 @@ const serverKinds = [
 const sslModes = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full', 'no-verify'];
 /** The modes that get the weaker checks of psql from `uselibpqcompat`, a parameter of the package pg. */
 const compatibleModes: readonly unknown[] = ['prefer', 'require', 'verify-ca'];
+/**
+ * A large table needs long statements, and the mirror computes between those of one transaction. Only a
+ * parameter of the URL overrides these.
+ */
+const defaultTimeouts = {
+  statement_timeout: '0',
+  idle_in_transaction_session_timeout: '0',
+  lock_timeout: '10s',
+};
 /** The older parameter `ssl`, as values of `sslmode`. */
 const sslAliases = new Map([
   ['true', 'verify-full'],
@@ -80,6 +89,10 @@ export type PostgresSettings = {
   readonly options: string | undefined;
   readonly applicationName: string;
   readonly connectMs: number;
+  /** The time limit for the answer to a statement. 0 means none. */
+  readonly queryMs: number;
+  /** The server's settings for each transaction, by name. The server checks their values. */
+  readonly timeouts: Readonly<Record<string, string>>;
   /** When a connection that has tried TLS may do without it. */
   readonly plainText: 'never' | 'if-not-offered' | 'if-tls-fails';
   readonly negotiation: 'postgres' | 'direct';
@@ -127,7 +140,7 @@ function parametersOf(url: string): UrlParameters {
     if (name === undefined || value === undefined) throw malformed();
     // Anywhere else, it probably ends a password that has a question mark.
     if (value.includes('@') && name !== 'user' && name !== 'password') throw malformed();
-    pairs.push([name, name === 'options' ? value.replaceAll('+', ' ') : value]);
+    pairs.push([name, value]);
   }
   return Object.fromEntries(
     pairs.filter(([, value]) => value !== '').map((pair) => pair.map(decoded)),
@@ -236,6 +249,15 @@ function systemUser(): string {
   }
 }
 
+/**
+ * The meanings of a URL, in the order in which they are tried. A `+` in a parameter is a space to the
+ * package pg and to release 0.5, and a plus sign to psql.
+ */
+export function urlReadings(url: string): readonly string[] {
+  const withSpaces = url.replace(/\?.*/s, (query) => query.replaceAll('+', '%20'));
+  return withSpaces === url ? [url] : [withSpaces, url];
+}
+
 /** @throws TableError MIRROR_DATABASE */
 export function postgresSettings(url: string, caller: PostgresCaller): PostgresSettings {
   const { environment, resolvePath } = caller;
@@ -277,6 +299,10 @@ export function postgresSettings(url: string, caller: PostgresCaller): PostgresS
     options: given.options,
     applicationName: given.application_name ?? given.fallback_application_name ?? 'anwansi',
     connectMs: (Number(seconds) > 0 ? Number(seconds) : defaultConnectSeconds) * 1_000,
+    queryMs: /^\d{1,9}$/.test(inUrl.query_timeout ?? '') ? Number(inUrl.query_timeout) : 0,
+    timeouts: Object.fromEntries(
+      Object.entries(defaultTimeouts).map(([name, value]) => [name, inUrl[name] ?? value]),
+    ),
     plainText,
     negotiation: oneOf('sslnegotiation', given.sslnegotiation ?? 'postgres', [
       'postgres',

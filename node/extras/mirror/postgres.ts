@@ -9,12 +9,15 @@ import type { Client } from 'pg';
 import { turns } from '../../base/async.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { PostgresServer, PostgresSettings } from './postgres-url.ts';
+import {
+  type PostgresCaller,
+  type PostgresServer,
+  type PostgresSettings,
+  postgresSettings,
+  urlReadings,
+} from './postgres-url.ts';
 
-/** A large table needs long statements, and the mirror computes between those of one transaction. */
-const localSettings = `set local statement_timeout = 0; set local idle_in_transaction_session_timeout = 0;
-  set local lock_timeout = '10s'; set local datestyle = 'ISO'; set local timezone = 'UTC';
-  set local bytea_output = 'hex'; set local client_encoding = 'UTF8'`;
+const formats = { datestyle: 'ISO', timezone: 'UTC', bytea_output: 'hex', client_encoding: 'UTF8' };
 
 /**
  * The SQLSTATEs of a lost connection, a server that has become read-only, a rolled back transaction, a
@@ -46,6 +49,8 @@ type SessionFacts = {
 type PostgresSession = {
   readonly client: Client;
   readonly facts: SessionFacts;
+  /** The statements that each transaction starts with. */
+  readonly localSettings: string;
   /** Starts a timer that breaks the connection after `connect_timeout`. */
   readonly startTimer: () => NodeJS.Timeout;
 };
@@ -112,6 +117,7 @@ async function connect(
     application_name: settings.applicationName,
     ssl: tls !== null && { ...tls, host, ...(isIP(host) === 0 && { servername: host }) },
     sslnegotiation: tls === null ? 'postgres' : settings.negotiation,
+    query_timeout: settings.queryMs,
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
     types: {
@@ -123,6 +129,9 @@ async function connect(
   client.on('error', () => undefined);
   const startTimer = (): NodeJS.Timeout =>
     setTimeout(() => socket.destroy(new Error('the connection timed out')), settings.connectMs);
+  const localSettings = Object.entries({ ...settings.timeouts, ...formats })
+    .map(([name, value]) => `set local ${name} = ${driver.escapeLiteral(value)}`)
+    .join('; ');
   // This includes the first query, because a pooler accepts clients while its server is down.
   const timer = startTimer();
   try {
@@ -133,7 +142,7 @@ async function connect(
     const isOwnSession = facts.pid === Object(client).processID;
     if (isOwnSession && facts.hasIdleTimeout) await client.query('set idle_session_timeout = 0');
     await client.query('commit');
-    return { client, facts, startTimer };
+    return { client, facts, localSettings, startTimer };
   } catch (error) {
     socket.destroy();
     const failure = failureOf(driver, error);
@@ -178,7 +187,7 @@ function searchPathOf({ path, schemas, mirrorSchema }: SessionFacts): readonly s
 
 function databaseOf(
   driver: PostgresDriver,
-  { client, facts, startTimer }: PostgresSession,
+  { client, facts, localSettings, startTimer }: PostgresSession,
   failed: (error: unknown) => TableError,
 ): PostgresDatabase {
   const path = searchPathOf(facts).map(driver.escapeIdentifier).join() || "''";
@@ -223,11 +232,8 @@ function databaseOf(
   };
 }
 
-/**
- * Connects to the first server of the wanted kind. For writing, that is never a read-only server.
- * @throws TableError MIRROR_UNREACHABLE, MIRROR_DATABASE
- */
-export async function openPostgres(
+/** Connects to the first server of the wanted kind. For writing, that is never a read-only server. */
+async function openFirstServer(
   settings: PostgresSettings,
   access: 'read' | 'write',
 ): Promise<PostgresDatabase> {
@@ -253,4 +259,23 @@ export async function openPostgres(
     }
   }
   throw errorOf([...failures.values()]);
+}
+
+/** @throws TableError MIRROR_UNREACHABLE, MIRROR_DATABASE */
+export async function openPostgres(
+  url: string,
+  access: 'read' | 'write',
+  caller: PostgresCaller,
+): Promise<PostgresDatabase> {
+  const failures: PostgresFailure[] = [];
+  for (const reading of urlReadings(url)) {
+    try {
+      return await openFirstServer(postgresSettings(reading, caller), access);
+    } catch (error) {
+      if (!(error instanceof TableError)) throw error;
+      if (error.message === failures[0]?.reason) continue;
+      failures.push({ reason: error.message, isTemporary: error.code === 'MIRROR_UNREACHABLE' });
+    }
+  }
+  throw errorOf(failures);
 }

@@ -5,7 +5,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { postgresSettings } from '../../../../node/extras/mirror/postgres-url.ts';
+import { postgresSettings, urlReadings } from '../../../../node/extras/mirror/postgres-url.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'anwansi-postgres-url-'));
 afterAll(() => rmSync(home, { recursive: true }));
@@ -43,6 +43,23 @@ test.each([
   expect(settingsOf(rest, { PGPASSWORD: 'variable' }).servers).toMatchObject([
     { host: 'h', password },
   ]);
+});
+
+test.each([
+  ['u:a+b@h/d', ['a+b']],
+  ['h?password=a%2Bb', ['a+b']],
+  ['h?password=a+b', ['a b', 'a+b']],
+])('tries each meaning of the + in postgres://%s', (rest, expected) => {
+  const passwords = urlReadings(rest).map((reading) => settingsOf(reading).servers[0]!.password);
+  expect(passwords).toEqual(expected);
+});
+
+test('the timeouts of release 0.5 override the defaults', () => {
+  expect(settingsOf('h')).toMatchObject({ queryMs: 0, timeouts: { lock_timeout: '10s' } });
+  expect(settingsOf('h?lock_timeout=500&query_timeout=7000')).toMatchObject({
+    queryMs: 7_000,
+    timeouts: { lock_timeout: '500', statement_timeout: '0' },
+  });
 });
 
 test('each host has its own line in the password file, which others must not be able to read', () => {
