@@ -1,6 +1,8 @@
 // Goal: on real seats, an order that reads a lost page fails its whole group only before rules 6.
 // Method: nodes in this process with real disks and sandboxes. All holders of one bucket lose their disks,
 // and one transaction then sends an order for a lost row and an order for another row.
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { NodeOptions } from '../../node/validator/runtime/node.ts';
 import { utf8 } from '../../protocol/bytes.ts';
@@ -37,7 +39,7 @@ test.each([
   [6, 1, { kind: 'done' }],
   [6, 2, { kind: 'done' }],
 ])('with rules %i and format %i, the other order ends as %o', async (version, format, other) => {
-  const { nodes, start, stop, losePages } = await seatsOf(4, { version });
+  const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4, { version });
   await start(seats, sharing);
   const table = await createTableAt(
     nodes[0]!,
@@ -61,6 +63,9 @@ test.each([
   )!;
   await stop(...seats);
   await losePages(...losers);
+  // In format 2, the page files have the patches, from which the holders could rebuild the lost row.
+  for (const seat of format === 2 ? seats : [])
+    await rm(join(directoryOf(seat), 'tables/pages'), { recursive: true, force: true });
   await start(seats, sharing);
 
   const node = nodes[0]!;

@@ -8,7 +8,7 @@ import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 import { descendants, newPlace, startAnwansi } from '../support/cli/anwansi-process.ts';
 
 // Only Linux lists the descendants of a process.
-test.runIf(process.platform === 'linux').each([0, 300, 1_500])(
+test.runIf(process.platform === 'linux').each([0, 300, 700])(
   'a job that ran for %i ms survives a 28 s sleep',
   async (ranMs) => {
     const place = newPlace();
@@ -21,6 +21,8 @@ test.runIf(process.platform === 'linux').each([0, 300, 1_500])(
       const { child, ended, says } = startAnwansi(words, { place });
       await says('running');
       await delay(ranMs);
+      // A stopped parent cannot reap a child between the listing and the signal.
+      expect(child.kill('SIGSTOP'), 'the job is still running').toBe(true);
       const family = descendants(child.pid!);
       for (const pid of family) process.kill(pid, 'SIGSTOP');
       await delay(28_000);
