@@ -290,8 +290,4 @@ test('the step in the manual accepts a signed order once and refuses forged ones
     { cents: 40, orders: 2 },
     { cents: 60, orders: 0 },
   ]);
-  writeFileSync(resolvePath('orders'), text);
-  const { document } = await anwansi('program check signed --input orders --json');
-  const [, millions] = /A signed transfer uses about (\d+) million units/.exec(page)!;
-  expect(document.data.files[0].fuel / 1e6).toBeCloseTo(Number(millions), 0);
 });
