@@ -24,6 +24,8 @@ export type PathPrefix = { readonly prefix: string; readonly bits: number };
 export type PathSpan = { readonly from: string; readonly to: string | null };
 export const allPaths: PathSpan = { from: '', to: null };
 
+/** Not a literal, because a bundler may write it unescaped, and a web page would read it as U+FFFD. */
+const terminator = /* @__PURE__ */ byteText(/* @__PURE__ */ new Uint8Array(1));
 const keyDomain = /* @__PURE__ */ domainPrefix('table-key');
 const keyOffset = keyDomain.length + 4;
 const keyInput = /* @__PURE__ */ concatBytes(keyDomain, new Uint8Array(4 + rowKeyBytesMax));
@@ -47,9 +49,9 @@ function hashedPartition(key: string): string {
 export function triePathOf(key: string, separator: string | null): string {
   mark('Z100');
   const end = separator === null ? -1 : key.indexOf(separator);
-  if (end < 0) return `${hashedPartition(key)}\0`;
+  if (end < 0) return `${hashedPartition(key)}${terminator}`;
   const rest = utf8(key.slice(end)).map((byte) => byte + 1);
-  return `${hashedPartition(key.slice(0, end))}${byteText(rest)}\0`;
+  return `${hashedPartition(key.slice(0, end))}${byteText(rest)}${terminator}`;
 }
 
 /**
