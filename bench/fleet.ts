@@ -140,70 +140,6 @@ async function repeated<T>(runs: number, act: () => Promise<T>): Promise<T[]> {
 const medianOf = (all: readonly Costs[], role: keyof Costs, per: number): string =>
   (spread(all.map((costs) => costs[role])).median / per).toFixed(2);
 
-const taskCosts = (effort: Effort): Promise<readonly Row[]> =>
-  withRig({}, async (rig) => {
-    const worker = rig.nats.startWorker('a');
-    const { program } = await primes(rig, 1, 1);
-    const run = {
-      programPath: (await rig.blobs.path(program))!,
-      parameters: utf8('{"from":0,"to":0}'),
-      items: [{ kind: 'generated', index: 0 }],
-      plan: [0],
-      fuel: { item: 2n ** 30n, combine: 2n ** 30n },
-    } as const;
-    // Fewer than a sandbox does before it is replaced, which would take its processor time along.
-    const count = 500;
-    const empty = (executor: Executor) => (): Promise<unknown> => {
-      const one = async (): Promise<void> => {
-        const outcome = await executor.runSubtask(run, never);
-        if (outcome.kind === 'local') throw new Error(outcome.reason);
-      };
-      return Promise.all([repeated(count / 2, one), repeated(count / 2, one)]);
-    };
-    const inTurns = (runs: number, act: (executor: Executor) => () => Promise<unknown>) =>
-      repeated(runs, async () => ({
-        far: await costsOf(rig, worker, act(rig.lane(program))),
-        near: await costsOf(rig, worker, act(rig.pool)),
-      }));
-    await rig.joined(1);
-    await inTurns(9, empty);
-    const tiny = await inTurns(effort.runs(5), empty);
-
-    const probe = await primes(rig, 1, 64);
-    const probed = await costsOf(rig, worker, () => runAsLane(rig, rig.pool, probe));
-    const job = await primes(rig, 16, Math.round((64 * subtaskMs) / probed.folds));
-    const long = await inTurns(effort.runs(3), (executor) => () => runAsLane(rig, executor, job));
-
-    const outside = ({ seat, server, worker }: Costs): number => seat + server + worker;
-    const [far, longFar] = [tiny.map((one) => one.far), long.map((one) => one.far)];
-    const partsOf = (all: readonly Costs[], per: number): string =>
-      (['seat', 'server', 'worker', 'sandbox'] as const)
-        .map((role) => `${role} ${medianOf(all, role, per)}`)
-        .join(', ');
-    return [
-      {
-        ...paired(
-          'an empty task: seat, server, worker and its sandbox',
-          'ms',
-          far.map((costs) => (outside(costs) + costs.sandbox) / count),
-          {
-            name: 'without a fleet',
-            values: tiny.map(({ near }) => (near.seat + near.folds) / count),
-          },
-        ),
-        note: partsOf(far, count),
-      },
-      {
-        what: 'subtasks of 0.3 s: what the fleet adds to a lane, by the time in the sandbox',
-        unit: '%',
-        figure: spread(
-          long.map(({ far, near }) => (100 * (outside(far) - near.seat)) / far.sandbox),
-        ),
-        note: `ms a subtask: ${partsOf(longFar, job.subtasks)}`,
-      },
-    ];
-  });
-
 const busyShare = (effort: Effort): Promise<readonly Row[]> =>
   withRig({ leaseMs: 2_000 }, async (rig) => {
     const [workers, lostCount, itemsEach] = [64, 4, 64];
@@ -311,12 +247,6 @@ async function seatShare(effort: Effort): Promise<readonly Row[]> {
     ];
   }).finally(s3.stop);
 }
-
-export const fleetTask: Benchmark = {
-  name: 'fleetTask',
-  question: 'What does it cost to run a subtask on a worker?',
-  run: taskCosts,
-};
 
 export const fleetBusy: Benchmark = {
   name: 'fleetBusy',

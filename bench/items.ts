@@ -25,7 +25,7 @@ const store = [0x37, 3, 0];
 const numberAt = (address: number) => op.i64((BigInt(address) << 32n) | BigInt(itemBytes));
 
 /** Adds numbers: the item is the value. `count` makes it generate them, from 0 on. */
-export function adder(count: number | null): Uint8Array {
+function adder(count: number | null): Uint8Array {
   const sum = [...op.i32(8), ...load(0), ...load(2), 0x7c, ...store, ...numberAt(8)];
   // Arguments lie in a ring of 4 KiB, so that one instance can be called without end.
   const ring = [0x23, 0, 0x23, 0, 0x20, 0, 0x6a, ...op.i32(4_088), 0x71, 0x24, 0];
@@ -144,7 +144,7 @@ function rowOf(what: string, { whole, plain }: Compared): Row {
 }
 
 /** Numbers of seven digits, one a line. */
-export function linesOf(count: number): Uint8Array {
+function linesOf(count: number): Uint8Array {
   const lines = Array.from({ length: count }, (_, at) => `${at}\n`.padStart(itemBytes, '0'));
   return utf8(lines.join(''));
 }

@@ -1,104 +1,24 @@
 /**
- * A counter that all seats execute: the normal case of PBFT, as a peer for machines.
+ * The normal case of PBFT, which orders the requests of the replicas that tables are compared with.
  *
  * Requests and votes are signed, votes are flushed to disk, seats talk over TCP, and each runs the same
  * program in the same sandbox. It has no view change, encryption, Merkle state, tokens or proofs.
  */
 import { once } from 'node:events';
-import { open, writeFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nativeKeys, nativeSha256, nativeSuite } from '../node/base/crypto.ts';
-import type { ChildPool } from '../node/sandbox/executor/pool.ts';
 import { hex, unhex, utf8 } from '../protocol/bytes.ts';
 import { quorum } from '../protocol/consensus/seats.ts';
-import { madeBy } from '../protocol/machine/capability.ts';
-import { stepCall } from '../protocol/machine/step.ts';
-import { batchFuelMax, turnBatchCountMax, turnResultCodec } from '../protocol/machine/turn.ts';
-import { type CarriedValue, jsonValue, plainMessage } from '../protocol/machine/value.ts';
 import { faultyMax } from '../protocol/params.ts';
 import { devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
-
-export type TextbookParts = {
-  readonly seats: number;
-  readonly executor: ChildPool;
-  readonly scratch: string;
-  /** Whether a seat has 64 steps run in one request to its sandbox, as a turn does, or one. */
-  readonly isBatched: boolean;
-};
-
-export type Textbook = {
-  /** Orders a batch of increments. Returns the count once f + 1 seats have it. */
-  readonly add: (requests: number) => Promise<number>;
-  readonly stop: () => Promise<void>;
-};
 
 type Said = {
   readonly kind: 'propose' | 'prepare' | 'commit';
   readonly digest: string;
   readonly batch?: string[];
 };
-
-export async function startTextbook(
-  { seats, executor, scratch, isBatched }: TextbookParts,
-  program: Uint8Array,
-): Promise<Textbook> {
-  const programPath = join(scratch, 'textbook.wasm');
-  await writeFile(programPath, program);
-  const { publicKey: address } = nativeKeys(devSeatSeed(0));
-  const step = async (count: CarriedValue): Promise<CarriedValue> => {
-    const machine = address;
-    const message = plainMessage(madeBy(machine, '', ''), 'add', jsonValue(1));
-    const { input, read } = stepCall({
-      machine,
-      message,
-      timeMs: 0,
-      isUpgrade: false,
-      entries: new Map([['count', count]]),
-    });
-    const ran = await executor.render(
-      programPath,
-      utf8(''),
-      input,
-      batchFuelMax,
-      AbortSignal.timeout(60_000),
-    );
-    const output = ran.kind === 'ok' ? read(ran.value) : null;
-    if (output?.kind !== 'done') throw new Error('the step fails');
-    return output.update.writes[0]!.value!;
-  };
-  /** Returns the count after the first of so many steps, and how many those were. */
-  const steps = async (count: CarriedValue, most: number): Promise<[CarriedValue, number]> => {
-    if (!isBatched) return [await step(count), 1];
-    const messages = [plainMessage(madeBy(address, '', ''), 'add', jsonValue(1))];
-    const batch = { from: address, payer: address, budget: 10n ** 6n, messages, upgrade: null };
-    const entry = () => ({ value: count, deposit: 2n, envelope: null });
-    const owner = { address, isAccount: false, tokens: 10n ** 6n, entry, price: 1n };
-    const batches = new Array(Math.min(most, turnBatchCountMax)).fill(batch);
-    const run = { programPath, input: { owner, batches, timeMs: 0, rate: 1n }, ahead: ['count'] };
-    const ran = await executor.runTurn(run, AbortSignal.timeout(60_000));
-    const outcomes = ran.kind === 'ok' ? turnResultCodec.decode(ran.value) : [];
-    const last = outcomes.at(-1);
-    if (last?.kind !== 'applied') throw new Error('the steps fail');
-    return [last.update.writes[0]!.value!, outcomes.length];
-  };
-  const counts = Array.from({ length: seats }, () => jsonValue(0));
-  const ordering = await startOrdering(
-    { seats, logs: join(scratch, `textbook-${isBatched}`) },
-    async (seat, requests) => {
-      for (let [left, done] = [requests.length, 0]; left > 0; left -= done)
-        [counts[seat], done] = await steps(counts[seat]!, left);
-      return counts[seat]!.text;
-    },
-  );
-  let serial = 0;
-  return {
-    add: (requests) =>
-      ordering.order(Array.from({ length: requests }, () => serial++)).then(Number),
-    stop: ordering.stop,
-  };
-}
 
 export type Ordering = {
   /** Orders a batch of requests. Returns the result once f + 1 seats have it. */

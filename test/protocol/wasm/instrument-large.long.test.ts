@@ -7,10 +7,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, describe, expect, test } from 'vitest';
-import { kernelNames } from '../../../bench/kernels.ts';
 
 const run = promisify(execFile);
-const sources = fileURLToPath(new URL('../../../bench/kernels/as/', import.meta.url));
+const sources = fileURLToPath(new URL('../../fixtures/kernels/', import.meta.url));
 const rewriting = fileURLToPath(new URL('../../fixtures/instrumented-engine.ts', import.meta.url));
 const compiler = fileURLToPath(import.meta.resolve('assemblyscript/bin/asc.js'));
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-large-'));
@@ -29,7 +28,7 @@ async function compile(name: string, flags: readonly string[]) {
 }
 
 describe('a compiler of 9 MB', () => {
-  test.each(kernelNames)(
+  test.each(['sha256', 'matmul', 'sort', 'sieve', 'words', 'fib'])(
     'compiles %s identically when rewritten',
     { timeout: 120_000 },
     async (name) => {
