@@ -14,7 +14,7 @@ import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { descendants } from '../test/support/cli/anwansi-process.ts';
-import { importFrom } from './import-from.ts';
+import { importFrom, pathIn } from './import-from.ts';
 import { childrenCpu } from './measure.ts';
 
 const accounts = Array.from({ length: 10 }, (_, at) => nativeKeys(devAccountSeed(at)));
@@ -90,7 +90,9 @@ export async function startCheckout(root: string): Promise<Checkout> {
   try {
     const entry = await clientEntryOf(root);
     const nodes = urls.map((url) => entry.createClient({ url }));
-    const program = new Uint8Array(await readFile(join(root, 'programs/primes/primes.wasm')));
+    const program = new Uint8Array(
+      await readFile(pathIn(root, 'programs/jobs/primes/primes.wasm')),
+    );
     return {
       job: await jobCopier(entry, nodes, { program, params: { from: 0, to: 1_000 } }),
       account: await entry.openAccount({ node: nodes[0]!, keys: accounts[1]! }),

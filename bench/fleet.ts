@@ -217,7 +217,7 @@ async function seatShare(effort: Effort): Promise<readonly Row[]> {
     const root = cidDigest((await blobs.putList(items.map(({ cid }) => cid))) as Cid);
     const job = {
       program: await blobs.put(
-        await readFile(join(packageRoot, 'programs/wordcount/wordcount.wasm')),
+        await readFile(join(packageRoot, 'programs/jobs/wordcount/wordcount.wasm')),
       ),
       input: { kind: 'list', root, items: items.length },
       parameters: utf8(''),

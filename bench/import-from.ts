@@ -2,10 +2,20 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 
-/** The path in a checkout of one of today's files. Until 0.4, `node/validator/api/` was `node/api/`. */
+/** Rewrites today's paths to those of earlier releases, the latest first. */
+const moves: readonly (readonly [current: RegExp, earlier: string])[] = [
+  [/^programs\/(jobs|tables)\//, 'programs/'],
+  [/^node\/authoring\//, 'node/extras/' + 'authoring/'],
+  [/\/storage\/pages\//, '/storage/'],
+  [/^node\/\w+\//, 'node/'],
+];
+
+/** The path in a checkout of one of today's files. */
 export function pathIn(checkout: string, path: string): string {
-  const current = resolve(checkout, path);
-  return existsSync(current) ? current : resolve(checkout, path.replace(/^node\/\w+\//, 'node/'));
+  let found = path;
+  for (const [current, earlier] of moves)
+    if (!existsSync(resolve(checkout, found))) found = found.replace(current, earlier);
+  return resolve(checkout, found);
 }
 
 export const importFrom = (checkout: string, path: string) => import(pathIn(checkout, path));

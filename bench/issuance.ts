@@ -20,7 +20,7 @@ const readingCount = Number(process.env.BENCH_READINGS ?? 20_000);
 const busyShare = 3 / 4;
 const lossPercent = 3;
 const table = 'certificates';
-const example = join(packageRoot, 'programs/certificates');
+const example = join(packageRoot, 'programs/tables/certificates');
 
 type Generated<Message> = { readonly key: string; readonly message: Message };
 type SolarMeter = { readonly holder: string; readonly latitude: number; readonly watts: number };

@@ -42,7 +42,7 @@ export function primesJob(items: number, subtasks = items): JobOptions {
 }
 
 export const programFile = (program: ExampleName): string =>
-  fileURLToPath(new URL(`../programs/${program}/${program}.wasm`, import.meta.url));
+  fileURLToPath(new URL(`../programs/jobs/${program}/${program}.wasm`, import.meta.url));
 
 export type MeasuredJob = {
   readonly prepared: PreparedJob;

@@ -16,7 +16,7 @@ import { exactly, interleave, paired, processor } from './measure.ts';
 const folder = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 /** What `program new --lang js` creates, and the same algorithm with AssemblyScript's own library. */
 const sources = {
-  js: { source: folder('../programs/template-js/source'), entry: 'program.js' },
+  js: { source: folder('../programs/templates/js/source'), entry: 'program.js' },
   as: { source: folder('kernels/as'), entry: 'statuses.ts' },
 } as const;
 const fuel = 2n ** 34n;
@@ -30,7 +30,7 @@ async function open(language: keyof typeof sources): Promise<OpenedProgram> {
 
 /** About 1 MB of an access log, from the lines of the template's test. */
 async function accessLog(): Promise<Uint8Array> {
-  const few = await readFile(folder('../programs/template-js/tests/few.input'), 'utf8');
+  const few = await readFile(folder('../programs/templates/js/tests/few.input'), 'utf8');
   const lines = few.trim().split('\n');
   return utf8(Array.from({ length: lineCount }, (_, at) => lines[at % lines.length]).join('\n'));
 }

@@ -72,7 +72,7 @@ async function withCheckouts(
 
 async function rates(effort: Effort): Promise<readonly Row[]> {
   const peer = process.env.BENCH_RELEASED;
-  const counter = await buildMachine('programs/template-machine/source');
+  const counter = await buildMachine('programs/templates/machine/source');
   const runs = effort.runs(3);
   return withCheckouts([packageRoot, ...(peer ? [resolve(peer)] : [])], async (all) => {
     const jobs = all.map(({ job }) => job);

@@ -14,7 +14,7 @@ import { type MeasuredNetwork, startMeasured } from './network.ts';
 const hopCount = 4;
 
 async function run(effort: Effort): Promise<readonly Row[]> {
-  const counter = await buildMachine('programs/template-machine/source');
+  const counter = await buildMachine('programs/templates/machine/source');
   const rows: Row[] = [];
   for (const seats of [4, 7]) {
     const network = await startMeasured({ seats, rules: defaultRules });
@@ -49,7 +49,7 @@ async function latencyRow(
 
 /** A lookup through a chain of registries, less one in the last of them. */
 async function hopRow(account: MachineAccount, runs: number): Promise<Row> {
-  const registry = await buildMachine('programs/registry/source');
+  const registry = await buildMachine('programs/machines/registry/source');
   await inFlight(hopCount + 1, (at) => account.create(`r${at}`, registry));
   await inFlight(hopCount, (at) =>
     account.send(`r${at + 1}`, 'parent', { $capability: `r${at}` }, { capabilities: 'any' }),

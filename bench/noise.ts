@@ -29,7 +29,7 @@ const fault = `
 /** The sources of both programs with the fault, for products of one row and one column. */
 async function buildFaulty(folder: string, name: string): Promise<string> {
   for (const part of ['matmul', 'matmul-masked', 'shared-c']) {
-    const from = fileURLToPath(new URL(`../programs/${part}/source`, import.meta.url));
+    const from = fileURLToPath(new URL(`../programs/jobs/${part}/source`, import.meta.url));
     await cp(from, join(folder, part, 'source'), { recursive: true });
   }
   const file = join(folder, 'matmul/source/matmul.c');

@@ -24,7 +24,7 @@ async function realReads(fleet: Fleet, runs: number) {
     return fetch(asked, init);
   };
   const account = await openAccount({ node: createClient({ url, fetch: noting }) });
-  await account.create('counter', await buildMachine('programs/template-machine/source'));
+  await account.create('counter', await buildMachine('programs/templates/machine/source'));
   await account.send('counter', 'add', 7);
   const costs: number[] = [];
   for (let run = -2; run < runs; run++) {

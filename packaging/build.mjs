@@ -89,8 +89,13 @@ async function build() {
     !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/', 'runtime/signatures/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );
+  // The manual names programs/bank/, which is a link. npm packs no links.
   for (const path of data)
-    cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isNeededAtRunTime });
+    cpSync(at(path), at(`dist/${path}`), {
+      recursive: true,
+      dereference: true,
+      filter: isNeededAtRunTime,
+    });
   const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   // A file resolves `#job-host` by the nearest package.json, which is this one.
   const inner = JSON.stringify({ version, type: 'module', imports }).replaceAll('.ts"', '.js"');

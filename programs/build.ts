@@ -1,6 +1,6 @@
 /** Builds the example programs from their sources: `npm run programs [name ...]`. */
 import { writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildSettings, buildProgram as build } from '../node/extras/authoring/build.ts';
 import { hasClang } from '../node/extras/authoring/languages/c.ts';
@@ -9,10 +9,10 @@ import { buildSqlSide, sqlSidePath } from './runtime/sql/build.ts';
 
 export { hasClang };
 
-const here = dirname(fileURLToPath(import.meta.url));
+const jobs = join(import.meta.dirname, 'jobs');
 
 /** Shared by all C programs, except those that have their own. */
-const sharedC = join(here, 'shared-c', 'source');
+const sharedC = join(jobs, 'shared-c', 'source');
 
 type Example = Pick<BuildSettings, 'language' | 'version' | 'cut' | 'input'> & {
   readonly shared?: string;
@@ -52,13 +52,13 @@ export type ProgramName = keyof typeof programs | keyof typeof twins | keyof typ
 
 /** The location of a program. */
 export function programPath(name: ProgramName): string {
-  return join(here, name, `${name}.wasm`);
+  return join(jobs, name, `${name}.wasm`);
 }
 
 /** Compiles one program and appends its manifest. The build is reproducible. */
 export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   const { language, version, cut, input, shared } = builds[name]!;
-  const source = join(here, name, 'source');
+  const source = join(jobs, name, 'source');
   const sources: BuildSettings['sources'] = shared === undefined ? [source] : [source, shared];
   return build({ name, language, version, cut, input, sources, entry: `${name}.ts` });
 }

@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 export const letterTablePath = fileURLToPath(
-  new URL('shared-as/source/letter-table.ts', import.meta.url),
+  new URL('jobs/shared-as/source/letter-table.ts', import.meta.url),
 );
 
 /** Behind the table's end are only invisible characters, from here on. */

@@ -303,20 +303,20 @@ describe('released programs', () => {
   // a new version of its program, with a new pin there and here.
   test.each([
     ['runtime/javascript', '3de9afdc16c54f85c7f392b3d763580b'],
-    ['matmul/source', '0406b404580860eb7235eaf83422e7a6'],
-    ['matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
-    ['mean/source', 'de3cd66b3ddbbfe21839abc80cb1cd47'],
-    ['mean-c/source', 'dc628cee2cb876312527b9a86f054de0'],
-    ['montecarlo/source', '8fbb8810690a0e04fc6a461f2a086ab5'],
-    ['nqueens/source', '31c233d46406deb88121dabc3943c446'],
-    ['nqueens-as/source', 'd1c7761afb137ff4cbf11d48a804279e'],
-    ['primes/source', 'a3e98fab3204f92d26f179b2de31a93b'],
-    ['shared-as/source', '212929ac5c9d200da3a55ab2685d4e43'],
-    ['shared-c/source', '8c520b7abf6b2fb8fffe20b4bd7baea4'],
+    ['jobs/matmul/source', '0406b404580860eb7235eaf83422e7a6'],
+    ['jobs/matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
+    ['jobs/mean/source', 'de3cd66b3ddbbfe21839abc80cb1cd47'],
+    ['jobs/mean-c/source', 'dc628cee2cb876312527b9a86f054de0'],
+    ['jobs/montecarlo/source', '8fbb8810690a0e04fc6a461f2a086ab5'],
+    ['jobs/nqueens/source', '31c233d46406deb88121dabc3943c446'],
+    ['jobs/nqueens-as/source', 'd1c7761afb137ff4cbf11d48a804279e'],
+    ['jobs/primes/source', 'a3e98fab3204f92d26f179b2de31a93b'],
+    ['jobs/shared-as/source', '212929ac5c9d200da3a55ab2685d4e43'],
+    ['jobs/shared-c/source', '8c520b7abf6b2fb8fffe20b4bd7baea4'],
     ['runtime/sql/source', 'c98bbe9f882a883f4eac4161e72a7e45'],
-    ['topwords/source', '1912f007c8344e20e103c718aad46939'],
+    ['jobs/topwords/source', '1912f007c8344e20e103c718aad46939'],
     ['runtime/wasi/source', 'e08e4c305d3546fa86545f1f7c13db6d'],
-    ['wordcount/source', 'ae1400c643337d18733e4f50d1575500'],
+    ['jobs/wordcount/source', 'ae1400c643337d18733e4f50d1575500'],
   ])('the sources in programs/%s are unchanged', (folder, expected) => {
     expect(hashOfFolder(folder)).toBe(expected);
   });

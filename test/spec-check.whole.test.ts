@@ -592,7 +592,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
   });
 
   test('answers of a machine, except for checks that have to run a step', async () => {
-    const program = await buildMachine('programs/template-machine/source');
+    const program = await buildMachine('programs/templates/machine/source');
     const { honest, forged, beyond } = answerScene(program);
     const { signal } = new AbortController();
     const parts = { trust: devTrust, executor: threadExecutor(), signal };

@@ -256,7 +256,7 @@ const rules = {
 
 const sources = projectFiles(
   '{protocol,node,contracts-sim,pages,test,bench,programs}/**/*.{ts,mts,js,mjs,tsx}',
-).filter((path) => !/^programs\/[^/]+\/source\//.test(path));
+).filter((path) => !/^programs\/.+\/source\//.test(path));
 
 const texts = new Map(sources.map((path) => [path, readFileSync(join(root, path), 'utf8')]));
 

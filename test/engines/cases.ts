@@ -8,7 +8,7 @@ import { bodyOf, localCount, makeUp } from '../support/execution/random-function
 import { projectFiles } from '../support/project-files.ts';
 import { type EngineCase, kernels } from './kernels.ts';
 
-const root = new URL('../../programs/', import.meta.url);
+const root = new URL('../../programs/jobs/', import.meta.url);
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const lines = (line: (at: number) => string): string =>
   Array.from({ length: 120 }, (_, at) => line(at)).join('\n');
@@ -32,8 +32,8 @@ const samples: Readonly<Record<string, readonly [parameters: string, item: strin
 
 /** The programs in `programs/`. Each of them must have an entry in `samples`. */
 export function exampleNames(): readonly string[] {
-  return projectFiles('programs/*/*.wasm').flatMap((path) => {
-    const [, name, file] = path.split('/');
+  return projectFiles('programs/jobs/*/*.wasm').flatMap((path) => {
+    const [, , name, file] = path.split('/');
     return file === `${name}.wasm` ? [name!] : [];
   });
 }

@@ -50,7 +50,7 @@ test('each command on the page prints what its comment says', async () => {
   const page = readFileSync(join(packageRoot, 'docs/extras/capabilities.md'), 'utf8');
   const lines = [...page.matchAll(/^(anwansi .*?)( [<>] \S+| &)?(?: +# (.*))?$/gm)];
   expect(lines.length).toBeGreaterThan(20);
-  cpSync(join(packageRoot, 'programs/lookout'), join(place.directory, 'lookout'), {
+  cpSync(join(packageRoot, 'programs/machines/lookout'), join(place.directory, 'lookout'), {
     recursive: true,
   });
   const beside = [];

@@ -96,7 +96,7 @@ test('a result is valid only for its cut, program and parameters, and merges wit
 });
 
 test('a machine gives a single order to cuts that two peers made independently', async () => {
-  cpSync(join(packageRoot, 'programs/sequencer'), join(place.directory, 'sequencer'), {
+  cpSync(join(packageRoot, 'programs/machines/sequencer'), join(place.directory, 'sequencer'), {
     recursive: true,
   });
   for (const verb of ['build', 'test']) {

@@ -39,7 +39,7 @@ const startCents = 1_000_000;
 async function throwingBank(): Promise<Uint8Array> {
   const folder = temporaryFolder('throwing-bank');
   try {
-    cpSync(join(packageRoot, 'programs/bank'), folder, { recursive: true });
+    cpSync(join(packageRoot, 'programs/tables/bank'), folder, { recursive: true });
     const file = join(folder, 'source/program.ts');
     const more = "case 'throw': throw new Error('as requested');\ncase 'interest':";
     writeFileSync(file, readFileSync(file, 'utf8').replace("case 'interest':", more));

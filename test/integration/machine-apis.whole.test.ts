@@ -35,7 +35,7 @@ const uploaded = async (program: Uint8Array): Promise<string> =>
   formatCid(await node.putBlob(program));
 
 beforeAll(async () => {
-  counter = await buildMachine('programs/template-machine/source');
+  counter = await buildMachine('programs/templates/machine/source');
   deputy = await buildMachine('test/fixtures/deputy');
   const setting = { seats: 4, rules: 4, faulty: 0, fault: null, readable: [] };
   network = await startEmbedded({ ...setting, nonce: randomBytes(32) });

@@ -54,7 +54,7 @@ beforeAll(async () => {
   api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
   node = createClient({ url: api.address });
   owner = await accountOf(0);
-  await owner.create('counter', await buildMachine('programs/template-machine/source'));
+  await owner.create('counter', await buildMachine('programs/templates/machine/source'));
 });
 afterAll(async () => {
   await api?.stop();
@@ -163,7 +163,7 @@ test('an adapter error reaches the sender without revealing its text', async () 
 
 test('a machine gets one answer even if its adapter crashes and then runs twice', async () => {
   const account = await accountOf(7);
-  await account.create('archivist', await buildMachine('programs/archivist/source'));
+  await account.create('archivist', await buildMachine('programs/machines/archivist/source'));
   await account.endpoint('disk');
   await account.send(
     'archivist',
@@ -262,7 +262,7 @@ test('the explorer shows state, inbox, turns and holders, live and as text', asy
 });
 
 test('retrying a creation whose answer was lost returns the same machine', async () => {
-  const program = await buildMachine('programs/template-machine/source');
+  const program = await buildMachine('programs/templates/machine/source');
   const keys = nativeKeys(devAccountSeed(8));
   const lost = new Error('the connection is lost');
   const inbox: Client['inbox'] = (key, options) =>

@@ -22,7 +22,9 @@ const tokensOf = async (key: Uint8Array): Promise<bigint> =>
 
 test('machines of two programs share a lane, and each lists it among its turns', async () => {
   const programs = await Promise.all(
-    ['template-machine', 'registry'].map((name) => buildMachine(`programs/${name}/source`)),
+    ['templates/machine', 'machines/registry'].map((name) =>
+      buildMachine(`programs/${name}/source`),
+    ),
   );
   const addresses = await Promise.all(
     ['a', 'b', 'names'].map((name, at) => account.create(name, programs[at >> 1]!)),
@@ -67,7 +69,7 @@ test('of two conflicting transfers, one is ordered and the other fails but pays 
 
 test('a deleted machine has no entries or tokens, and accepts no messages', async () => {
   const address = unhex(
-    await account.create('doomed', await buildMachine('programs/template-machine/source')),
+    await account.create('doomed', await buildMachine('programs/templates/machine/source')),
   )!;
   await Promise.all(
     Array.from({ length: 40 }, (_, at) =>

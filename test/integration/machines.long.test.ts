@@ -35,7 +35,9 @@ async function run(words: readonly string[], seat: number | string = 0) {
 
 /** Builds and tests an example from `programs/`, and returns its module. */
 async function example(name: string): Promise<Uint8Array> {
-  cpSync(join(packageRoot, 'programs', name), join(place.directory, name), { recursive: true });
+  cpSync(join(packageRoot, 'programs/machines', name), join(place.directory, name), {
+    recursive: true,
+  });
   for (const verb of ['build', 'test']) {
     const { exitCode, out, err } = await run(['program', verb, `./${name}`]);
     expect(exitCode, out + err).toBe(0);

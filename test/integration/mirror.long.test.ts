@@ -99,7 +99,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
 
   test('the guide prints what it says, and its queries work in both databases', async () => {
     for (const file of ['accounts.csv', 'transfers.jsonl'])
-      cpSync(join(packageRoot, 'programs/bank', file), path(file));
+      cpSync(join(packageRoot, 'programs/tables/bank', file), path(file));
     const lines = [...guide.matchAll(/^anwansi (.*?) +# (.*)$/gm)];
     expect(lines).toHaveLength(8);
     for (const [, text, told] of lines) {

@@ -226,7 +226,7 @@ describe('on a persistent network', () => {
   test.skipIf(lacksChromium)('the audit page relinks a command to compare it', async () => {
     const [own, other] = await pageReports(
       [at('one'), at('cat.wasm')],
-      [at('one'), join(packageRoot, 'programs/wordcount/wordcount.wasm')],
+      [at('one'), join(packageRoot, 'programs/jobs/wordcount/wordcount.wasm')],
     );
     expect(own).toMatch(/VERIFIED.*the same as cat\.wasm/s);
     expect(other).toMatch(/CANNOT TELL.*NOT the same as wordcount/s);

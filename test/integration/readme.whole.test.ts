@@ -36,7 +36,7 @@ test('the ledger of the README runs', () =>
 
 test('an audit verifies with both programs after an upgrade', async () => {
   symlinkSync(join(packageRoot, 'programs'), join(place.directory, 'programs'));
-  await run(`anwansi table create bank --from programs/bank/accounts.csv --key id
+  await run(`anwansi table create bank --from programs/tables/bank/accounts.csv --key id
     echo '{"key":"acct-0001","message":{"to":"acct-0002","cents":2500}}' | anwansi table apply bank -
     anwansi table get bank acct-0002 --statement bank.statement
     anwansi table configure bank --program ledger

@@ -54,7 +54,9 @@ beforeAll(async () => {
   );
   clients = servers.map(({ address }) => createClient({ url: address }));
   for (const name of ['sensors', 'sensor-mean'])
-    cpSync(join(packageRoot, 'programs', name), join(place.directory, name), { recursive: true });
+    cpSync(join(packageRoot, 'programs/machines', name), join(place.directory, name), {
+      recursive: true,
+    });
 });
 afterAll(async () => {
   await Promise.all(servers.map((server) => server.stop()));

@@ -20,7 +20,7 @@ import { runWords } from '../support/cli/command-line.ts';
 import { type Fleet, inspect, startFleet } from '../support/nodes/process-network.ts';
 
 const msMax = 300_000;
-const bank = join(packageRoot, 'programs/bank');
+const bank = join(packageRoot, 'programs/tables/bank');
 let fleet: Fleet;
 let oldJob: string;
 

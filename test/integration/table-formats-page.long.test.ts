@@ -24,7 +24,7 @@ let api: string;
 
 beforeAll(async () => {
   for (const file of ['accounts.csv', 'transfers.jsonl'])
-    cpSync(join(packageRoot, 'programs/bank', file), join(place.directory, file));
+    cpSync(join(packageRoot, 'programs/tables/bank', file), join(place.directory, file));
   const words = /`anwansi (dev [^`]*)`/.exec(manual)![1]!.split(' ');
   dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
   await until('it starts', () => dev.out().includes('\n'));

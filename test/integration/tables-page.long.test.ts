@@ -27,7 +27,7 @@ let api: string;
 
 beforeAll(async () => {
   for (const file of ['accounts.csv', 'transfers.jsonl'])
-    cpSync(join(packageRoot, 'programs/bank', file), join(directory, file));
+    cpSync(join(packageRoot, 'programs/tables/bank', file), join(directory, file));
   const words = /`anwansi (dev [^`]*)`/.exec(page)![1]!.split(' ');
   dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
   await until('it starts', () => dev.out().includes('\n'));

@@ -2,7 +2,7 @@
 // Method: one credit, delivered to the step function.
 import { expect, test } from 'vitest';
 
-const source = '../../programs/bank/source/program.ts';
+const source = '../../programs/tables/bank/source/program.ts';
 const { step } = await import(source);
 
 test.each([

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import { chance } from '../simulation/random.ts';
 
-const source = '../../programs/ledger/source/program.ts';
+const source = '../../programs/tables/ledger/source/program.ts';
 const { step } = await import(source);
 
 type Row = ReturnType<typeof JSON.parse>;

@@ -11,10 +11,10 @@ import {
   simulate,
   type TraceStep,
 } from '../../node/extras/simulate/index.ts';
-import * as article from '../../programs/article/simulation.ts';
-import * as feed from '../../programs/feed/simulation.ts';
-import * as nested from '../../programs/nested/simulation.ts';
-import * as tally from '../../programs/tally/simulation.ts';
+import * as article from '../../programs/machines/article/simulation.ts';
+import * as feed from '../../programs/machines/feed/simulation.ts';
+import * as nested from '../../programs/machines/nested/simulation.ts';
+import * as tally from '../../programs/machines/tally/simulation.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-simulations-'));
@@ -44,7 +44,7 @@ test.each(examples)(
   async (example) => {
     const { name, scenario, text, by, fails } = example;
     const folder = join(directory, name);
-    cpSync(join(packageRoot, 'programs', name), folder, { recursive: true });
+    cpSync(join(packageRoot, 'programs/machines', name), folder, { recursive: true });
     const program = await loadMachine(folder);
     expect((await explore(scenario(program), { seeds: 3 }))?.report).toBeUndefined();
     if (name === 'article') await readsPassASlowCounter(scenario(program));

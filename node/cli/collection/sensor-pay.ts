@@ -1,4 +1,4 @@
-/** The last step of `collection demo`: the programs/sensors machine gets a cut's mean and pays the sensors. */
+/** The last step of `collection demo`: the programs/machines/sensors machine gets a cut's mean and pays the sensors. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';

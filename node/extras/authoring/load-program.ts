@@ -77,7 +77,8 @@ export async function loadStepProgram(
 export async function buildExample(name: string): Promise<Uint8Array> {
   const { openProject } = await import('./project.ts');
   const { buildProgram } = await import('./build.ts');
-  return buildProgram((await openProject(join(programsFolder, name))).recipe);
+  const group = tableExamples.includes(name) ? 'tables' : 'machines';
+  return buildProgram((await openProject(join(programsFolder, group, name))).recipe);
 }
 
 /** The example table programs. They ship as source because their modules contain a JavaScript engine. */
@@ -128,13 +129,13 @@ export const programsPage: string = join(programsFolder, 'README.md');
 
 /** The file of an example program. */
 export function bundledProgram(name: string): string {
-  return join(programsFolder, name, `${name}.wasm`);
+  return join(programsFolder, 'jobs', name, `${name}.wasm`);
 }
 
 /** The example programs that ship prebuilt. */
 export async function exampleNames(): Promise<string[]> {
   const names: string[] = [];
-  for (const name of await readdir(programsFolder).catch(() => []))
+  for (const name of await readdir(join(programsFolder, 'jobs')).catch(() => []))
     if (await isFile(bundledProgram(name))) names.push(name);
   return names;
 }

@@ -192,17 +192,18 @@ export async function beginProject(
     await makeFolder(draft);
     // A later folder replaces the program and the test of an earlier one, and keeps its types.
     const layers = {
-      lines: [`template-${language}`],
-      table: [`template-table-${language}`],
-      machine: ['template-machine'],
-      transact: ['template-step', 'template-transact'],
-      step: ['template-step'],
-      ledger: ['template-step', 'ledger'],
-      ledger2: ['template-step', 'template-transact', 'ledger2'],
-      certificates: ['template-step', 'template-transact', 'certificates'],
+      lines: [`templates/${language}`],
+      table: [`templates/table-${language}`],
+      machine: ['templates/machine'],
+      transact: ['templates/step', 'templates/transact'],
+      step: ['templates/step'],
+      ledger: ['templates/step', 'tables/ledger'],
+      ledger2: ['templates/step', 'templates/transact', 'tables/ledger2'],
+      certificates: ['templates/step', 'templates/transact', 'tables/certificates'],
     }[kind];
     for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
-    const shared = join(programsFolder, `shared-${language}`, 'source');
+    const group = language === 'ts' ? 'templates' : 'jobs';
+    const shared = join(programsFolder, group, `shared-${language}`, 'source');
     // The template's files take precedence. Some languages have no shared files.
     for (const file of await readdir(shared).catch(() => []))
       await cp(join(shared, file), join(draft, 'source', file), { force: false });

@@ -154,7 +154,7 @@ export function readSignerIds(file: string, bytes: Uint8Array): SignerIds {
 export const zeroAddress = new Uint8Array(32);
 
 /**
- * Parses the line format described in programs/template-transact/README.md.
+ * Parses the line format described in programs/templates/transact/README.md.
  * @throws AuthoringError PROGRAM_TEST_FILE
  */
 export function readBatches(

@@ -21,7 +21,7 @@ export type CutProposer = {
 };
 
 /**
- * A sequencer for the order `machine:NETWORK:ADDRESS`, where the machine runs programs/sequencer.
+ * A sequencer for the order `machine:NETWORK:ADDRESS`, where the machine runs programs/machines/sequencer.
  * Reading cuts needs no network.
  */
 export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {

@@ -49,7 +49,8 @@ unpackRelease(directory);
 const read = (name: string): Uint8Array => new Uint8Array(readFileSync(join(directory, name)));
 const copy = (name: string, as = name) => ({ name: as, data: read(name) });
 const text = (name: string, content: string) => ({ name, data: utf8(content) });
-const example = (name: string) => readFileSync(join(packageRoot, `programs/${name}/${name}.wasm`));
+const example = (name: string) =>
+  readFileSync(join(packageRoot, `programs/jobs/${name}/${name}.wasm`));
 /** This trust file knows that a seat has left, so files signed by the original seats get a warning. */
 const renewed = parseTrust(readFileSync(join(directory, 'renewed.json'), 'utf8'));
 const formerKeys = 'It rests on keys that may have nothing at stake';

@@ -34,7 +34,9 @@ async function receiptOf(text: string, tables: Record<string, string>): Promise<
 }
 
 function wordCount(text: string): Uint8Array {
-  const program = new Uint8Array(readFileSync(`${packageRoot}/programs/wordcount/wordcount.wasm`));
+  const program = new Uint8Array(
+    readFileSync(`${packageRoot}/programs/jobs/wordcount/wordcount.wasm`),
+  );
   const item = utf8(text);
   const parameters = utf8('');
   const values = [returned(mapItem(openProgram(program), parameters, item, fuelCallMax))];

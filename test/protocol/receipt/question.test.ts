@@ -33,7 +33,7 @@ const codeWith = (copies: AuditOptions) => concludeAudit(audit(undefined, copies
 
 test('every example program is recognized by its content, with its own name and version', () => {
   // A module whose name differs from its folder is a part for linking, not a program.
-  const files = projectFiles('programs/*/*.wasm').filter(
+  const files = projectFiles('programs/jobs/*/*.wasm').filter(
     (file) => basename(file, '.wasm') === basename(dirname(file)),
   );
   expect(files.length).toBeGreaterThan(6);

@@ -124,7 +124,7 @@ export const wide = Object.fromEntries(
 export const exampleNames = ['wordcount', 'primes'] as const;
 
 export function exampleProgram(name: (typeof exampleNames)[number]): Uint8Array {
-  const path = new URL(`../../../programs/${name}/${name}.wasm`, import.meta.url);
+  const path = new URL(`../../../programs/jobs/${name}/${name}.wasm`, import.meta.url);
   return new Uint8Array(readFileSync(path));
 }
 

@@ -129,7 +129,7 @@ export async function createMachines(
 }
 
 /** The path of the program in the repository that counts primes. */
-export const primesProgram = join(packageRoot, 'programs', 'primes', 'primes.wasm');
+export const primesProgram = join(packageRoot, 'programs/jobs/primes/primes.wasm');
 
 /** The inputs for signing a job: the network, a recent final block, and the program's content id. */
 export type JobGround = {

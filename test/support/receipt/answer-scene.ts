@@ -27,7 +27,7 @@ import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { devWorld } from '../ledger/world.ts';
 import { proofOf } from './state-proof-scene.ts';
 
-/** @param program - The program in programs/template-machine. */
+/** @param program - The program in programs/templates/machine. */
 export function answerScene(program: Uint8Array) {
   const [world, stranger] = [devWorld(4, 4), devWorld(5, 4)];
   for (let height = 0; height < 3; height++) for (const one of [world, stranger]) one.block();

@@ -83,7 +83,7 @@ export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
   };
 }
 
-const folder = new URL('../../../programs/ledger2/source/', import.meta.url);
+const folder = new URL('../../../programs/tables/ledger2/source/', import.meta.url);
 
 /** The files of `ledger2` as one script. */
 export function ledgerScript(): string {

@@ -5,6 +5,6 @@ import { openProject } from '../../../node/extras/authoring/project.ts';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
 export async function otherBank(): Promise<Uint8Array> {
-  const { recipe } = await openProject(join(packageRoot, 'programs/bank'));
+  const { recipe } = await openProject(join(packageRoot, 'programs/tables/bank'));
   return buildProgram({ ...recipe, version: '2.0.0' });
 }

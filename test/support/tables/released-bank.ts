@@ -8,7 +8,7 @@ import { packageRoot } from '../cli/anwansi-process.ts';
 
 export async function releasedBank(): Promise<Uint8Array> {
   const folder = temporaryFolder('bank');
-  cpSync(join(packageRoot, 'programs/bank'), folder, { recursive: true });
+  cpSync(join(packageRoot, 'programs/tables/bank'), folder, { recursive: true });
   const change = (name: string, from: string | RegExp, to: string) =>
     writeFileSync(join(folder, name), readFileSync(join(folder, name), 'utf8').replace(from, to));
   change('program.json', '1.0.1', '1.0.0');

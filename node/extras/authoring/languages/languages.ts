@@ -3,7 +3,7 @@
  *
  * A language has a name, as used in `program new --lang NAME` and in `program.json`, and one row here:
  *
- * - `program new` copies `template-NAME` and `shared-NAME` from `programs/` (or the folders that the
+ * - `program new` copies `templates/NAME` and `shared-NAME` from `programs/` (or the folders that the
  *   row names).
  * - `entry` is the file in `source/` where an author starts.
  * - Its compiler turns the sources into a WebAssembly module. `build.ts` appends the manifest and

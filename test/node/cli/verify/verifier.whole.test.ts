@@ -101,7 +101,7 @@ test('both verifiers agree on valid and forged table proofs, and on a wrong prog
     /key "a", message 1\n.*\nVERIFIED: failed transition 2\n$/s,
   );
   expect(await told(forged[0]![1])).toMatch(/^(?!.*cents).*REFUTED: AUDIT_ROW\n$/s);
-  const other = join(packageRoot, 'programs/primes/primes.wasm');
+  const other = join(packageRoot, 'programs/jobs/primes/primes.wasm');
   expect(await told(honest.done, '--program', other)).toMatch(
     /CANNOT TELL: AUDIT_OTHER_PROGRAM\n$/,
   );

@@ -26,7 +26,8 @@ const place = newPlace();
 afterAll(place.remove);
 const { signal } = new AbortController();
 const stores = { source: null, to: null };
-const example = (name: string) => readFileSync(join(packageRoot, 'programs', name, `${name}.wasm`));
+const example = (name: string) =>
+  readFileSync(join(packageRoot, 'programs/jobs', name, `${name}.wasm`));
 
 type Form = {
   readonly program: Uint8Array;

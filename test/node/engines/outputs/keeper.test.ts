@@ -32,7 +32,7 @@ test('the linked bytes never change, and other programs get no keeper', async ()
   expect(digestOf(kept)).toBe('3774cc27e3dc006060b8eafbe2cc7cdde896faf6c30e6186fed067964d87d2d7');
   expect(programOutput(kept)).toBe('kept');
   const joined = (await commandProgram(catGuest, defaultSetting, [])).bytes;
-  const wordcount = readFileSync('programs/wordcount/wordcount.wasm');
+  const wordcount = readFileSync('programs/jobs/wordcount/wordcount.wasm');
   for (const other of [joined, wordcount, kept, utf8('no module')])
     expect(withKeeper(other, keeper)).toBe(other);
   expect([keptLike(kept, plain, keeper), keptLike(plain, plain, keeper)].map(digestOf)).toEqual(

@@ -201,7 +201,7 @@ describe('a typed program in AssemblyScript', () => {
 test('a project created by version 0.2.0 still builds to the same program', async () => {
   const folder = join(directory, 'old', 'sum');
   const template = fileURLToPath(
-    new URL('../../../../programs/template-as/source/', import.meta.url),
+    new URL('../../../../programs/templates/as/source/', import.meta.url),
   );
   mkdirSync(join(folder, 'source'), { recursive: true });
   const manifest = { name: 'sum', version: '0.1.0', language: 'as', cut: { kind: 'lines' } };

@@ -265,7 +265,7 @@ test('the first program in the documentation gives the documented output', async
     block('```\n{').replace(/^/, '{\n'),
   );
   // It is the `program new` template without its first comment line.
-  const template = new URL('programs/template-js/source/program.js', root);
+  const template = new URL('programs/templates/js/source/program.js', root);
   expect(readFileSync(template, 'utf8').split('\n').slice(1).join('\n')).toBe(text);
 });
 

@@ -49,7 +49,7 @@ test('the template and the example pass their tests and the check', async () => 
     verdict: 'passed',
     files: [{ messages: 5 }],
   });
-  const tests = join(packageRoot, 'programs/bank/tests/paying');
+  const tests = join(packageRoot, 'programs/tables/bank/tests/paying');
   const one = { name: '', parameters: '', inputPath: `${tests}.input` };
   const expected = readFileSync(`${tests}.expected`);
   expect(await testTable(await sandboxed('bank'), { ...one, expected })).toMatchObject({

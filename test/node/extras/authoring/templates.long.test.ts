@@ -21,7 +21,7 @@ import {
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-templates-'));
 afterAll(() => rmSync(directory, { recursive: true }));
-const programs = fileURLToPath(new URL('../../../../programs/', import.meta.url));
+const programs = fileURLToPath(new URL('../../../../programs/jobs/', import.meta.url));
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const fuel = 2n ** 34n;
 

@@ -11,7 +11,7 @@ import {
   simulate,
 } from '../../../../node/extras/simulate/index.ts';
 import { formatSnapshot } from '../../../../node/extras/simulate/snapshot.ts';
-import { gossip, handshake } from '../../../../programs/people/simulation.ts';
+import { gossip, handshake } from '../../../../programs/machines/people/simulation.ts';
 import { latest, sum } from '../../../../protocol/collections/algebras.ts';
 import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
 import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';

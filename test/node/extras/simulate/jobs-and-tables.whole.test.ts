@@ -15,9 +15,9 @@ import {
 } from '../../../../node/extras/simulate/index.ts';
 
 const example = (path: string): URL => new URL(`../../../../programs/${path}`, import.meta.url);
-const sensors = await loadMachine(example('sensors'));
-const mean = await loadJob(example('sensor-mean'));
-const bank = await loadTable(example('bank'));
+const sensors = await loadMachine(example('machines/sensors'));
+const mean = await loadJob(example('machines/sensor-mean'));
+const bank = await loadTable(example('tables/bank'));
 
 /** Sends one message without faults, and returns its answer. */
 async function answerTo(call: (world: SimulatedWorld) => [string, string, unknown]) {
@@ -151,6 +151,8 @@ describe('tables', () => {
 });
 
 test('a program of the wrong kind is refused', async () => {
-  await expect(loadJob(example('sensors'))).rejects.toThrow('not the program of a job');
-  await expect(loadTable(example('sensor-mean'))).rejects.toMatchObject({ code: 'PROGRAM_KIND' });
+  await expect(loadJob(example('machines/sensors'))).rejects.toThrow('not the program of a job');
+  await expect(loadTable(example('machines/sensor-mean'))).rejects.toMatchObject({
+    code: 'PROGRAM_KIND',
+  });
 });

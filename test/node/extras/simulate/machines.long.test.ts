@@ -148,7 +148,7 @@ test('reports a failing setup message, and a program that is not a machine', asy
   const setup = (world: SimulatedWorld) =>
     world.machine('a', probe).prepare('do', { throws: true });
   await expect(simulate({ setup })).rejects.toThrow('do of a failed during setup: STEP_REFUSED');
-  await expect(loadMachine(join(packageRoot, 'programs/sensor-mean'))).rejects.toThrow(
+  await expect(loadMachine(join(packageRoot, 'programs/machines/sensor-mean'))).rejects.toThrow(
     'not the program of a machine',
   );
   await expect(loadMachine(join(directory, 'nothing'))).rejects.toMatchObject({

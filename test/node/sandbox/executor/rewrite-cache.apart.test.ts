@@ -23,7 +23,9 @@ const write = vi.fn(memo.write);
 installMemo({ ...memo, write });
 afterAll(remove);
 
-const program = new Uint8Array(readFileSync(join(packageRoot, 'programs/topwords/topwords.wasm')));
+const program = new Uint8Array(
+  readFileSync(join(packageRoot, 'programs/jobs/topwords/topwords.wasm')),
+);
 const { sections } = parseModule(program, protocolLimits, 'none');
 const plain = (made: Instrumented) => (made.kind === 'ok' ? hex(made.bytes) : made);
 const flipped = (at: number): Uint8Array => program.with(at, program[at]! ^ 1);

@@ -110,7 +110,7 @@ test('rewriter 1 still rejects the hostile modules that are within the limits of
 test('both rewriters write the same bytes', () => {
   for (const name of ['wordcount', 'matmul']) {
     const bytes = readFileSync(
-      new URL(`../../../../programs/${name}/${name}.wasm`, import.meta.url),
+      new URL(`../../../../programs/jobs/${name}/${name}.wasm`, import.meta.url),
     );
     const [first, second] = [1, 2].map((rewriter) => judgeProgram(bytes, rewriter));
     expect(
