@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 /** Rewrites today's paths to those of earlier releases, the latest first. */
 const moves: readonly (readonly [current: RegExp, earlier: string])[] = [
   [/^programs\/(jobs|tables)\//, 'programs/'],
-  [/^node\/authoring\//, 'node/extras/' + 'authoring/'],
+  [/^node\/authoring\//, 'node/extras/authoring/'],
   [/\/storage\/pages\//, '/storage/'],
   [/^node\/\w+\//, 'node/'],
 ];

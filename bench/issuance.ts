@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { buildExample } from '../node/authoring/load-program.ts';
 import { nativeKeys } from '../node/base/crypto.ts';
 import { createClient, openTables, type TableAccount } from '../node/client/index.ts';
 import { stageText } from '../node/client/tables/text.ts';
-import { buildExample } from '../node/extras/authoring/load-program.ts';
 import { hex } from '../protocol/bytes.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../test/support/cli/anwansi-process.ts';

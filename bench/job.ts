@@ -1,11 +1,11 @@
 import { fileURLToPath } from 'node:url';
+import { loadProgram } from '../node/authoring/load-program.ts';
 import { wait } from '../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../node/base/crypto.ts';
 import { followJob } from '../node/client/jobs/follow.ts';
 import { remoteGateway } from '../node/client/jobs/gateway.ts';
 import { type PreparedJob, prepareJob } from '../node/client/jobs/prepare.ts';
 import { countExecuted, localNode } from '../node/embedded/local-node.ts';
-import { loadProgram } from '../node/extras/authoring/load-program.ts';
 import { settleReceipt } from '../node/program/audit-result.ts';
 import { folderFiles } from '../node/program/files.ts';
 import { laneItemCount } from '../protocol/job/split.ts';

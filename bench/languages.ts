@@ -2,11 +2,11 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildProgram } from '../node/authoring/build.ts';
+import { hasClang } from '../node/authoring/languages/c.ts';
+import { type Language, languages } from '../node/authoring/languages/languages.ts';
+import { beginProject } from '../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
-import { buildProgram } from '../node/extras/authoring/build.ts';
-import { hasClang } from '../node/extras/authoring/languages/c.ts';
-import { type Language, languages } from '../node/extras/authoring/languages/languages.ts';
-import { beginProject } from '../node/extras/authoring/project.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../node/sandbox/executor/program.ts';
 import { sameBytes, utf8 } from '../protocol/bytes.ts';
 import { hasRust } from '../test/support/programs/rust.ts';

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { wait } from '../node/base/async.ts';
 import { nativeKeys } from '../node/base/crypto.ts';
 import { createClient, openTables, type TableRow } from '../node/client/index.ts';
-import { openDatabase } from '../node/extras/mirror/database.ts';
+import { openDatabase } from '../node/mirror/database.ts';
 import { openTableJournal } from '../node/validator/storage/table-journal.ts';
 import { unhex } from '../protocol/bytes.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';

@@ -3,7 +3,7 @@ import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildProgram } from '../node/extras/authoring/build.ts';
+import { buildProgram } from '../node/authoring/build.ts';
 import { createExecutor } from '../node/sandbox/executor/pool.ts';
 import { programPath } from '../programs/build.ts';
 import { foldPlan, noiseSeed } from '../protocol/algebra/execution-order.ts';

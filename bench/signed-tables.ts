@@ -157,7 +157,7 @@ async function releasedProgram(root: string, folder: string): Promise<Uint8Array
   const page = readFileSync(join(root, 'docs/reference/tables.md'), 'utf8');
   writeFileSync(join(folder, 'program.ts'), /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-  const { buildProgram } = await importFrom(root, 'node/extras/authoring/build.ts');
+  const { buildProgram } = await importFrom(root, 'node/authoring/build.ts');
   const manifest = { language: 'ts', name: 'signed', version: '1', cut: { kind: 'lines' } };
   return buildProgram({ ...manifest, sources: [folder], entry: 'program.ts', isTable: true });
 }

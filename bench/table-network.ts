@@ -1,7 +1,7 @@
 /** A network in this process with tables of accounts, for the benchmarks of tables. */
 import { randomBytes } from 'node:crypto';
+import { loadProgram } from '../node/authoring/load-program.ts';
 import type { Network } from '../node/base/interfaces.ts';
-import { loadProgram } from '../node/extras/authoring/load-program.ts';
 import { type Embedded, startEmbedded } from '../node/validator/runtime/dev-network.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';
 import { until } from '../test/support/nodes/in-process.ts';

@@ -1,8 +1,8 @@
 /** The tables of the `writers` benchmark: four keys write through one node each, and all money is counted. */
 import { randomBytes } from 'node:crypto';
+import { buildExample } from '../node/authoring/load-program.ts';
 import { nativeKeys } from '../node/base/crypto.ts';
 import type { TableAccount, TableMessage, TableRow } from '../node/client/index.ts';
-import { buildExample } from '../node/extras/authoring/load-program.ts';
 import { fastestSuite } from '../node/job-host/host.ts';
 import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { hex } from '../protocol/bytes.ts';

@@ -14,8 +14,8 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
+import { buildExample } from '../node/authoring/load-program.ts';
 import { createClient, openTables } from '../node/client/index.ts';
-import { buildExample } from '../node/extras/authoring/load-program.ts';
 import { links } from '../pages/explorer/links.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
 

@@ -2,8 +2,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type BuildSettings, buildProgram as build } from '../node/extras/authoring/build.ts';
-import { hasClang } from '../node/extras/authoring/languages/c.ts';
+import { type BuildSettings, buildProgram as build } from '../node/authoring/build.ts';
+import { hasClang } from '../node/authoring/languages/c.ts';
 import { buildRowKernel, rowKernelPath } from './runtime/rows/build.ts';
 import { buildSqlSide, sqlSidePath } from './runtime/sql/build.ts';
 

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { buildProgram } from '../node/extras/authoring/build.ts';
+import { buildProgram } from '../node/authoring/build.ts';
 import { itemFailureClasses } from '../protocol/algebra/result.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { runTurn, type StepReply } from '../protocol/machine/turn.ts';

@@ -56,7 +56,7 @@ export function openHost(options: HostOptions): JobHost {
     findLinkedFiles,
     findTable: async (paths) => (await import('./find-table.ts')).findTable(paths, user),
     loadProgram: async (name) =>
-      (await import('../extras/authoring/load-program.ts')).loadProgram(name, resolvePath, {
+      (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath, {
         signal,
         warn: user.warn,
         tell: (text) => emit({ kind: 'note', text }),

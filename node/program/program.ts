@@ -4,7 +4,7 @@
  * A *program* is a WebAssembly module with a manifest. It exports `anw_map`, which computes a value
  * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which turns the
  * final value into the result. This folder contains what submitters and verifiers share. The
- * tools that find and build programs are in `node/extras/authoring/`.
+ * tools that find and build programs are in `node/authoring/`.
  *
  * - `input.ts` reads a file and splits it into items.
  * - `measure.ts` runs a few items, and `failing-lines.ts` finds the lines that cause a failure.

@@ -4,11 +4,11 @@
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RoundProgress, TableView } from '../../node/api-schema/table-views.ts';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { openOutput } from '../../node/cli/frame/output.ts';
 import { batchProgress } from '../../node/cli/table/progress.ts';
 import { openTables } from '../../node/client/tables/tables.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { workView } from '../../node/validator/api/table-work-view.ts';
 import { type EmbeddedOptions, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

@@ -5,11 +5,11 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { collectionCommands } from '../../node/cli/collection/collection.ts';
 import { folderCommands } from '../../node/cli/collection/folder.ts';
 import { collectionCut, collectionProve } from '../../node/cli/collection/prove.ts';
 import { openAccount } from '../../node/client/index.ts';
-import { bundledProgram } from '../../node/extras/authoring/load-program.ts';
 import { latest, putBlob, webSocket } from '../../node/extras/collections/index.ts';
 import {
   guessResult,

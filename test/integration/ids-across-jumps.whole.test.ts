@@ -3,10 +3,10 @@
 // Method: four nodes in this process. The client is cut off at a chosen moment, and all clocks then move ahead.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import { attemptTag } from '../../node/client/tables/ids.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

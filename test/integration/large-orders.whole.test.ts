@@ -5,6 +5,8 @@ import { randomBytes } from 'node:crypto';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildProgram } from '../../node/authoring/build.ts';
+import { openProject } from '../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { TableSession } from '../../node/client/tables/session.ts';
@@ -15,8 +17,6 @@ import {
   writerParts,
 } from '../../node/client/tables/tables.ts';
 import { openWriter, type TableWriter } from '../../node/client/tables/writer.ts';
-import { buildProgram } from '../../node/extras/authoring/build.ts';
-import { openProject } from '../../node/extras/authoring/project.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import type { TableMessage } from '../../node/verifier/tables/batch.ts';

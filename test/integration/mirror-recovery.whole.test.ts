@@ -11,8 +11,8 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { createClient } from '../../node/client/index.ts';
 import { openSession } from '../../node/client/tables/tables.ts';
-import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
-import { type MirrorOptions, runMirror } from '../../node/extras/mirror/mirror.ts';
+import { type MirrorDatabase, openDatabase } from '../../node/mirror/database.ts';
+import { type MirrorOptions, runMirror } from '../../node/mirror/mirror.ts';
 import { TableError } from '../../node/verifier/tables/error.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { runWords } from '../support/cli/command-line.ts';
@@ -341,7 +341,7 @@ describe('a SQLite file', () => {
     for (const suffix of suffixes) fs.copyFileSync(copyOf(file + suffix), archived + suffix);
     for (const suffix of suffixes) fs.chmodSync(archived + suffix, 0o444);
     fs.chmodSync(folder, 0o555);
-    const module = new URL('../../node/extras/mirror/database.ts', import.meta.url);
+    const module = new URL('../../node/mirror/database.ts', import.meta.url);
     // Root ignores permissions.
     const script = `const { openDatabase } = await import(${JSON.stringify(module)});
       if (process.getuid() === 0) process.setuid(65534);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { poll, wait } from '../../node/base/async.ts';
 import { openTables } from '../../node/client/index.ts';
-import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
+import { type MirrorDatabase, openDatabase } from '../../node/mirror/database.ts';
 import { portableKeys } from '../../protocol/index.ts';
 import { packageRoot, type Started, startAnwansi } from '../support/cli/anwansi-process.ts';
 import { founders, newConsortium } from '../support/nodes/consortium.ts';

@@ -8,12 +8,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import {
-  inTransaction,
-  type MirrorDatabase,
-  openDatabase,
-} from '../../node/extras/mirror/database.ts';
-import { findEntry, openEntry, upgradeMirror } from '../../node/extras/mirror/schema.ts';
+import { inTransaction, type MirrorDatabase, openDatabase } from '../../node/mirror/database.ts';
+import { findEntry, openEntry, upgradeMirror } from '../../node/mirror/schema.ts';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import type { TableHead } from '../../protocol/ledger/tables/store.ts';
 import { lacksPostgres, postgresPassword, startPostgres } from '../support/tables/postgres.ts';

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import {
@@ -17,7 +18,6 @@ import {
   verify,
 } from '../../node/client/index.ts';
 import { attemptTag } from '../../node/client/tables/ids.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { startApi } from '../../node/validator/api/server.ts';
 import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -3,10 +3,10 @@
 // Method: the library against four nodes in this process, of which one lies.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { run, sql, verify } from '../../node/client/index.ts';
 import { openTables } from '../../node/client/tables/tables.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { checkpointOf, devPolicy } from '../../protocol/receipt/trust/trust.ts';

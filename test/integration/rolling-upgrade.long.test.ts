@@ -4,9 +4,9 @@
 // Method: four validator processes. Afterward, compare the tables and the mirror with what was sent, and
 // the validators' databases with each other. ROWS sets the size of the table that is converted.
 import { expect, onTestFinished, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { wait } from '../../node/base/async.ts';
 import { run, verify } from '../../node/client/index.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { jobCodec } from '../../protocol/job/job.ts';

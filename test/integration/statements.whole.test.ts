@@ -5,6 +5,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { commandsFor } from '../../node/cli/commands.ts';
 import { statementName } from '../../node/cli/table/statements.ts';
@@ -16,7 +17,6 @@ import {
   type TableAccount,
   verify,
 } from '../../node/client/index.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { attestPlugin } from '../../node/validator/attest/attester.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';

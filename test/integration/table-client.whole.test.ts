@@ -6,10 +6,10 @@
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { loadProgram } from '../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -5,6 +5,7 @@
 import { copyFileSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import {
@@ -14,10 +15,9 @@ import {
   verify,
   type WatchOptions,
 } from '../../node/client/index.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
-import { openArchived } from '../../node/extras/mirror/archive.ts';
-import { type MirrorDatabase, openDatabase } from '../../node/extras/mirror/database.ts';
 import { fastestSuite } from '../../node/job-host/host.ts';
+import { openArchived } from '../../node/mirror/archive.ts';
+import { type MirrorDatabase, openDatabase } from '../../node/mirror/database.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { auditTableProof, devTrust } from '../../protocol/verify.ts';
 import { runWords } from '../support/cli/command-line.ts';

@@ -2,9 +2,9 @@
 // Method: run four real processes. During each of several batches, kill -9 three or all of them after a
 // varying delay. Afterward, every row must reflect exactly the completed batches.
 import { afterAll, expect, test } from 'vitest';
+import { loadProgram } from '../../node/authoring/load-program.ts';
 import { wait } from '../../node/base/async.ts';
 import { openTables } from '../../node/client/tables/tables.ts';
-import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { all } from '../support/nodes/client-answers.ts';
 import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 

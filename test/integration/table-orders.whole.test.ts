@@ -4,6 +4,7 @@
 // rules 4 and switch to rules 5. The lies are replaced responses.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { loadProgram } from '../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { ticketFolder } from '../../node/cli/table/tickets.ts';
@@ -17,7 +18,6 @@ import {
   type TableAccount,
   type TablesOptions,
 } from '../../node/client/tables/tables.ts';
-import { loadProgram } from '../../node/extras/authoring/load-program.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { oneBatch } from '../../node/verifier/tables/batch.ts';

@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { attest } from '../../node/cli/attest/attest.ts';
 import { run } from '../../node/cli/job/run.ts';
 import { sql } from '../../node/cli/job/sql.ts';
@@ -11,7 +12,6 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { createClient } from '../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
 import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';

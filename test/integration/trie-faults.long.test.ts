@@ -5,11 +5,11 @@
 import { appendFileSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { wait } from '../../node/base/async.ts';
 import { accountSend } from '../../node/cli/account/account.ts';
 import { nodeLeave } from '../../node/cli/node/seat.ts';
 import { openTables } from '../../node/client/tables/tables.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { all } from '../support/nodes/client-answers.ts';

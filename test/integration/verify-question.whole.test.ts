@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bundledProgram } from '../../node/extras/authoring/load-program.ts';
+import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { newPlace, script } from '../support/cli/anwansi-process.ts';
 import { impostor, impostorInput, writeImpostor } from '../support/receipt/impostor.ts';

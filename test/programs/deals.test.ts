@@ -2,15 +2,15 @@
 // the price that it read, and a bidder only to its own bid.
 // Method: built programs run in the sandbox. Each refused message has a twin that is accepted.
 import { beforeAll, expect, test } from 'vitest';
+import { buildExample } from '../../node/authoring/load-program.ts';
+import { outcomeLines, runBatches } from '../../node/authoring/table-test.ts';
+import { readBatches } from '../../node/authoring/table-test-file.ts';
 import {
   committedField,
   createGroupKey,
   createOpening,
   hideField,
 } from '../../node/client/tables/private-fields.ts';
-import { buildExample } from '../../node/extras/authoring/load-program.ts';
-import { outcomeLines, runBatches } from '../../node/extras/authoring/table-test.ts';
-import { readBatches } from '../../node/extras/authoring/table-test-file.ts';
 import type { TableSandbox } from '../../node/program/local-table.ts';
 import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
 import { utf8 } from '../../protocol/bytes.ts';

@@ -1,8 +1,8 @@
 /** The command `collection demo`: sensors average their readings despite a partition, and get paid. */
 
 import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
+import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import { poll } from '../../base/async.ts';
-import { bundledProgram, loadProgram } from '../../extras/authoring/load-program.ts';
 import { openNodePeer } from '../../extras/collections/node-peer.ts';
 import { reactor, rules } from '../../extras/collections/react.ts';
 import { type Context, defineCommand } from '../frame/command.ts';

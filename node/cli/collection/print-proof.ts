@@ -1,6 +1,6 @@
 /** Formats the output of programs that run over a collection: guesses, cuts and proved results. */
 import { plainAssurance } from '../../../protocol/receipt/job/assurance.ts';
-import { bundledProgram, exampleNames, loadProgram } from '../../extras/authoring/load-program.ts';
+import { bundledProgram, exampleNames, loadProgram } from '../../authoring/load-program.ts';
 import type { Collection } from '../../extras/collections/collection.ts';
 import { readCuts } from '../../extras/collections/cuts.ts';
 import {

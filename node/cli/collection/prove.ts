@@ -1,9 +1,9 @@
 /** The commands `collection cut`, `collection input` and `collection prove`. */
 
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
-import { loadProgram } from '../../extras/authoring/load-program.ts';
 import { makeCut, type Sequencer } from '../../extras/collections/cuts.ts';
 import { ownKeys, type PriceValues, priceLimit, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';

@@ -2,9 +2,9 @@
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { buildExample } from '../../authoring/load-program.ts';
 import type { Client } from '../../client/http/http.ts';
 import { openAccount } from '../../client/machines/machines.ts';
-import { buildExample } from '../../extras/authoring/load-program.ts';
 import type { Collection } from '../../extras/collections/collection.ts';
 import { cutInput } from '../../extras/collections/cut-input.ts';
 import { MachineError } from '../../program/machine.ts';

@@ -8,9 +8,9 @@ import { type SlotVerdict, slotVerdicts } from '../../../protocol/lane/votes.ts'
 import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { cidView } from '../../api-schema/table-views.ts';
+import { buildExample } from '../../authoring/load-program.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import { openTables } from '../../client/tables/tables.ts';
-import { buildExample } from '../../extras/authoring/load-program.ts';
 import type { Embedded } from '../../validator/runtime/dev-network.ts';
 import { stateConfidence } from '../../verifier/confidence.ts';
 import type { Context } from '../frame/command.ts';

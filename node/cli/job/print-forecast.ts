@@ -1,5 +1,6 @@
 /** Prints why a job is expected to fail, and how to submit it anyway. */
 
+import { programsPage } from '../../authoring/load-program.ts';
 import { shellWord } from '../../base/text.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
 import { raisedLimit } from '../../client/preflight/fuel-limits.ts';
@@ -10,7 +11,6 @@ import {
   shownLine,
   trapHint,
 } from '../../client/preflight/predict-failure.ts';
-import { programsPage } from '../../extras/authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
 import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
 import {

@@ -20,11 +20,11 @@ import {
 } from '../../../protocol/receipt/job/audit.ts';
 import type { LaneReport } from '../../../protocol/receipt/job/lane.ts';
 import type { DrawPlan } from '../../../protocol/sampling/plan.ts';
+import type { Estimate } from '../../authoring/workspace.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
 import { failureCode, trapOf } from '../../client/jobs/explain-failure.ts';
 import { type PaidTerms, paidFields } from '../../client/preflight/paid-combines.ts';
 import { foreseenFailures, foreseenSentence } from '../../client/preflight/predict-failure.ts';
-import type { Estimate } from '../../extras/authoring/workspace.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import {
   defaultFee,

@@ -12,8 +12,8 @@ import {
   drawPlan,
 } from '../../../protocol/sampling/plan.ts';
 import { defaultRules, isKnownVersion, rulesVersions } from '../../../protocol/versions.ts';
+import type { Estimate } from '../../authoring/workspace.ts';
 import { defaultLoss } from '../../base/defaults.ts';
-import type { Estimate } from '../../extras/authoring/workspace.ts';
 import { defaultFee, formatFuel } from '../../program/fuel.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -159,9 +159,7 @@ async function estimateOf(
     );
   }
   // Loaded on demand, so that printing only the table is fast.
-  const { sandboxProgram, estimateJob, underRules } = await import(
-    '../../extras/authoring/workspace.ts'
-  );
+  const { sandboxProgram, estimateJob, underRules } = await import('../../authoring/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
   const measured = await estimateJob(sandboxed, input, requested);
   const estimate = underRules(measured, requested, rules, plan ?? undefined);

@@ -2,9 +2,9 @@
 
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
 import { guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
+import { type Bench, benchProgram, type Spread } from '../../authoring/bench.ts';
+import { sandboxProgram } from '../../authoring/workspace.ts';
 import { itemText, linesText } from '../../client/preflight/predict-failure.ts';
-import { type Bench, benchProgram, type Spread } from '../../extras/authoring/bench.ts';
-import { sandboxProgram } from '../../extras/authoring/workspace.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { withTraceback } from '../../program/traceback.ts';
 import { type Context, defineCommand } from '../frame/command.ts';

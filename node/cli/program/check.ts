@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
+import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
 import { shellWord } from '../../base/text.ts';
 import { standsForQuick } from '../../client/preflight/laws/cache.ts';
 import { type Check, checkLaws } from '../../client/preflight/laws/check.ts';
@@ -14,12 +15,6 @@ import {
   reportLines,
 } from '../../client/preflight/laws/text.ts';
 import { foreseenCode, foreseenSentence } from '../../client/preflight/predict-failure.ts';
-import {
-  estimateItems,
-  openItems,
-  sandboxProgram,
-  sizedItems,
-} from '../../extras/authoring/workspace.ts';
 import { lawCache } from '../../job-host/laws.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { isTableProgram } from '../../program/kind.ts';

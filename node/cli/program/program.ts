@@ -7,10 +7,7 @@ import { basename, join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
-import { makeFolder } from '../../base/folders.ts';
-import { systemReason } from '../../base/system-error.ts';
-import { plainText, shellWord } from '../../base/text.ts';
-import { buildProgram } from '../../extras/authoring/build.ts';
+import { buildProgram } from '../../authoring/build.ts';
 import {
   asidePath,
   builtModule,
@@ -18,20 +15,19 @@ import {
   sourcesHash,
   stampPath,
   stampText,
-} from '../../extras/authoring/build-stamp.ts';
-import { hasAssemblyScript } from '../../extras/authoring/languages/assemblyscript.ts';
-import {
-  type Language,
-  languageNames,
-  languages,
-} from '../../extras/authoring/languages/languages.ts';
-import { testLaws } from '../../extras/authoring/laws-test.ts';
-import { bundledProgram } from '../../extras/authoring/load-program.ts';
-import { testMachine } from '../../extras/authoring/machine-test.ts';
-import { beginProject, openProject, readCases } from '../../extras/authoring/project.ts';
-import { testTable } from '../../extras/authoring/table-test.ts';
-import { type TestedCase, testCase } from '../../extras/authoring/test-case.ts';
-import { sandboxProgram } from '../../extras/authoring/workspace.ts';
+} from '../../authoring/build-stamp.ts';
+import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
+import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { testLaws } from '../../authoring/laws-test.ts';
+import { bundledProgram } from '../../authoring/load-program.ts';
+import { testMachine } from '../../authoring/machine-test.ts';
+import { beginProject, openProject, readCases } from '../../authoring/project.ts';
+import { testTable } from '../../authoring/table-test.ts';
+import { type TestedCase, testCase } from '../../authoring/test-case.ts';
+import { sandboxProgram } from '../../authoring/workspace.ts';
+import { makeFolder } from '../../base/folders.ts';
+import { systemReason } from '../../base/system-error.ts';
+import { plainText, shellWord } from '../../base/text.ts';
 import { pythonUnsupported } from '../../program/kind.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';

@@ -1,11 +1,11 @@
 /** The command `program check` for a table's program. */
 import { readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { openProject, readCases } from '../../authoring/project.ts';
+import { isFile, projectFile } from '../../authoring/project-folder.ts';
+import { checkTable, type TableCheck } from '../../authoring/table-check.ts';
+import { readBatches } from '../../authoring/table-test-file.ts';
 import { plainText } from '../../base/text.ts';
-import { openProject, readCases } from '../../extras/authoring/project.ts';
-import { isFile, projectFile } from '../../extras/authoring/project-folder.ts';
-import { checkTable, type TableCheck } from '../../extras/authoring/table-check.ts';
-import { readBatches } from '../../extras/authoring/table-test-file.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { SandboxedProgram } from '../../program/program.ts';
 import type { Context } from '../frame/command.ts';

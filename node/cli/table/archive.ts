@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
-import type { ArchivedVersion } from '../../extras/mirror/archive.ts';
-import type { MirrorDatabase } from '../../extras/mirror/database.ts';
+import type { ArchivedVersion } from '../../mirror/archive.ts';
+import type { MirrorDatabase } from '../../mirror/database.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readTrust } from '../verify/read-proof.ts';
@@ -50,7 +50,7 @@ export function databaseOpener(
   { environment, resolvePath }: Context,
 ): () => Promise<MirrorDatabase> {
   return async () => {
-    const { isPostgresUrl, openDatabase } = await import('../../extras/mirror/database.ts');
+    const { isPostgresUrl, openDatabase } = await import('../../mirror/database.ts');
     if (isPostgresUrl(target)) return openDatabase(target, access, { environment, resolvePath });
     // Such a text may contain a password, so it must not become a file's name or a part of a message.
     if (/:\/\/|password=/i.test(target) || isKeywordString(target, resolvePath))
@@ -77,7 +77,7 @@ export async function archivedVersion(
       'Add --trust FILE, or --trust dev for a development network.',
     );
   const [{ openArchived }, { fastestSuite }] = await Promise.all([
-    import('../../extras/mirror/archive.ts'),
+    import('../../mirror/archive.ts'),
     import('../../job-host/host.ts'),
   ]);
   const database = await databaseOpener(mirror, 'read', context)();

@@ -3,11 +3,11 @@
 import { existsSync } from 'node:fs';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
+import { earlierBuildsOf, loadStepProgram } from '../../authoring/load-program.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import type { AuditedTable } from '../../client/tables/audit.ts';
-import { earlierBuildsOf, loadStepProgram } from '../../extras/authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Fact } from '../../verifier/evidence.ts';
 import { withEscapedWords } from '../../verifier/look-alikes.ts';

@@ -1,7 +1,7 @@
 /** The commands that follow a table: `table watch` and `table mirror`. */
 import { spanText, withoutControls } from '../../base/text.ts';
 import type { WatchedVersion } from '../../client/feed/watch.ts';
-import type { MirrorProgress } from '../../extras/mirror/mirror.ts';
+import type { MirrorProgress } from '../../mirror/mirror.ts';
 import { defineCommand } from '../frame/command.ts';
 import { databaseOpener } from './archive.ts';
 import {
@@ -99,7 +99,7 @@ export const tableMirror = defineCommand({
   run: (context, values) =>
     withTables(context, values, 'read', async ({ tables, table, session }) => {
       const { output } = context;
-      const { runMirror } = await import('../../extras/mirror/mirror.ts');
+      const { runMirror } = await import('../../mirror/mirror.ts');
       const { since, once, skipGaps } = values;
       const retryPolicy = { ...session.retryPolicy, ...(!once && { awayMs: Infinity }) };
       let shown = { atMs: -Infinity, version: NaN, hasLag: false };

@@ -1,5 +1,5 @@
 /** Loads the program that an option of a `table` command names. */
-import { loadStepProgram } from '../../extras/authoring/load-program.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Context } from '../frame/command.ts';
 

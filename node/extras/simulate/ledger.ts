@@ -21,6 +21,7 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { localAccount } from '../../authoring/local-account.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import {
   blameOf,
@@ -31,7 +32,6 @@ import {
   replyTo,
 } from '../../program/machine.ts';
 import { sentJson } from '../../program/machine-json.ts';
-import { localAccount } from '../authoring/local-account.ts';
 import type { HostMessage, MachineAnswer, MachineCall } from './call.ts';
 import { demand, SimulationError } from './error.ts';
 import { SimulatedJobs, type SimulatedLaneResult } from './jobs.ts';

@@ -3,15 +3,15 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { StepReply, StepRequest } from '../../../protocol/machine/turn.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
+import { buildProgram } from '../../authoring/build.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
+import { openProject } from '../../authoring/project.ts';
+import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import { checkNodeVersion } from '../../base/node-version.ts';
 import { admittedProgram, machineProgram } from '../../program/admitted.ts';
 import { refuseTableProgram, tableProgram } from '../../program/kind.ts';
 import type { Program } from '../../program/program.ts';
 import { openProgram, render } from '../../sandbox/executor/program.ts';
-import { buildProgram } from '../authoring/build.ts';
-import { loadStepProgram } from '../authoring/load-program.ts';
-import { openProject } from '../authoring/project.ts';
-import { isFile, projectFile } from '../authoring/project-folder.ts';
 import { demand } from './error.ts';
 
 /** The program of a machine or a table, loaded for the simulator. */

@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { findToolsOfC } from '../../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import { findToolsOfC } from '../../../node/extras/authoring/languages/c.ts';
 
 const source = fileURLToPath(new URL('source/rows.c', import.meta.url));
 export const rowKernelPath = fileURLToPath(

@@ -4,8 +4,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { findToolsOfC } from '../../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import { findToolsOfC } from '../../../node/extras/authoring/languages/c.ts';
 
 // This script built side-1.wasm and side-2.wasm from the sources of releases 0.2 and 0.3.
 const source = fileURLToPath(new URL('source', import.meta.url));

@@ -7,6 +7,7 @@ import { get } from 'node:http';
 import { join, resolve } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { wait } from '../../../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../../../node/base/crypto.ts';
 import type { Network, StoredPlace } from '../../../node/base/interfaces.ts';
@@ -14,7 +15,6 @@ import { type Gateway, remoteGateway } from '../../../node/client/jobs/gateway.t
 import { type JobOptions, prepareJob } from '../../../node/client/jobs/prepare.ts';
 import { finishJob } from '../../../node/client/jobs/submit.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
 import { allowedStores, type StoreAccess } from '../../../node/object-store/allowed.ts';
 import { withStores } from '../../../node/object-store/stores.ts';
 import { folderFiles } from '../../../node/program/files.ts';

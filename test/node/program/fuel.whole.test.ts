@@ -7,12 +7,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { spread } from '../../../node/authoring/bench.ts';
+import { openItems, sizedItems } from '../../../node/authoring/workspace.ts';
 import { measureWarnings } from '../../../node/cli/job/print-forecast.ts';
 import { quote } from '../../../node/cli/job/quote.ts';
 import { programBench } from '../../../node/cli/program/bench.ts';
 import { chooseLimits } from '../../../node/client/preflight/fuel-limits.ts';
-import { spread } from '../../../node/extras/authoring/bench.ts';
-import { openItems, sizedItems } from '../../../node/extras/authoring/workspace.ts';
 import { ClientError } from '../../../node/program/error.ts';
 import {
   type FuelLimits,

@@ -3,9 +3,9 @@
 
 import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
+import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { verify } from '../../../node/client/index.ts';
 import { filesNamed, isScattered } from '../../../node/engines/sql/match-files.ts';
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import type { JobReport } from '../../../node/verifier/chain.ts';
 import { claimedWork } from '../../../node/verifier/input.ts';

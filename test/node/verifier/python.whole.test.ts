@@ -7,6 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { zipSync } from 'fflate';
 import { afterAll, describe, expect, test } from 'vitest';
+import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { enableMemo } from '../../../node/base/cache/cache.ts';
 import { pythonOn } from '../../../node/cli/job/python.ts';
 import { verify as verifyCommand } from '../../../node/cli/verify/verify.ts';
@@ -48,7 +49,6 @@ import {
   withEngine,
 } from '../../../node/engines/python/script-layout.ts';
 import { commandParameters } from '../../../node/engines/wasi/origin.ts';
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
 import { openProgram } from '../../../node/sandbox/executor/program.ts';

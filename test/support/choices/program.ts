@@ -1,6 +1,6 @@
 /** The choices of a submitter of a program. */
 
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
+import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { mapItem, openProgram } from '../../../node/sandbox/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { packForm } from '../../../protocol/input/form.ts';

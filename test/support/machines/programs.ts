@@ -1,7 +1,7 @@
 /** Builds the programs of machines, for tests and benchmarks. */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildProgram } from '../../../node/extras/authoring/build.ts';
+import { buildProgram } from '../../../node/authoring/build.ts';
 
 /** @param folder - Contains `program.ts`. The path is absolute or relative to the project root. */
 export function buildMachine(folder: string): Promise<Uint8Array> {

@@ -1,5 +1,5 @@
 /** Finds out whether tests and benchmarks can compile Rust. */
-import { findRust } from '../../../node/extras/authoring/languages/rust.ts';
+import { findRust } from '../../../node/authoring/languages/rust.ts';
 
 /** Whether Rust programs can be built on this computer. */
 export function hasRust(): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** Opens a program in a sandbox for a test, and runs whole jobs in it. */
 
-import { type LocalJob, runLocally } from '../../../node/extras/authoring/local-job.ts';
-import { openItems, sandboxProgram } from '../../../node/extras/authoring/workspace.ts';
+import { type LocalJob, runLocally } from '../../../node/authoring/local-job.ts';
+import { openItems, sandboxProgram } from '../../../node/authoring/workspace.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
 
 export type OpenGround = SandboxedProgram & { readonly close: () => Promise<void> };

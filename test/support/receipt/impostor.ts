@@ -1,10 +1,10 @@
 /** A program that impersonates the example `mean` and returns a constant, and a receipt for it. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buildProgram } from '../../../node/authoring/build.ts';
+import { openProject } from '../../../node/authoring/project.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { buildProgram } from '../../../node/extras/authoring/build.ts';
-import { openProject } from '../../../node/extras/authoring/project.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

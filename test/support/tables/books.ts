@@ -1,7 +1,7 @@
 /** A table of a ledger example that takes one message at a time. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
-import { buildExample } from '../../../node/extras/authoring/load-program.ts';
+import { buildExample } from '../../../node/authoring/load-program.ts';
 import { driveTable, TableBlobs } from '../../../node/program/local-table.ts';
 import { LocalTries } from '../../../node/program/local-tries.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';

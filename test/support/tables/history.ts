@@ -1,8 +1,8 @@
 /** Makes a random history of a bank table, together with a sequential model of each of its versions. */
 import { expect } from 'vitest';
+import { buildExample } from '../../../node/authoring/load-program.ts';
 import type { TableAccount } from '../../../node/client/index.ts';
-import { buildExample } from '../../../node/extras/authoring/load-program.ts';
-import type { MirrorDatabase } from '../../../node/extras/mirror/database.ts';
+import type { MirrorDatabase } from '../../../node/mirror/database.ts';
 import { chance } from '../../simulation/random.ts';
 import { otherBank } from './other-bank.ts';
 

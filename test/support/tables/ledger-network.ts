@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { expect } from 'vitest';
+import { buildExample } from '../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { openTables } from '../../../node/client/index.ts';
-import { buildExample } from '../../../node/extras/authoring/load-program.ts';
-import { openDatabase } from '../../../node/extras/mirror/database.ts';
+import { openDatabase } from '../../../node/mirror/database.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { type Started, startAnwansi } from '../cli/anwansi-process.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { chownSync, globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openDatabase } from '../../../node/extras/mirror/database.ts';
+import { openDatabase } from '../../../node/mirror/database.ts';
 import { freePort } from '../../../node/validator/operator/dev-network.ts';
 import { until } from '../until.ts';
 

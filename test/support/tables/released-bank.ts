@@ -1,9 +1,9 @@
 /** The `bank` example of the releases up to 0.4, which their fixtures ran. It does not check its rows. */
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buildProgram } from '../../../node/authoring/build.ts';
+import { openProject } from '../../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import { buildProgram } from '../../../node/extras/authoring/build.ts';
-import { openProject } from '../../../node/extras/authoring/project.ts';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
 export async function releasedBank(): Promise<Uint8Array> {

@@ -2,8 +2,8 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import { loadProgram } from '../../../node/extras/authoring/load-program.ts';
 import { driveTable, TableBlobs } from '../../../node/program/local-table.ts';
 import {
   type AnwansiNode,

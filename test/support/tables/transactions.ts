@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildProgram } from '../../../node/extras/authoring/build.ts';
+import { buildProgram } from '../../../node/authoring/build.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 
 /** Builds a table's program from one file of TypeScript. */

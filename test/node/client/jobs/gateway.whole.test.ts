@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
 import type { Executor } from '../../../../node/base/interfaces.ts';
 import { operatorPaths } from '../../../../node/base/paths.ts';
@@ -33,7 +34,6 @@ import {
   prepareJob,
 } from '../../../../node/client/jobs/prepare.ts';
 import { storeInput } from '../../../../node/client/jobs/upload-input.ts';
-import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
 import { settleReceipt } from '../../../../node/program/audit-result.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';

@@ -3,6 +3,7 @@
 // Method: in-process requests to one node's API, and a browser bundle of the client.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { bundledProgram } from '../../../../node/authoring/load-program.ts';
 import {
   type Client,
   createClient,
@@ -12,7 +13,6 @@ import {
   runJob,
 } from '../../../../node/client/index.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { bundledProgram } from '../../../../node/extras/authoring/load-program.ts';
 import { threadExecutor } from '../../../../node/sandbox/executor/thread.ts';
 import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';

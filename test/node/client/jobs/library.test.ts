@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, expectTypeOf, test } from 'vitest';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { dataSetCommands } from '../../../../node/cli/data/data-set-commands.ts';
 import { sqlOn } from '../../../../node/cli/job/sql.ts';
 import { namedRows } from '../../../../node/client/engines/sql/library.ts';
@@ -21,7 +22,6 @@ import {
   verify,
 } from '../../../../node/client/index.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
 import { eightByteProgram } from '../../../fixtures/programs/lawless.ts';

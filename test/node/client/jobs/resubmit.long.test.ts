@@ -2,12 +2,12 @@
 // Method: four real nodes whose chain time is five minutes behind, with the submitter's node
 // disconnected. They have rules 5, because later rules catch up before a job can be signed.
 import { afterAll, describe, expect, test } from 'vitest';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { followJob, submitRenewing } from '../../../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../../../node/client/jobs/gateway.ts';
 import { type PreparedJob, prepareJob, renewJob } from '../../../../node/client/jobs/prepare.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { jobView } from '../../../../node/validator/api/job-view.ts';
 import { blobDirectoryOf } from '../../../../node/validator/runtime/resources.ts';

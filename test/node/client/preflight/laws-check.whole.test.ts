@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { sandboxProgram } from '../../../../node/authoring/workspace.ts';
 import { codeEntry } from '../../../../node/base/codes.ts';
 import { nameBlob } from '../../../../node/base/name-blob.ts';
 import { programCheck } from '../../../../node/cli/program/check.ts';
@@ -21,7 +22,6 @@ import { readLawReport } from '../../../../node/client/preflight/laws/report.ts'
 import { type Items, noItems } from '../../../../node/client/preflight/laws/runner.ts';
 import { shrink, smallerStatements } from '../../../../node/client/preflight/laws/shrink.ts';
 import { lawCode, reportDocument } from '../../../../node/client/preflight/laws/text.ts';
-import { sandboxProgram } from '../../../../node/extras/authoring/workspace.ts';
 import type { Origin } from '../../../../node/program/laws.ts';
 import {
   agrees,

@@ -2,7 +2,7 @@
 // Method: compare with the names that commit 4a8ff12 produced.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { bundledProgram } from '../../../../node/extras/authoring/load-program.ts';
+import { bundledProgram } from '../../../../node/authoring/load-program.ts';
 import { program } from '../../../../node/extras/collections/prove.ts';
 
 test.each([

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { loadProgram } from '../../../../node/extras/authoring/load-program.ts';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { engine } from '../../../../node/sandbox/executor/engine.ts';
 import { judgeProgram, openProgram } from '../../../../node/sandbox/executor/program.ts';
 import { belowLargeCaps, refused } from '../../../fixtures/hostile/refused.ts';

@@ -1,0 +1,270 @@
+/** Bundles the author's files into one script, and records the source line of each part. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { isBuiltin } from 'node:module';
+import { join, relative, resolve } from 'node:path';
+import { type BuildOptions, build, type Message, type Plugin } from 'esbuild';
+import { buildFailed, sourceless } from '../languages/compiler.ts';
+
+type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
+
+export type Bundle = {
+  /** An ES module without imports. */
+  readonly code: string;
+  readonly exports: readonly string[];
+  /** The files that went into it, relative to `folder`. */
+  readonly files: readonly string[];
+  /**
+   * A compact source map with four numbers per part: its line and column, the index of its source
+   * file, and its source line, which is 0 for packages. Each number is a delta from the previous part,
+   * except for the first column of a line.
+   */
+  readonly pieces: readonly number[];
+  readonly sourceMap: string;
+  readonly folder: string;
+  readonly start: BundleStart;
+};
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
+export async function bundle(source: string, entry: string, isTable = false): Promise<Bundle> {
+  if (!existsSync(join(source, entry))) throw sourceless(source, entry);
+  const folder = resolve(source);
+  const plain = await rebundle({ folder, start: { entryPoints: [`./${entry}`] } });
+  if (isTable && !plain.exports.includes('step') && !plain.exports.includes('transact'))
+    throw buildFailed(
+      `the build of ${entry}`,
+      'the program of a table must export a transact or step function: write "export function transact(message, db, context) {…"',
+    );
+  const isJobOrMachine = plain.exports.includes('map') || plain.exports.includes('step');
+  if (!isTable && !isJobOrMachine && plain.exports.includes('transact'))
+    throw buildFailed(
+      `the build of ${entry}`,
+      'only the program of a table can export transact: put "table": true into program.json',
+    );
+  if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
+  // Include the kind checks only if they are used, so that changing them does not alter other
+  // programs.
+  const hasKinds = plain.exports.includes('valueKinds');
+  const kinds = hasKinds ? await readFile(kindsLibrary, 'utf8') : '';
+  const contents = `${await readFile(machineLibrary, 'utf8')}${kinds}
+    import * as program from './${entry}';
+    export const render = ${hasKinds ? 'checkedRenderOf' : 'renderOf'}(program);
+    export function map() { throw new Error('this is a machine: use anwansi machine create'); }
+    export { map as combine };`;
+  return rebundle({ folder, start: startOf(contents, folder) });
+}
+
+const machineLibrary = new URL('../../../programs/runtime/javascript/machine.js', import.meta.url);
+const kindsLibrary = new URL('../../../programs/runtime/javascript/kinds.js', import.meta.url);
+
+function startOf(contents: string, folder: string): BundleStart {
+  return { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } };
+}
+
+/**
+ * A script with only `combine` and `render`, without the packages that they do not use. Returns null
+ * for a machine, or if a file is imported only for side effects on which they might rely.
+ */
+export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle | null> {
+  const { folder, exports } = whole;
+  if (whole.start.stdin !== undefined || !exports.includes('combine')) return null;
+  const names = ['combine', 'combine as map', ...exports.filter((name) => name === 'render')];
+  const start = startOf(`export { ${names.join()} } from './${entry}';`, folder);
+  const made = await rebundle({ folder, start }, { plugins: [ownFiles({ sideEffects: false })] });
+  return made.hasBareImport ? null : made;
+}
+
+export function isOfPackage(path: string): boolean {
+  return /(^|[\\/])node_modules[\\/]|^anwansi:/.test(path);
+}
+
+export const cryptoModule = 'anwansi:crypto';
+
+/** Resolves the modules that come with Anwansi. Their paths stay out of the program. */
+const providedModules: Plugin = {
+  name: 'provided modules',
+  setup: (bundler) => {
+    bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, ({ path }) => ({
+      namespace: 'anwansi',
+      path: path.slice('anwansi:'.length),
+      sideEffects: false,
+    }));
+    bundler.onLoad({ filter: /./, namespace: 'anwansi' }, async ({ path }) => ({
+      contents: await readFile(new URL(`${path}.js`, providedFolder), 'utf8'),
+    }));
+  },
+};
+const providedFolder = new URL('../../../programs/runtime/signatures/', import.meta.url);
+
+/**
+ * Prevents `sideEffects` and `type` in a package.json above the author's files from changing the
+ * program. This works because esbuild applies them only to files that it resolves itself. Packages
+ * keep their own settings.
+ * @param ofPackages - What to assume about the packages that the author's files import.
+ */
+function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
+  return {
+    name: 'own files',
+    setup: (bundler) =>
+      bundler.onResolve(
+        { filter: /./ },
+        async ({ path, importer, kind, resolveDir, pluginData }) => {
+          if (
+            pluginData === 'asked' ||
+            isOfPackage(relative(bundler.initialOptions.absWorkingDir!, importer))
+          )
+            return null;
+          const found = await bundler.resolve(path, {
+            importer,
+            kind,
+            resolveDir,
+            pluginData: 'asked',
+          });
+          if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
+          if (!isOfPackage(relative(resolveDir, found.path))) return { path: found.path };
+          return ofPackages === undefined ? null : { path: found.path, ...ofPackages };
+        },
+      ),
+  };
+}
+
+/**
+ * Bundles the same files with additional options.
+ * @throws AuthoringError PROGRAM_BUILD_FAILED
+ */
+export async function rebundle(
+  { folder, start }: Pick<Bundle, 'folder' | 'start'>,
+  more: Pick<
+    BuildOptions,
+    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted' | 'plugins'
+  > = {},
+): Promise<Bundle & { readonly hasBareImport: boolean }> {
+  try {
+    const { outputFiles, metafile, warnings } = await build({
+      absWorkingDir: folder,
+      ...start,
+      metafile: true,
+      outfile: join(folder, 'program.js'),
+      bundle: true,
+      write: false,
+      format: 'esm',
+      // No built-in modules. From packages, use the web worker build, since a worker has no DOM
+      // either.
+      platform: 'browser',
+      mainFields: ['browser', 'module', 'main'],
+      conditions: ['worker', 'module'],
+      target: 'es2023',
+      // A program cannot await.
+      supported: { 'top-level-await': false },
+      // The program embeds its own source text.
+      minifyWhitespace: true,
+      legalComments: 'none',
+      // The engine and source maps count columns in different units, except in ASCII.
+      charset: 'ascii',
+      sourcemap: 'external',
+      sourcesContent: false,
+      // A tsconfig in a parent folder would change the program. An empty one stops esbuild from
+      // searching.
+      tsconfigRaw: {},
+      logLevel: 'silent',
+      ...more,
+      plugins: [providedModules, ...(more.plugins ?? [ownFiles()])],
+      define: { 'process.env.NODE_ENV': '"production"', ...more.define },
+    });
+    const map = outputFiles.find(({ path }) => path.endsWith('.map'));
+    const code = outputFiles.at(-1);
+    const { sources: files, mappings } = JSON.parse(map!.text) as {
+      readonly sources: readonly string[];
+      readonly mappings: string;
+    };
+    return {
+      folder,
+      start,
+      files,
+      code: code!.text,
+      sourceMap: map!.text,
+      exports: Object.values(metafile.outputs).flatMap((output) => output.exports),
+      pieces: piecesOf(mappings, files.map(isOfPackage)),
+      hasBareImport: warnings.some(({ id }) => id === 'ignored-bare-import'),
+    };
+  } catch (error) {
+    const { errors } = error as { readonly errors?: readonly Message[] };
+    if (errors === undefined) throw error;
+    throw buildFailed('esbuild', errors.map((one) => messageText(one, folder)).join('\n'));
+  }
+}
+
+/** Formats an esbuild message with its location. Rewords it if it suggests options that authors lack. */
+function messageText({ text, location }: Message, folder: string): string {
+  const explanation = reworded(text);
+  if (location === null) return explanation;
+  const file = relative(folder, resolve(folder, location.file));
+  const mark = `${' '.repeat(location.column)}^`;
+  return `${file}:${location.line}: ${explanation}\n  ${location.lineText}\n  ${mark}`;
+}
+
+function reworded(text: string): string {
+  if (text.startsWith('Top-level await')) return 'programs are synchronous: remove await';
+  const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
+  if (missing.startsWith('anwansi:'))
+    return `there is no ${missing}, only anwansi:crypto, anwansi:private and anwansi:requests`;
+  if (isBuiltin(missing))
+    return `there is no ${missing}: a program has no files, no network and no clock`;
+  const isInstallable = /^[@\w]/.test(missing);
+  return isInstallable
+    ? `${text}: run npm install ${packageOf(missing)} in the folder of the program`
+    : text;
+}
+
+/** The package part of a module specifier, such as `@a/b` for `@a/b/c.js`. */
+function packageOf(name: string): string {
+  return name.split('/', name.startsWith('@') ? 2 : 1).join('/');
+}
+
+const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
+
+/**
+ * Decodes one source map segment: Base64 VLQ, with five bits per digit and the sign in the lowest bit.
+ */
+function segmentNumbers(segment: string): number[] {
+  const numbers: number[] = [];
+  let value = 0;
+  let shift = 0;
+  for (const letter of segment) {
+    const digit = digits.indexOf(letter);
+    value += (digit & 31) << shift;
+    shift += 5;
+    if (digit >= 32) continue;
+    numbers.push(value & 1 ? -(value >> 1) : value >> 1);
+    [value, shift] = [0, 0];
+  }
+  return numbers;
+}
+
+/**
+ * Converts a source map to pieces, dropping segments that continue the same source line. Lines of
+ * packages are omitted, because there may be hundreds of thousands and the program embeds the pieces.
+ */
+function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
+  const pieces: number[] = [];
+  // Lines of a source map count from 0.
+  let file = 0;
+  let line = 1;
+  let previous = { row: 0, column: 0, file: -1, line: 0 };
+  for (const [row, segments] of mappings.split(';').entries()) {
+    let column = 0;
+    for (const segment of segments.split(',').filter((text) => text !== '')) {
+      const [columns = 0, files = 0, lines = 0] = segmentNumbers(segment);
+      column += columns;
+      file += files;
+      line += lines;
+      const isNewRow = row !== previous.row;
+      const shown = isPackage[file] ? 0 : line;
+      if (file === previous.file && shown === previous.line && (!isNewRow || shown === 0)) continue;
+      const before = isNewRow ? 0 : previous.column;
+      pieces.push(row - previous.row, column - before, file - previous.file, shown - previous.line);
+      previous = { row, column, file, line: shown };
+    }
+  }
+  return pieces;
+}

@@ -1,0 +1,247 @@
+/** Evaluates a bundle in the engine, and returns a snapshot of the engine's memory. */
+import { readFile } from 'node:fs/promises';
+import { assert } from '../../../protocol/assert.ts';
+import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
+import { instrument } from '../../../protocol/wasm/instrument.ts';
+import { depthLimit } from '../../../protocol/wasm/outcome.ts';
+import { link, pageBytes } from '../../program/linker/link.ts';
+import { type Global, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
+import { programImports } from '../../sandbox/executor/read-import.ts';
+import { buildFailed } from '../languages/compiler.ts';
+import { type Bundle, cryptoModule } from './bundle.ts';
+import { cryptoReference } from './crypto.ts';
+import type { OpenedEngine } from './engine.ts';
+import { type GlueAddresses, stackReserveBytes } from './glue.ts';
+
+/**
+ * `now` is evaluated during the build, and `later` during calls. If both are set, `now` provides
+ * combine and render.
+ */
+export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | null };
+
+export type ScriptSetting = {
+  readonly entry: string;
+  /** Whether `map` gets rows with named cells. */
+  readonly takesRows: boolean;
+  /** Whether an item is a file with its path. */
+  readonly takesFiles: boolean;
+  /** Whether it is the program of a table that has a `step`, and one that has `transact`. */
+  readonly steps: boolean;
+  readonly transacts: boolean;
+  /** Whether the author encodes items and decodes values. */
+  readonly encodes: boolean;
+  readonly polyfills: string;
+  /** The globals that the script uses, and the subset whose absence a `catch` must not hide. */
+  readonly used: readonly string[];
+  readonly needed: readonly string[];
+};
+
+export type Evaluated = {
+  readonly memory: Uint8Array;
+  readonly addresses: GlueAddresses;
+  /** The used globals that do not exist, each with a reason or an empty string. */
+  readonly missing: Readonly<Record<string, string>>;
+  readonly warnings: readonly string[];
+};
+
+/** Fuel for the top-level statements: a few seconds of work. */
+const evaluationFuel = 2n ** 34n;
+
+/**
+ * Free pages available to a call. Each costs 2,000 units of fuel at the start of every call, but
+ * adding any number of pages during a call costs a million.
+ */
+const sparePages = 16;
+/** A transaction needs less, and its host clears them for each message. */
+const transactionSparePages = 7;
+
+/** The enabled language features, as the bit flags of `QTS_NewContext`. */
+const intrinsics = [
+  'BaseObjects',
+  'Date',
+  'Eval',
+  'StringNormalize',
+  'RegExp',
+  'RegExpCompiler',
+  'JSON',
+  'Proxy',
+  'MapSet',
+  'TypedArrays',
+  'Promise',
+  'BigInt',
+].reduce((flags, _, bit) => flags | (1 << bit), 0);
+
+/** The names of the scripts in the engine's stack traces. */
+const nowTitle = 'program.js';
+const laterTitle = 'later.js';
+
+const prelude = new URL('../../../programs/runtime/javascript/prelude.js', import.meta.url);
+
+type EngineFunction = (...values: number[]) => number;
+
+/** Starts the engine with a fuel limit, and gives access to the strings in its memory. */
+function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
+  const spare = linkable.imported === undefined ? sparePages : transactionSparePages;
+  const pages = Math.ceil(heapAt / pageBytes) + spare;
+  const linked = instrument(link(linkable, { pages, exported: functions }), { imports: 'read' });
+  assert(linked.kind === 'ok', 'the engine is within the limits of programs');
+  const { exports } = new host.Instance(new host.Module(linked.bytes), programImports);
+  const c = exports as Readonly<Record<string, EngineFunction>>;
+  const memory = exports.memory as Memory;
+  const fuel = exports[fuelExport] as Global;
+  const depth = exports[depthExport] as Global;
+  const refuel = (): void => {
+    fuel.value = evaluationFuel;
+    depth.value = depthLimit;
+  };
+  refuel();
+
+  const keepText = (text: string): { readonly at: number; readonly length: number } => {
+    const bytes = Buffer.from(`${text}\0`);
+    const at = c.malloc!(bytes.length);
+    new Uint8Array(memory.buffer).set(bytes, at);
+    return { at, length: bytes.length - 1 };
+  };
+  const withText = <T>(text: string, use: (at: number, length: number) => T): T => {
+    const { at, length } = keepText(text);
+    const made = use(at, length);
+    // Freed memory is part of the program too, and takes no space if it is zeroed.
+    new Uint8Array(memory.buffer).fill(0, at, at + length);
+    c.free!(at);
+    return made;
+  };
+  const readText = (at: number): string => {
+    const bytes = new Uint8Array(memory.buffer);
+    return Buffer.from(bytes.subarray(at, bytes.indexOf(0, at))).toString();
+  };
+  const isOutOfFuel = (): boolean => BigInt(fuel.value) < 0n;
+  return { c, memory, refuel, isOutOfFuel, keepText, withText, readText };
+}
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
+export async function evaluate(
+  engine: OpenedEngine,
+  { now, later }: Scripts,
+  {
+    entry,
+    takesRows,
+    takesFiles,
+    steps,
+    transacts,
+    encodes,
+    polyfills,
+    used,
+    needed,
+  }: ScriptSetting,
+): Promise<Evaluated> {
+  const { c, memory, refuel, isOutOfFuel, keepText, withText, readText } = instantiate(engine);
+  const { heapAt, stackBytes, cryptoData } = engine;
+  const runtime = c.QTS_NewRuntime!();
+  c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
+  const context = c.QTS_NewContext!(runtime, intrinsics);
+  const operands = c.malloc!(12);
+  const nothing = c.QTS_GetUndefined!();
+  const newText = (text: string) => withText(text, (at) => c.QTS_NewString!(context, at));
+  const property = (object: number, name: string) => {
+    const key = newText(name);
+    const value = c.QTS_GetProp!(context, object, key);
+    c.QTS_FreeValuePointer!(context, key);
+    return value;
+  };
+  /** Calls a function of the prelude. Returns its result and its exception, if any. */
+  const call = (value: number, ...given: readonly number[]): readonly [number, number] => {
+    const view = new DataView(memory.buffer);
+    for (const [at, one] of given.entries()) view.setUint32(operands + 4 * at, one, true);
+    const result = c.QTS_Call!(context, value, nothing, given.length, operands);
+    return [result, c.QTS_ResolveException!(context, result)];
+  };
+  const run = (name: string, source: string, isModule: boolean): readonly [number, number] => {
+    const result = withText(source, (at, length) =>
+      withText(name, (title) => c.QTS_Eval!(context, at, length, title, 0, Number(isModule))),
+    );
+    return [result, c.QTS_ResolveException!(context, result)];
+  };
+
+  // Run these before the prelude removes `Math.random`, which polyfills use to name their own keys.
+  assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
+  const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
+  assert(broken === 0, 'the prelude is right');
+  const extended = async (name: string, ...given: readonly number[]) =>
+    call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], ...given)[0];
+  const extension = steps ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
+  const inner = extension === null ? plainKit : await extended(extension, plainKit);
+  const hostFunction = (name: string, reference: number): number =>
+    withText(name, (at) => c.QTS_NewFunction!(context, at, 1, 0, reference));
+  const kit = transacts
+    ? await extended('../transactions/transact.js', inner, hostFunction('read', 1))
+    : inner;
+  if (cryptoData !== null) {
+    new Uint8Array(memory.buffer).set(cryptoData.bytes, cryptoData.at);
+    const provide = `(compiled) => { globalThis[Symbol.for('${cryptoModule}')] = compiled; }`;
+    call(run('crypto.js', provide, false)[0], hostFunction('compiled', cryptoReference));
+  }
+  const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
+  const textOf = (name: string, ...given: readonly number[]): string =>
+    readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
+  /** Returns the result, or throws the author's exception as a build error. */
+  const orFail = ([value, thrown]: readonly [number, number]): number => {
+    if (thrown === 0) return value;
+    throw failed(textOf('explain', thrown));
+  };
+  const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
+    one === null ? [] : [[title, { files: one.files, pieces: one.pieces }]],
+  );
+  const setting = { entry, takesRows, needed, places: Object.fromEntries(places) };
+  call(property(kit, 'prepare'), newText(JSON.stringify(setting)));
+  let hidden = '';
+  try {
+    if (now !== null) {
+      const author = orFail(run(nowTitle, now.code, true));
+      hidden = textOf('hidden');
+      orFail(call(property(kit, 'connect'), author));
+    }
+  } catch (error) {
+    if (!(error instanceof host.RuntimeError)) throw error;
+    const isEndless = isOutOfFuel();
+    refuel();
+    const where = textOf('where');
+    throw failed(
+      isEndless
+        ? `a top-level statement did not end within ${evaluationFuel} units of fuel, ${where} or below`
+        : `${error.message} ${where}`,
+    );
+  }
+  const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
+  const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
+  const calls = transacts
+    ? ['transact', 'log', ...(steps ? ['render'] : [])]
+    : ['map', 'combine', 'render'];
+  const names = [...calls, 'connect', 'explain', 'where'];
+  if (encodes) names.push('seed', 'encode', 'decode');
+  const entries = [...names, ...(generates ? ['count'] : [])].map(
+    (name) => [name, property(kit, name)] as const,
+  );
+  const script =
+    later === null
+      ? null
+      : {
+          ...keepText(later.code),
+          title: keepText(laterTitle).at,
+          callers: [
+            'map',
+            'count',
+            'encode',
+            'decode',
+            ...(now === null ? ['combine', 'render', 'transact'] : []),
+          ],
+        };
+  const image = new Uint8Array(memory.buffer);
+  // Clear the leftovers of earlier calls from the stack.
+  image.fill(0, heapAt - stackBytes, heapAt);
+  return {
+    memory: image,
+    addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
+    missing,
+    warnings: hidden === '' ? [] : [`a top-level catch hid this error: ${hidden}`],
+  };
+}

@@ -1,0 +1,90 @@
+/** Builds the WebAssembly module for a script: the engine, with the evaluated script in its memory. */
+import { isRowsForm } from '../../../protocol/input/form.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
+import { dataPieces, link, pageBytes } from '../../program/linker/link.ts';
+import { reusedPageCountMax } from '../../sandbox/executor/instance-reset.ts';
+import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
+import { type Bundle, cryptoModule, rebundle, valueBundle } from './bundle.ts';
+import { openEngine } from './engine.ts';
+import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
+import { glue } from './glue.ts';
+import { nameWarnings, neededNames, usedNames } from './names.ts';
+import { polyfillScript } from './polyfills.ts';
+
+/** Leaves room for the manifest and the form of the input. */
+const moduleBytesMax = programBytesMax - 1_024;
+
+/**
+ * A script with large tables, such as a tokenizer's vocabulary, grows tenfold when it is evaluated. If
+ * that exceeds the size limit for programs, the module stores the source and calls evaluate it.
+ * @throws AuthoringError PROGRAM_BUILD_FAILED
+ */
+export async function scriptModule(
+  bundled: Bundle,
+  { entry, input, isTable = false }: Pick<ProgramSources, 'entry' | 'input' | 'isTable'>,
+  { signal, warn = () => {} }: BuildOptions,
+): Promise<Uint8Array> {
+  const transacts = isTable && bundled.exports.includes('transact');
+  const hasCrypto = bundled.files.includes(cryptoModule);
+  const engine = await openEngine({ readsRows: transacts, hasCrypto });
+  const used = await usedNames(bundled);
+  const setting = {
+    entry,
+    takesRows: isRowsForm(input),
+    takesFiles: input?.kind === 'files',
+    steps: isTable && bundled.exports.includes('step'),
+    transacts,
+    encodes: !isTable && encodes(bundled, entry, input?.kind === 'files'),
+    polyfills: await polyfillScript(used.mentioned),
+    used: used.unguarded.map(({ name }) => name),
+    needed: neededNames(used, bundled),
+  };
+  if (bundled.exports.includes('encodeItem') !== bundled.exports.includes('decodeValue'))
+    warn('items are not encoded: encoding requires both encodeItem and decodeValue');
+  const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
+    link(engine.linkable, {
+      pages: memory.length / pageBytes,
+      own: glue(engine, addresses),
+      data: dataPieces(memory),
+    });
+  const evaluated = (scripts: Scripts): Promise<Evaluated> => {
+    signal?.throwIfAborted();
+    return evaluate(engine, scripts, setting);
+  };
+  const whole = await evaluated({ now: bundled, later: null });
+  for (const line of [...nameWarnings(used, whole.missing), ...whole.warnings]) warn(line);
+  const module = linked(whole);
+  if (module.length <= moduleBytesMax) {
+    if (transacts && whole.memory.length > reusedPageCountMax * pageBytes)
+      warn(
+        `the top-level statements leave more than ${(reusedPageCountMax * pageBytes) / 2 ** 20} MiB of ` +
+          'memory, so each message needs a new instance, which is slower; keep large data in rows',
+      );
+    return module;
+  }
+
+  // Columns are counted differently outside ASCII, so short lines keep error locations accurate.
+  const later = await rebundle(bundled, { charset: 'utf8', lineLimit: 500 });
+  const values = isTable ? null : await valueBundle(bundled, entry);
+  const mixed = values === null ? null : linked(await evaluated({ now: values, later }));
+  const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
+  const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
+  const repeated = transacts ? 'each message' : isMixed ? 'each item' : 'every call';
+  if (deferred.length <= moduleBytesMax)
+    warn(
+      'the program is too large to be stored ready to run, so its top-level statements run ' +
+        `again for ${repeated}; \`program ${isTable ? 'check' : 'bench'}\` shows the fuel`,
+    );
+  return deferred;
+}
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED */
+function encodes({ exports }: Bundle, entry: string, takesFiles: boolean): boolean {
+  if (!exports.includes('encodeItem') || !exports.includes('decodeValue')) return false;
+  if (takesFiles)
+    throw buildFailed(
+      `the build of ${entry}`,
+      'a program that takes whole files cannot have encodeItem',
+    );
+  return true;
+}

@@ -1,0 +1,178 @@
+/** Reads earlier versions from a mirror, without a node. Nothing in the database is believed without a proof. */
+import { unhex } from '../../protocol/bytes.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
+import { parseCid } from '../../protocol/merkle/cid.ts';
+import { isTrieRoot } from '../../protocol/table/trie/node.ts';
+import { UnpackingView } from '../client/feed/packed-trie.ts';
+import { type BuiltVersion, buildVersion } from '../client/feed/replica.ts';
+import { type ManyRows, type ProvableVersion, proveRows } from '../client/tables/many-rows.ts';
+import { pagedVersion } from '../client/tables/paged-version.ts';
+import type { TableSession } from '../client/tables/session.ts';
+import { trieVersion } from '../client/tables/trie-version.ts';
+import type { VersionPages } from '../client/tables/version.ts';
+import { TableError } from '../verifier/tables/error.ts';
+import type { MirrorDatabase } from './database.ts';
+import { findEntry, storedSeparator } from './schema.ts';
+
+/** The number of rows that one query returns. */
+const readCount = 20_000;
+
+/** A row of `_versions`. PostgreSQL returns a time as a Date. */
+export type MirroredVersion = {
+  readonly version: number;
+  readonly kind: string;
+  readonly time: string | Date | null;
+  readonly root: string;
+  readonly proof: Uint8Array | null;
+};
+type StoredChange = {
+  readonly key: string;
+  readonly value: string | null;
+  readonly version: number;
+  readonly place: number;
+};
+
+export const damaged = (what: string): TableError => new TableError('MIRROR_DAMAGED', what);
+const unknown = (what: string): TableError => new TableError('TABLE_VERSION_UNKNOWN', what);
+const lineOf = ({ key, value }: StoredChange): string => `["${key}",${value}]`;
+
+export async function rowCount(database: MirrorDatabase, prefix: string): Promise<number> {
+  const sql = `select count(*) as count from ${prefix}_rows`;
+  return (await database.query<{ readonly count: number }>(sql))[0]!.count;
+}
+
+/** The caller has begun a transaction. The count reveals rows that reading in the order of keys skips. */
+export async function* currentLines(
+  database: MirrorDatabase,
+  prefix: string,
+): AsyncGenerator<readonly string[]> {
+  const sql = `select key, value from ${prefix}_rows where key > ? order by key limit ${readCount}`;
+  let last = '';
+  for (let left = await rowCount(database, prefix); left > 0; ) {
+    const rows = await database.query<StoredChange>(sql, [last]);
+    if (rows.length === 0) throw damaged(`${prefix}_rows has a row with an empty or repeated key`);
+    yield rows.map(lineOf);
+    left -= rows.length;
+    last = rows.at(-1)!.key;
+  }
+}
+
+/** The last change of each key up to a version. Stored changes never change, so this needs no transaction. */
+async function* linesAt(
+  database: MirrorDatabase,
+  prefix: string,
+  version: number,
+): AsyncGenerator<readonly string[]> {
+  const sql = `select * from ${prefix}_changes where (key, version, place) > (?, ?, ?) and version <= ?
+    order by key, version, place limit ${readCount}`;
+  let last: StoredChange = { key: '', value: null, version: 0, place: 0 };
+  for (;;) {
+    const changes = await database.query<StoredChange>(sql, [
+      last.key,
+      last.version,
+      last.place,
+      version,
+    ]);
+    const lines: string[] = [];
+    for (const change of changes) {
+      if (change.key !== last.key && last.value !== null) lines.push(lineOf(last));
+      last = change;
+    }
+    if (changes.length === 0) return yield last.value === null ? [] : [lineOf(last)];
+    yield lines;
+  }
+}
+
+/** @throws TableError MIRROR_DAMAGED */
+export async function rebuild(
+  database: MirrorDatabase,
+  prefix: string,
+  lines: AsyncIterable<readonly string[]>,
+  { version, root }: MirroredVersion,
+): Promise<BuiltVersion> {
+  const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> =>
+    cid &&
+    buildVersion(
+      lines,
+      cid,
+      isTrieRoot(cid) ? await storedSeparator(database, prefix, version) : null,
+    );
+  const built = await build(parseCid(root)).catch((error: unknown) => {
+    if (error instanceof TableError) throw error;
+    if (error instanceof SyntaxError || error instanceof ProtocolError) return null;
+    throw error;
+  });
+  if (built === null) throw damaged(`the rows do not match the root of version ${version}`);
+  return built;
+}
+
+async function readerOf(built: BuiltVersion): Promise<VersionPages> {
+  if ('trie' in built) return trieVersion(async (_, view) => view ?? new UnpackingView(built.trie));
+  const { blobs, pages } = built;
+  const page = async (index: number) => blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
+  return pagedVersion({ pages, page });
+}
+
+/** A version whose root is proved. `prove` can be called for any number of rows. */
+export type ArchivedVersion = ProvableVersion & {
+  readonly root: string;
+  readonly owner: string;
+  readonly prove: (keys: readonly string[]) => Promise<ManyRows>;
+};
+
+export type ArchiveRequest = Pick<TableSession, 'trust' | 'suite'> & {
+  readonly table: string;
+  /** Default: the last version. */
+  readonly at: number | 'before' | Date | undefined;
+};
+
+/** @throws TableError TABLE_UNKNOWN, TABLE_VERSION_UNKNOWN, MIRROR_DAMAGED, or the code of a failed audit */
+export async function openArchived(
+  database: MirrorDatabase,
+  request: ArchiveRequest,
+): Promise<ArchivedVersion> {
+  const { at } = request;
+  const { address, prefix, name, owner, version: last } = await findEntry(database, request.table);
+  const select = async (
+    rest: string,
+    ...values: (string | number)[]
+  ): Promise<MirroredVersion | undefined> =>
+    (await database.query<MirroredVersion>(`select * from ${prefix}_${rest} limit 1`, values))[0];
+  const numbered = (version: number) => select('versions where version = ?', version);
+  const date = at instanceof Date ? at.toISOString() : null;
+  const wanted = at === 'before' ? last - 1 : (at ?? last);
+  const stored = await (date === null
+    ? numbered(wanted as number)
+    : select('versions where time <= ? order by version desc', date));
+  if (stored === undefined)
+    throw unknown(`the mirror has no version ${date === null ? wanted : `from before ${date}`}`);
+  const { version, root } = stored;
+  // After a gap or a deletion, the next row does not show when this version ended.
+  const next = await numbered(version + 1);
+  const following =
+    next && ['orders', 'batch', 'edit', 'conversion'].includes(next.kind) ? next : undefined;
+  const later = following ?? (await select('heads where version = ? order by time desc', version));
+  if (date !== null && (later === undefined || new Date(later.time!) < at!))
+    throw unknown(`the mirror has no proof that version ${version} was still current at ${date}`);
+  const state = stored.proof ?? later?.proof;
+  if (!state)
+    throw unknown(`the mirror has no proof of version ${version}, in which the table is empty`);
+
+  const built = await rebuild(database, prefix, linesAt(database, prefix, version), stored);
+  const states = [state, later?.proof].flatMap((proof) => (proof ? [new Uint8Array(proof)] : []));
+  const table = unhex(address) ?? new Uint8Array(0);
+  const opened = { ...(await readerOf(built)), table, version, states };
+  const prove = async (keys: readonly string[]): Promise<ManyRows> => {
+    const { proved, ...rows } = await proveRows(request, opened, keys);
+    const { entry, fromMs, untilMs } = proved;
+    const isCovered =
+      date === null || (fromMs !== null && untilMs !== null && fromMs <= +at! && +at! <= untilMs);
+    const isNamed = entry.name === name && Buffer.from(entry.owner).toString('hex') === owner;
+    if (!isCovered || !isNamed || rows.root !== root)
+      throw damaged(`the proofs do not match what is stored about version ${version}`);
+    return rows;
+  };
+  // Any key will do to verify the root.
+  await prove(['-']);
+  return { ...opened, root, owner, prove };
+}

@@ -1,0 +1,354 @@
+/**
+ * Keeps a copy of a table in SQLite or PostgreSQL, from its verified feed: `anwansi table mirror`.
+ *
+ * Each version is one database transaction, which also moves the checkpoint, so a version is stored once
+ * whenever the process is killed. The rows determine the root. A start therefore rebuilds the version from
+ * the database, which also detects any change that the mirror did not make.
+ *
+ * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
+ * - `destination.ts` confirms, before each report of progress, that the rows are still where they were.
+ * - `sqlite-file.ts` keeps a SQLite file fit to be copied, and reads one from a read-only folder.
+ * - `archive.ts` rebuilds earlier versions from the history, and proves their rows without a node.
+ *
+ * The only evidence that is stored is one state proof for each version, and a proved head every hour.
+ */
+import { sameBytes } from '../../protocol/bytes.ts';
+import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
+import { backoffMs, wait } from '../base/async.ts';
+import {
+  type FeedOptions,
+  type FeedVersion,
+  followFeed,
+  unknownRecord,
+} from '../client/feed/feed.ts';
+import { type FeedHead, type FeedSource, isGap, nodeSource } from '../client/feed/source.ts';
+import { positionAt } from '../client/feed/start.ts';
+import { messagesOf } from '../client/feed/watch.ts';
+import type { TableSession } from '../client/tables/session.ts';
+import { TableError } from '../verifier/tables/error.ts';
+import { currentLines, damaged, type MirroredVersion, rebuild, rowCount } from './archive.ts';
+import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
+import {
+  destinationOf,
+  type MirrorDestination,
+  otherVersionError,
+  storedVersion,
+  watchDestination,
+} from './destination.ts';
+import {
+  type MirrorEntry,
+  mirrorFormats,
+  openEntry,
+  storedText,
+  storeSeparator,
+  upgradeMirror,
+} from './schema.ts';
+
+/** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
+const headPauseMs = 3_600_000;
+const behindPauseMs = 1_000;
+const reconnectMs = { first: 250, most: 15_000 };
+/** The pauses between these tries add up to half a minute, which covers a usual failover. */
+const tryCountMax = 8;
+/** The number of changes or messages that are held in memory as rows of the database. */
+const chunkCount = 4_096;
+
+export type MirrorProgress = {
+  readonly prefix: string;
+  /** The last stored version, or -1, and the latest that the node has proved. */
+  readonly version: number;
+  readonly latest: number;
+  /** The chain time up to which the mirror is known to be complete, if any. */
+  readonly timeMs: number | null;
+};
+
+export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
+  readonly open: () => Promise<MirrorDatabase>;
+  /** The first version of a new mirror. Default: the latest. */
+  readonly since?: number | undefined;
+  /** Called before any progress, and again if the names have changed after an outage. */
+  readonly onDestination?: ((destination: MirrorDestination) => void) | undefined;
+  /** Called if an existing mirror begins after `since`. */
+  readonly onLaterStart?: ((first: number) => void) | undefined;
+  readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
+  /** Called if `once` ends while another connection keeps rows out of the SQLite file. */
+  readonly onUnflushed?: (() => void) | undefined;
+  /** Called before the database is opened again. */
+  readonly onOutage?: ((error: TableError, pauseMs: number) => void) | undefined;
+  /** Waits between two tries. Default: a timer. */
+  readonly pause?: typeof wait | undefined;
+};
+
+/** What a run remembers when it opens the database again. */
+type MirrorMemory = {
+  /** The number of tries that have failed since the mirror last stored a version or was up to date. */
+  failures: number;
+  prefix: string | undefined;
+  /** The first stored version. If the database loses everything, the history begins there again. */
+  first: number | undefined;
+};
+
+/** Runs until the session's signal fires, or with `once` until the mirror has caught up. */
+export async function runMirror(
+  session: TableSession,
+  table: Uint8Array,
+  options: MirrorOptions,
+): Promise<MirrorProgress> {
+  const { once, pause = wait } = options;
+  const source = nodeSource(session, table);
+  // A wrong name must not create a database.
+  await source.head();
+  // An outage at the start can be a wrong address. A single run then fails at once, and any other after its
+  // tries, because a service manager gives up on a program that keeps failing quickly.
+  let database: MirrorDatabase | undefined = once ? await options.open() : undefined;
+  let waitsForever = false;
+  const memory: MirrorMemory = { failures: 0, prefix: undefined, first: undefined };
+  for (;;) {
+    let outage: TableError;
+    try {
+      database ??= await options.open();
+      waitsForever = !once;
+      return await follow({ session, table, source, database, memory }, options);
+    } catch (error) {
+      if (!(error instanceof TableError) || error.code !== 'MIRROR_UNREACHABLE') throw error;
+      outage = error;
+    } finally {
+      await database?.close();
+      database = undefined;
+    }
+    memory.failures++;
+    if (!waitsForever && memory.failures >= tryCountMax) throw outage;
+    const pauseMs = backoffMs(memory.failures, reconnectMs.first, reconnectMs.most);
+    options.onOutage?.(outage, pauseMs);
+    await pause(pauseMs, session.signal);
+  }
+}
+
+type MirrorParts = {
+  readonly session: TableSession;
+  readonly table: Uint8Array;
+  readonly source: FeedSource;
+  readonly database: MirrorDatabase;
+  readonly memory: MirrorMemory;
+};
+
+async function follow(
+  { session, table, source, database, memory }: MirrorParts,
+  options: MirrorOptions,
+): Promise<MirrorProgress> {
+  const { once, skipGaps } = options;
+  const { head } = await source.head();
+  const entry = await openEntry(database, table, head);
+  const { prefix } = entry;
+  if (prefix !== memory.prefix) options.onDestination?.(destinationOf(entry));
+  memory.prefix = prefix;
+  const confirm = await watchDestination(database, entry);
+  let progress: MirrorProgress = {
+    prefix,
+    version: entry.version,
+    latest: head.version,
+    timeMs: null,
+  };
+  const report = async (change: Partial<MirrorProgress>): Promise<void> => {
+    progress = { ...progress, ...change };
+    await confirm(progress.version);
+    options.onProgress?.(progress);
+  };
+  // A node that is behind the mirror cannot confirm the mirror's version yet.
+  for (
+    let latest = head.version;
+    latest < entry.version;
+    latest = (await source.head()).head.version
+  ) {
+    await report({ latest });
+    if (once) return progress;
+    await wait(behindPauseMs, session.signal);
+  }
+  const after = await inTransaction(database, 'read', () => checkpointOf(database, entry, source));
+  progress = { ...progress, version: after?.version ?? -1 };
+  const since = memory.first ?? options.since;
+  if (after !== undefined && memory.first === undefined) {
+    const [first] = await database.query<Pick<MirroredVersion, 'version'>>(
+      `select version from ${prefix}_versions order by version limit 1`,
+    );
+    memory.first = first!.version;
+    if (since !== undefined && memory.first > since) options.onLaterStart?.(memory.first);
+  }
+  let savedMs = -Infinity;
+  const onCurrent = async ({
+    head: { version, isDeleted },
+    timeMs,
+    proof,
+  }: FeedHead): Promise<void> => {
+    if (!isDeleted && timeMs >= savedMs + headPauseMs) {
+      const row = [version, new Date(timeMs).toISOString(), proof];
+      await database.query(
+        `insert into ${prefix}_heads values (?, ?, ?) on conflict do nothing`,
+        row,
+      );
+      savedMs = timeMs;
+    }
+    const isFlushed = (await database.file?.flush()) ?? true;
+    if (once && !isFlushed) options.onUnflushed?.();
+    await report({ timeMs });
+    memory.failures = 0;
+  };
+  const snapshot = after || since === undefined ? undefined : await positionAt(source, since);
+  const onHead = ({ head: { version } }: FeedHead): Promise<void> => report({ latest: version });
+  for await (const next of followFeed(session, table, source, {
+    after,
+    snapshot,
+    once,
+    skipGaps,
+    onHead,
+    onCurrent,
+  })) {
+    const { version, kind, separator } = next;
+    await inTransaction(database, 'write', async () => {
+      await store(database, { ...entry, version: progress.version }, next);
+      if (separator !== undefined && ['snapshot', 'delete', 'conversion'].includes(kind))
+        await storeSeparator(database, prefix, version, separator);
+    });
+    memory.first ??= version;
+    await report({ version, timeMs: next.timeMs ?? progress.timeMs });
+    memory.failures = 0;
+  }
+  return progress;
+}
+
+async function checkpointOf(
+  database: MirrorDatabase,
+  { address, prefix }: MirrorEntry,
+  source: FeedSource,
+): Promise<FeedOptions['after']> {
+  const [last] = await database.query<MirroredVersion>(
+    `select * from ${prefix}_versions order by version desc limit 1`,
+  );
+  const stored = await storedVersion(database, address);
+  if (stored !== (last?.version ?? -1))
+    throw damaged(`${prefix}_versions does not end with the last version that the mirror stored`);
+  if (last === undefined) {
+    if ((await rowCount(database, prefix)) === 0) return undefined;
+    throw damaged(`${prefix}_rows has rows, although the mirror has stored none`);
+  }
+  const built = await rebuild(database, prefix, currentLines(database, prefix), last);
+  const { version } = last;
+  const root = parseCid(last.root)!;
+  // Without a record of this version, the feed meets the same gap, and can only replace all rows that differ.
+  const proved = await positionAt(source, version).catch((error: unknown) =>
+    isGap(error) ? null : Promise.reject(error),
+  );
+  // An empty version that has no proof may have had any separator.
+  const isEmptyTrie = 'trie' in built && built.trie.top === null;
+  const isSame =
+    proved === null || sameBytes(proved.root, root) || (proved.proof === null && isEmptyTrie);
+  if (!isSame) throw damaged(`the rows are not those of version ${version}`);
+  return { version, root, next: proved?.next ?? unknownRecord, built };
+}
+
+function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {
+  let chunk: T[] = [];
+  for (const one of all) {
+    if (chunk.push(one) < chunkCount) continue;
+    yield chunk;
+    chunk = [];
+  }
+  yield chunk;
+}
+
+async function store(
+  database: MirrorDatabase,
+  { address, prefix, version: last }: MirrorEntry,
+  next: FeedVersion & { readonly separator: string | null | undefined },
+): Promise<void> {
+  const { version, kind, timeMs, orders } = next;
+  const [moved] = await database.query<Pick<MirrorEntry, 'format'>>(
+    'update anwansi_mirrors set version = ? where address = ? and version = ? returning format',
+    [version, address, last],
+  );
+  if (moved === undefined) throw otherVersionError(await storedVersion(database, address), last);
+  const format = next.separator === undefined ? moved.format : mirrorFormats.trie;
+  if (format !== moved.format) await upgradeMirror(database, prefix);
+  const insert = (
+    name: string,
+    rows: readonly (readonly MirrorValue[])[],
+    conflict = '',
+  ): Promise<void> =>
+    forRows(
+      database,
+      rows,
+      (tuples) => `insert into ${prefix}_${name} values ${tuples} ${conflict}`,
+    );
+  const time = timeMs === null ? null : new Date(timeMs).toISOString();
+  const writer = orders.length === 1 ? orders[0]!.writer : null;
+  await insert('versions', [
+    [version, kind, time, writer, formatCid(next.root as Cid), next.proof],
+  ]);
+  if (last < 0 && kind === 'snapshot' && database.dialect === 'sqlite')
+    return storeSorted(database, prefix, next);
+  for (const chunk of chunksOf(messageRows(next, format))) await insert('messages', chunk);
+  if (kind === 'delete') {
+    await database.query(
+      `insert into ${prefix}_changes select ?, 0, key, null from ${prefix}_rows`,
+      [version],
+    );
+    await database.query(`delete from ${prefix}_rows`);
+  }
+  for (const chunk of chunksOf(next.changes)) {
+    const changes = chunk.map(
+      ({ key, after, place }) => [version, place ?? 0, storedText(key), after] as const,
+    );
+    await insert('changes', changes);
+    const values = [...new Map(changes.map(([, , key, value]) => [key, value]))];
+    await insert(
+      'rows (key, value, version)',
+      values.flatMap(([key, value]) => (value === null ? [] : [[key, value, version]])),
+      'on conflict (key) do update set value = excluded.value, version = excluded.version',
+    );
+    const deleted = values.flatMap(([key, value]) => (value === null ? [[key]] : []));
+    await forRows(database, deleted, (keys) => `delete from ${prefix}_rows where key in (${keys})`);
+  }
+}
+
+/** The first rows arrive in the order of their hashes, which is very slow once an index outgrows the cache. */
+async function storeSorted(
+  database: MirrorDatabase,
+  prefix: string,
+  { version, changes }: FeedVersion,
+): Promise<void> {
+  await database.query('create temp table unsorted (key text, value text)');
+  for (const chunk of chunksOf(changes)) {
+    const rows = chunk.map(({ key, after }) => [storedText(key), after]);
+    await forRows(database, rows, (tuples) => `insert into temp.unsorted values ${tuples}`);
+  }
+  await database.query(
+    `insert into ${prefix}_rows (key, value, version) select key, value, ? from temp.unsorted order by key`,
+    [version],
+  );
+  await database.query('drop table temp.unsorted');
+  await database.query(
+    `insert into ${prefix}_changes select version, 0, key, value from ${prefix}_rows`,
+  );
+}
+
+function* messageRows(
+  { version, orders }: FeedVersion,
+  format: number,
+): Generator<readonly MirrorValue[]> {
+  for (const order of orders) {
+    const { place, writer, tag, entry, failure } = order;
+    for (const { line, key, message, refusal, cause, reply } of messagesOf(order))
+      yield [
+        version,
+        place,
+        line,
+        writer,
+        tag,
+        key && storedText(key),
+        message,
+        failure,
+        refusal && storedText(refusal),
+        ...(format === mirrorFormats.trie ? [entry, cause, reply] : []),
+      ];
+  }
+}
