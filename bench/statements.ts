@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { mapLimit } from '../node/base/async.ts';
 import { createClient } from '../node/client/index.ts';
-import { statementsByPage } from '../node/client/tables/statements.ts';
+import { statementsByPage } from '../node/client/tables/read/statements.ts';
 import { openSession, tableAccountOf } from '../node/client/tables/tables.ts';
 import { openArchived } from '../node/mirror/archive.ts';
 import { openDatabase } from '../node/mirror/database.ts';

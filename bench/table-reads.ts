@@ -3,7 +3,7 @@ import { fees } from '../contracts-sim/fees.ts';
 import { poll, wait } from '../node/base/async.ts';
 import { nativeSuite } from '../node/base/crypto.ts';
 import { tableEndpoints } from '../node/client/tables/endpoints.ts';
-import { openVersion } from '../node/client/tables/read.ts';
+import { openVersion } from '../node/client/tables/read/read.ts';
 import { openTables } from '../node/client/tables/tables.ts';
 import { ledgerRules } from '../protocol/ledger/chain.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';

@@ -110,18 +110,8 @@ export {
   signerOf,
   type UserSigner,
 } from './requests/signers.ts';
-export type {
-  AppliedBatch,
-  ApplyProgress,
-  TicketKeeper,
-  TransitionOptions,
-} from './tables/apply.ts';
-export type { AuditedTable, TableAuditOptions } from './tables/audit.ts';
-export type { DryRunOptions, DryRunResult } from './tables/dry-run.ts';
-export type { BatchTicket } from './tables/follow.ts';
-export type { ManyRows } from './tables/many-rows.ts';
-export type { OutcomeProof } from './tables/outcome-proof.ts';
-export type { OwnerSettings } from './tables/owners.ts';
+export type { OwnerSettings } from './tables/admin/owners.ts';
+export type { DryRunOptions, DryRunResult } from './tables/local/dry-run.ts';
 export {
   committedField,
   createGroupKey,
@@ -130,11 +120,13 @@ export {
   hideField,
   openField,
 } from './tables/private-fields.ts';
-export type { RangeOptions, RowRange } from './tables/range.ts';
-export type { TableRefusal, TableVersion, VerifiedRow } from './tables/read.ts';
-export type { AppliedPiece, TransactionReply } from './tables/result.ts';
+export type { AuditedTable, TableAuditOptions } from './tables/read/audit.ts';
+export type { ManyRows } from './tables/read/many-rows.ts';
+export type { OutcomeProof } from './tables/read/outcome-proof.ts';
+export type { RangeOptions, RowRange } from './tables/read/range.ts';
+export type { TableRefusal, TableVersion, VerifiedRow } from './tables/read/read.ts';
+export type { RowStatement } from './tables/read/statements.ts';
 export type { TableEntry } from './tables/session.ts';
-export type { RowStatement } from './tables/statements.ts';
 export {
   type NewTable,
   openTables,
@@ -143,7 +135,15 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
-export type { WriteDeadline } from './tables/write-deadline.ts';
-export type { WriteError } from './tables/write-error.ts';
-export type { TableWriter, WriteOutcome } from './tables/writer.ts';
+export type {
+  AppliedBatch,
+  ApplyProgress,
+  TicketKeeper,
+  TransitionOptions,
+} from './tables/write/apply.ts';
+export type { BatchTicket } from './tables/write/follow.ts';
+export type { AppliedPiece, TransactionReply } from './tables/write/result.ts';
+export type { WriteDeadline } from './tables/write/write-deadline.ts';
+export type { WriteError } from './tables/write/write-error.ts';
+export type { TableWriter, WriteOutcome } from './tables/writer/writer.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

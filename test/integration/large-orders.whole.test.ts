@@ -16,7 +16,7 @@ import {
   tableAccountOf,
   writerParts,
 } from '../../node/client/tables/tables.ts';
-import { openWriter, type TableWriter } from '../../node/client/tables/writer.ts';
+import { openWriter, type TableWriter } from '../../node/client/tables/writer/writer.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import type { TableMessage } from '../../node/verifier/tables/batch.ts';

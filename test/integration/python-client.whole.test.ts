@@ -17,7 +17,7 @@ import {
   transact,
   verify,
 } from '../../node/client/index.ts';
-import { attemptTag } from '../../node/client/tables/ids.ts';
+import { attemptTag } from '../../node/client/tables/write/ids.ts';
 import { startApi } from '../../node/validator/api/server.ts';
 import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -7,7 +7,7 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createClient, openTables } from '../../node/client/index.ts';
 import { signRequest } from '../../node/client/requests/request.ts';
-import { provedHead } from '../../node/client/tables/read.ts';
+import { provedHead } from '../../node/client/tables/read/read.ts';
 import { openSession } from '../../node/client/tables/tables.ts';
 import { links } from '../../pages/explorer/links.ts';
 import { unhex } from '../../protocol/bytes.ts';

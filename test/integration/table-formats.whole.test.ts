@@ -9,7 +9,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { convertTable } from '../../node/client/tables/convert.ts';
+import { convertTable } from '../../node/client/tables/admin/convert.ts';
 import { openSession, openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { actionView } from '../../node/validator/api/action-view.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';

@@ -13,8 +13,8 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { ApiError } from '../../node/client/http/error.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { attemptTag, sendWithId } from '../../node/client/tables/ids.ts';
 import { openSession, openTables, type TableAccount } from '../../node/client/tables/tables.ts';
+import { attemptTag, sendWithId } from '../../node/client/tables/write/ids.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { oneBatch } from '../../node/verifier/tables/batch.ts';

@@ -11,7 +11,7 @@ import { sql } from '../../node/cli/job/sql.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { createClient } from '../../node/client/http/http.ts';
-import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
+import { reexecuteTransition } from '../../node/client/tables/local/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import { createExecutor } from '../../node/sandbox/executor/pool.ts';

@@ -10,14 +10,14 @@ import { tableCommands } from '../../node/cli/table/table.ts';
 import { ticketFolder } from '../../node/cli/table/tickets.ts';
 import { ApiError } from '../../node/client/http/error.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { applyBatch } from '../../node/client/tables/apply.ts';
-import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import {
   openSession,
   openTables,
   type TableAccount,
   type TablesOptions,
 } from '../../node/client/tables/tables.ts';
+import { applyBatch } from '../../node/client/tables/write/apply.ts';
+import type { BatchTicket } from '../../node/client/tables/write/follow.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { oneBatch } from '../../node/verifier/tables/batch.ts';

@@ -10,7 +10,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { allCommands } from '../../node/cli/commands.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
+import { reexecuteTransition } from '../../node/client/tables/local/reexecute.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { threadExecutor } from '../../node/sandbox/executor/thread.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';

@@ -11,8 +11,8 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { commandsFor } from '../../node/cli/commands.ts';
 import { ticketFolder } from '../../node/cli/table/tickets.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import type { TransitionOptions } from '../../node/client/tables/apply.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
+import type { TransitionOptions } from '../../node/client/tables/write/apply.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { TableError } from '../../node/verifier/tables/error.ts';

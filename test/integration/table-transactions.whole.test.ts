@@ -8,14 +8,14 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { nodeSource } from '../../node/client/feed/source.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
-import type { BatchTicket } from '../../node/client/tables/follow.ts';
-import { attemptTag } from '../../node/client/tables/ids.ts';
 import {
   openSession,
   openTables,
   type TableAccount,
   tableAccountOf,
 } from '../../node/client/tables/tables.ts';
+import type { BatchTicket } from '../../node/client/tables/write/follow.ts';
+import { attemptTag } from '../../node/client/tables/write/ids.ts';
 import { type Listening, startApi } from '../../node/validator/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { rowHistory } from '../../pages/explorer/workers/row-history.ts';

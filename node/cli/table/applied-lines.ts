@@ -2,11 +2,11 @@
 import { total } from '../../../protocol/machine/value.ts';
 import { cutText } from '../../base/text.ts';
 import { handledRequestOf } from '../../client/requests/reply.ts';
-import type { BatchCost } from '../../client/tables/batch-cost.ts';
-import type { DryRunResult } from '../../client/tables/dry-run.ts';
-import type { TableRefusal } from '../../client/tables/read.ts';
-import type { AppliedBatch } from '../../client/tables/result.ts';
+import type { DryRunResult } from '../../client/tables/local/dry-run.ts';
+import type { TableRefusal } from '../../client/tables/read/read.ts';
 import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
+import type { BatchCost } from '../../client/tables/write/batch-cost.ts';
+import type { AppliedBatch } from '../../client/tables/write/result.ts';
 
 /** Limits how many refusals and replies are printed, how many logged lines, and the length of each reply but a single one. */
 const shownCountMax = 5;

@@ -7,7 +7,7 @@ import { earlierBuildsOf, loadStepProgram } from '../../authoring/load-program.t
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
-import type { AuditedTable } from '../../client/tables/audit.ts';
+import type { AuditedTable } from '../../client/tables/read/audit.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Fact } from '../../verifier/evidence.ts';
 import { withEscapedWords } from '../../verifier/look-alikes.ts';

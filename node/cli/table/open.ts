@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { instantMs } from '../../base/printed-values.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
-import type { ChangedRows } from '../../client/tables/changed-rows.ts';
+import type { ChangedRows } from '../../client/tables/read/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
 import { TableError } from '../../verifier/tables/error.ts';

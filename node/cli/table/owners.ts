@@ -2,7 +2,7 @@
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { ownerCountMax } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import type { OwnerSettings } from '../../client/tables/owners.ts';
+import type { OwnerSettings } from '../../client/tables/admin/owners.ts';
 import { controlText } from '../../verifier/tables/control-text.ts';
 import { accountKey, keyForms } from '../account/keys.ts';
 import { shortened } from '../connection/connect.ts';

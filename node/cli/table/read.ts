@@ -13,7 +13,7 @@ import {
   type TransitionView,
 } from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
-import type { ManyRows } from '../../client/tables/many-rows.ts';
+import type { ManyRows } from '../../client/tables/read/many-rows.ts';
 import {
   batchText,
   formatText,
@@ -132,7 +132,7 @@ const get = defineCommand({
           ? await tables.get(table, key)
           : oneRow(await tables.getMany(table, [key], { at })));
       if (values.statement === undefined) return report(tables.address(table), row);
-      const { statementOfProof } = await import('../../client/tables/statements.ts');
+      const { statementOfProof } = await import('../../client/tables/read/statements.ts');
       return report(
         tables.address(table),
         row,
@@ -183,7 +183,7 @@ const exportRows = defineCommand({
     }
     const archived = await archivedVersion(context, mirror, values);
     const { version, root, pages } = archived;
-    const { rowsOfPages } = await import('../../client/tables/many-rows.ts');
+    const { rowsOfPages } = await import('../../client/tables/read/many-rows.ts');
     const count = pages.reduce((sum, page) => sum + page.rows, 0);
     await writeRows(context, out, encoder, () => rowsOfPages(archived), {
       version,

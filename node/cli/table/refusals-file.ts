@@ -3,8 +3,8 @@ import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { withoutControls } from '../../base/text.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import type { TableRefusal } from '../../client/tables/read.ts';
-import type { AppliedPiece } from '../../client/tables/result.ts';
+import type { TableRefusal } from '../../client/tables/read/read.ts';
+import type { AppliedPiece } from '../../client/tables/write/result.ts';
 import { writeTarget } from '../frame/write-files.ts';
 
 function refusalBytes(refusals: readonly TableRefusal[]): Uint8Array {

@@ -10,7 +10,7 @@ import { tableAddress } from '../../../protocol/table/change.ts';
 import { linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { mapLimit } from '../../base/async.ts';
 import { isMissing } from '../../base/system-error.ts';
-import type { ProvableVersion } from '../../client/tables/many-rows.ts';
+import type { ProvableVersion } from '../../client/tables/read/many-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { howMany } from '../../client/tables/text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -63,7 +63,7 @@ async function writeStatements(
   version: ProvableVersion,
   folder: string,
 ) {
-  const { statementsByPage } = await import('../../client/tables/statements.ts');
+  const { statementsByPage } = await import('../../client/tables/read/statements.ts');
   const sign = statementsByPage(session, version);
   const rows = version.pages.reduce((sum, page) => sum + page.rows, 0);
   const counts = { written: 0, kept: 0 };
@@ -117,8 +117,8 @@ export const tableStatements = defineCommand({
         'Choose a new folder.',
       );
       if (saved !== null && !sameBytes(saved.table, tables.address(table))) throw other;
-      const { provableVersion } = await import('../../client/tables/many-rows.ts');
-      const { openVersion } = await import('../../client/tables/version.ts');
+      const { provableVersion } = await import('../../client/tables/read/many-rows.ts');
+      const { openVersion } = await import('../../client/tables/read/version.ts');
       const version =
         archived ?? (await provableVersion(session, tables.address(table), requested, openVersion));
       if (saved !== null && saved.version !== version.version) throw other;

@@ -8,7 +8,7 @@ import { isTag } from '../../api-schema/table-views.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import { plainText, shellWord } from '../../base/text.ts';
-import { checkRows } from '../../client/tables/check-rows.ts';
+import { checkRows } from '../../client/tables/admin/check-rows.ts';
 import type { NewTable, TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
 import { exportsTransact } from '../../sandbox/executor/program.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { nativeSha256, nativeSuite } from '../../base/crypto.ts';
 import { reexecuteStages } from '../../client/engines/engines.ts';
-import type { TableVersion } from '../../client/tables/read.ts';
+import type { TableVersion } from '../../client/tables/read/read.ts';
 import { type HashedFile, hashedFile, type OutputCopy } from '../../engines/outputs/compare.ts';
 import { isPlainPath, isPrefix } from '../../engines/outputs/files.ts';
 import { pythonTools } from '../../engines/python/receipt/tools.ts';
@@ -49,7 +49,7 @@ async function openOnNode(
   context: Context,
 ): Promise<TableVersion> {
   const { tableEndpoints } = await import('../../client/tables/endpoints.ts');
-  const { openVersion } = await import('../../client/tables/read.ts');
+  const { openVersion } = await import('../../client/tables/read/read.ts');
   const ask = tableEndpoints(await openClient(node, context), { signal: context.signal });
   return openVersion({ ask }, version.table, version);
 }
@@ -78,7 +78,7 @@ function reexecution(
       return reexecuteStages(work, { executor, files, scratch, width, signal, emit: () => {} });
     },
     transition: async (table, record, copies, order) => {
-      const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');
+      const { reexecuteTransition } = await import('../../client/tables/local/reexecute.ts');
       const executor = await sandbox();
       const client = await openClient(node, context);
       const rerun = {

@@ -19,7 +19,7 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { wait } from '../../base/async.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { wrongAnswer } from '../tables/read.ts';
+import { wrongAnswer } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import { emptyVersion } from './format-replica.ts';
 import {

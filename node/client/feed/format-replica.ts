@@ -6,7 +6,7 @@ import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { Streamed } from '../../verifier/tables/batch.ts';
-import type { VersionName } from '../tables/version.ts';
+import type { VersionName } from '../tables/read/version.ts';
 
 /** The number of lines that a bucket collects before it encodes them, which takes far less memory. */
 const looseLineCountMax = 256;

@@ -15,7 +15,7 @@ import {
 import { compareKeys, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { mapLimit } from '../../base/async.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../../program/local-table.ts';
-import type { VersionName } from '../tables/version.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import {
   byFirstByte,
   changesBetween,

@@ -15,7 +15,7 @@ import { pageLimits } from '../../../protocol/table/paged/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { refusalsIn, type TableRefusal } from '../tables/read.ts';
+import { refusalsIn, type TableRefusal } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import type { TextChange } from './format-replica.ts';
 import type { Replica } from './replica.ts';

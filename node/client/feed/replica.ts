@@ -5,7 +5,7 @@ import { InvalidRow } from '../../../protocol/table/row.ts';
 import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { TableBlobs } from '../../program/local-table.ts';
-import type { VersionName } from '../tables/version.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import {
   emptyVersion,
   type FormatReplica,

@@ -15,9 +15,9 @@ import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { retryWhileDown } from '../http/retry.ts';
-import { stateProofIn } from '../tables/many-rows.ts';
-import { provedRecord, wrongAnswer } from '../tables/read.ts';
-import { fetchBlob } from '../tables/reexecute.ts';
+import { fetchBlob } from '../tables/local/reexecute.ts';
+import { stateProofIn } from '../tables/read/many-rows.ts';
+import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 
 /** `proof` is a state proof, and `timeMs` the time of its block. */

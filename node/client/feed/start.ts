@@ -2,7 +2,7 @@
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { VersionName } from '../tables/version.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';
 
 /** `next` is the number of the first record that has not been taken into account. */

@@ -17,8 +17,8 @@ import {
 import { queryCountMax } from '../../../protocol/table/trie/witness.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../../program/local-table.ts';
 import { LocalTries } from '../../program/local-tries.ts';
-import { wrongAnswer } from '../tables/read.ts';
-import type { VersionName } from '../tables/version.ts';
+import { wrongAnswer } from '../tables/read/read.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import {
   changesBetween,
   type FormatReplica,

@@ -12,8 +12,8 @@ import {
   type TableRow,
 } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import type { TableSession } from '../tables/session.ts';
-import type { VersionName } from '../tables/version.ts';
 import { type FeedVersion, followFeed } from './feed.ts';
 import type { TextOrder } from './replay.ts';
 import { type BuiltVersion, buildVersion } from './replica.ts';

@@ -9,7 +9,7 @@ import {
   saveVersions,
   versionText,
 } from '../../verifier/tables/input.ts';
-import { provedVersion } from '../tables/read.ts';
+import { provedVersion } from '../tables/read/read.ts';
 import type { EngineContext } from './engine.ts';
 
 /** Opens each `TABLE` or `TABLE@VERSION`. `proof` is the file that belongs next to the receipt. */

@@ -15,11 +15,11 @@ import {
   type Safeguard,
 } from '../options.ts';
 import type { TrustOption } from '../trust-option.ts';
-import type { ApplyProgress, TransitionOptions } from './apply.ts';
-import type { TableAuditOptions } from './audit.ts';
-import type { TableFormatOptions } from './formats.ts';
-import type { OwnerSettings } from './owners.ts';
-import type { WriteDeadline } from './write-deadline.ts';
+import type { TableFormatOptions } from './admin/formats.ts';
+import type { OwnerSettings } from './admin/owners.ts';
+import type { TableAuditOptions } from './read/audit.ts';
+import type { ApplyProgress, TransitionOptions } from './write/apply.ts';
+import type { WriteDeadline } from './write/write-deadline.ts';
 
 /** The options of `openTables`. */
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {

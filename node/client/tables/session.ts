@@ -20,7 +20,7 @@ import {
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
-import { asWriteError } from './write-error.ts';
+import { asWriteError } from './write/write-error.ts';
 
 /** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
 export type OrderBasis = {

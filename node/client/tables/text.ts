@@ -3,7 +3,7 @@ import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
-import type { PiecesDone } from './follow.ts';
+import type { PiecesDone } from './write/follow.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;

@@ -14,7 +14,7 @@ import { readPageList, readPages } from '../../../protocol/table/paged/page.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
-import { refusalsIn } from '../../client/tables/read.ts';
+import { refusalsIn } from '../../client/tables/read/read.ts';
 import { checkedValue, oneBatch, type TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { MachineAnswer, MachineCall } from './call.ts';

@@ -13,8 +13,8 @@ import {
   isGap,
   isUnavailable,
 } from '../../../node/client/feed/source.ts';
+import { openRows, type VersionName } from '../../../node/client/tables/read/version.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
-import { openRows, type VersionName } from '../../../node/client/tables/version.ts';
 import { checkedKey } from '../../../node/verifier/tables/batch.ts';
 import { wrongAnswer } from '../../../node/verifier/tables/error.ts';
 

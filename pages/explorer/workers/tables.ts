@@ -5,8 +5,8 @@ import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts
 import { cidView } from '../../../node/api-schema/table-views.ts';
 import { versionDetails } from '../../../node/client/feed/one-version.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
-import { provedRange } from '../../../node/client/tables/range.ts';
-import { openVersion, provedRow } from '../../../node/client/tables/read.ts';
+import { provedRange } from '../../../node/client/tables/read/range.ts';
+import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';

@@ -2,7 +2,7 @@
 // Method: format a batch whose refusals come after more replies than are printed.
 import { expect, test } from 'vitest';
 import { appliedLines } from '../../../../node/cli/table/applied-lines.ts';
-import type { AppliedBatch } from '../../../../node/client/tables/result.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/write/result.ts';
 
 const signer = 'a'.repeat(64);
 

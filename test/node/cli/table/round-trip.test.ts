@@ -10,7 +10,7 @@ import { hashingRows, isRestorable, readingsOf } from '../../../../node/cli/tabl
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
 import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { storedRowsFile } from '../../../../node/client/engines/sql/stored-rows.ts';
-import { checkRows } from '../../../../node/client/tables/check-rows.ts';
+import { checkRows } from '../../../../node/client/tables/admin/check-rows.ts';
 import { sqlEngine } from '../../../../node/engines/sql/engine.ts';
 import { currentVersions } from '../../../../node/engines/sql/features.ts';
 import { sqlJob } from '../../../../node/engines/sql/job.ts';

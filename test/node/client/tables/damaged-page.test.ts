@@ -1,7 +1,7 @@
 // Goal: a page that matches its root, but has no readable rows, gives TABLE_DAMAGED and not a crash.
 // Method: a version of one page, served by a fake node.
 import { expect, test } from 'vitest';
-import { openVersion } from '../../../../node/client/tables/read.ts';
+import { openVersion } from '../../../../node/client/tables/read/read.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid, listBlob } from '../../../../protocol/merkle/blob.ts';

@@ -5,7 +5,7 @@ import {
   chosenFormat,
   suggestConversion,
   type TableFormatOptions,
-} from '../../../../node/client/tables/formats.ts';
+} from '../../../../node/client/tables/admin/formats.ts';
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 

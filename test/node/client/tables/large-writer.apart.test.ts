@@ -2,8 +2,8 @@
 // line, and gives every message its own outcome.
 // Method: a model of a table with the limits of a large order, behind a line, in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { AppliedBatch } from '../../../../node/client/tables/apply.ts';
-import { openWriter, type WriterParts } from '../../../../node/client/tables/writer.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts';
+import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';

@@ -1,7 +1,7 @@
 // Goal: restore finds each page in any export that has it, also among repeated keys, and offers no other.
 // Method: a fake node that has lost all pages, and optionally their list, gets joined and shuffled exports.
 import { expect, test } from 'vitest';
-import { restoreTable } from '../../../../node/client/tables/restore.ts';
+import { restoreTable } from '../../../../node/client/tables/admin/restore.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
 import { versionOfRows } from '../../../../node/verifier/tables/input.ts';

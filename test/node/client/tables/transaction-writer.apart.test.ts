@@ -2,10 +2,16 @@
 // Method: a model of a table behind the writer, and a clock that the test moves.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
-import { declaredFuel, fuelForTransactions } from '../../../../node/client/tables/large-size.ts';
-import { type AppliedBatch, transactionOutcomes } from '../../../../node/client/tables/result.ts';
-import { searchPacer } from '../../../../node/client/tables/sources.ts';
-import { openWriter, type WriterParts } from '../../../../node/client/tables/writer.ts';
+import { searchPacer } from '../../../../node/client/tables/local/sources.ts';
+import {
+  type AppliedBatch,
+  transactionOutcomes,
+} from '../../../../node/client/tables/write/result.ts';
+import {
+  declaredFuel,
+  fuelForTransactions,
+} from '../../../../node/client/tables/writer/large-size.ts';
+import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 

@@ -1,8 +1,8 @@
 // Goal: comparing two versions in format 2 finds exactly the changed rows, and reads few others.
 // Method: seeded changes to tables in memory, compared with their maps.
 import { expect, test } from 'vitest';
-import { firstChanges } from '../../../../node/client/tables/changed-rows.ts';
-import { differingRows } from '../../../../node/client/tables/trie-changes.ts';
+import { firstChanges } from '../../../../node/client/tables/read/changed-rows.ts';
+import { differingRows } from '../../../../node/client/tables/read/trie-changes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { all } from '../../../support/nodes/client-answers.ts';

@@ -1,8 +1,8 @@
 // Goal: a client reads a version in format 2 through witnesses, and a lying node gives a typed error.
 // Method: a table in memory, served by a fake node that answers as a validator does, or wrongly.
 import { describe, expect, test } from 'vitest';
+import { openRows, openVersion } from '../../../../node/client/tables/read/version.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
-import { openRows, openVersion } from '../../../../node/client/tables/version.ts';
 import { pagesOf } from '../../../../node/verifier/tables/pages.ts';
 import { atOnce } from '../../../../protocol/steps.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';

@@ -1,7 +1,7 @@
 // Goal: the error of a write says why its outcome is in doubt, without contradicting a receipt.
 // Method: errors with and without the receipt of a failed attempt.
 import { expect, test } from 'vitest';
-import { asWriteError } from '../../../../node/client/tables/write-error.ts';
+import { asWriteError } from '../../../../node/client/tables/write/write-error.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 
 test.each([

@@ -1,7 +1,7 @@
 // Goal: in table format 2, a claim has only rows that its witness proves, and a deep row fails clearly.
 // Method: derive claims from the proofs of a converted table, with honest and forged witnesses.
 import { expect, test } from 'vitest';
-import { statementOfProof } from '../../../../node/client/tables/statements.ts';
+import { statementOfProof } from '../../../../node/client/tables/read/statements.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import {
   decodeRowsProof,

@@ -1,7 +1,7 @@
 // Goal: fewer owners than the threshold can neither make nor block a change, and a seal is final.
 // Method: send decisions to a bare ledger in the sequences that a dishonest or late owner would choose.
 import { expect, test } from 'vitest';
-import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
+import { sortedAccounts } from '../../../../node/client/tables/admin/owners.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { approvalLifeMs, approvalsOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';

@@ -2,7 +2,7 @@
 // Method: owners copy the settings from heads that they read earlier, on a bare ledger with rules 5 and 6.
 import * as dagCbor from '@ipld/dag-cbor';
 import { expect, test } from 'vitest';
-import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
+import { sortedAccounts } from '../../../../node/client/tables/admin/owners.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';

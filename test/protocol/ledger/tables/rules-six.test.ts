@@ -3,7 +3,7 @@
 // Method: a ledger with scripted seats and writers, whose records are then run again.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { sortedAccounts } from '../../../../node/client/tables/owners.ts';
+import { sortedAccounts } from '../../../../node/client/tables/admin/owners.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';

@@ -1,0 +1,66 @@
+/** Checks the format that is requested for a table, and says when format 2 would serve it better. */
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
+import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
+import { separatorBytesMax } from '../../../../protocol/table/trie/path.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import { rulesOf } from '../../http/catch-up.ts';
+import type { Status } from '../../http/http.ts';
+import type { OrderBasis, TableSession } from '../session.ts';
+
+/** How a new table stores its rows. Format 2 needs protocol version 6. */
+export type TableFormatOptions = {
+  /** Format 2 suits small writes to a large table. Default: 1, or 2 with a separator or `transact`. */
+  readonly tableFormat?: 1 | 2 | undefined;
+  /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
+  readonly separator?: string | null | undefined;
+};
+
+/** With this many pages, most messages of a group of orders rewrite a page of their own. */
+const largeTablePageCount = 64;
+
+/** @throws TableError TABLE_FORMAT_UNSUPPORTED */
+export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 'rules'>): void {
+  const rules = rulesOf(status, genesis);
+  if (!featuresOf(rules).trieTables)
+    throw new TableError(
+      'TABLE_FORMAT_UNSUPPORTED',
+      `table format 2 needs rules 6, but the network runs rules ${rules}`,
+    );
+}
+
+/** @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2 */
+export function chosenFormat(
+  options: TableFormatOptions,
+  hasTransact = false,
+): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
+  const { separator = null, tableFormat = separator !== null || hasTransact ? 2 : 1 } = options;
+  const isText = typeof separator === 'string' && separator.isWellFormed();
+  const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
+  const flaw = [
+    tableFormat !== 1 && tableFormat !== 2 && 'the table format must be the number 1 or 2',
+    separator !== null && !fits && `a separator must be 1 to ${separatorBytesMax} bytes of UTF-8`,
+    separator !== null && tableFormat === 1 && 'a separator needs table format 2',
+  ].find(Boolean);
+  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+  if (hasTransact && tableFormat === 1)
+    throw new TableError(
+      'TABLE_NEEDS_FORMAT_2',
+      'the program exports transact, which needs table format 2; leave out the format',
+    );
+  return { tableFormat, separator };
+}
+
+/** Call this after an order. The text stays the same for a table, so a session gives it once. */
+export function suggestConversion(
+  { genesis, advise }: Pick<TableSession, 'genesis' | 'advise'>,
+  table: Uint8Array,
+  { head, status }: Pick<OrderBasis, 'head' | 'status'>,
+): void {
+  const isConvertible =
+    featuresOf(rulesOf(status, genesis)).trieTables && controlOf(head).threshold !== null;
+  if (isConvertible && head.pages >= largeTablePageCount)
+    advise?.(
+      `small writes to this large table would be faster and cheaper in format 2; its owners can run \`anwansi table convert ${hex(table)}\``,
+    );
+}

@@ -1,0 +1,80 @@
+/** Runs transactions on this computer, against the proved rows of one version, and notes what they say. */
+import { assert } from '../../../../protocol/assert.ts';
+import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
+import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import type { TableFailure } from '../../../../protocol/table/failure.ts';
+import { runGroup } from '../../../../protocol/table/group.ts';
+import { unlessFailed } from '../../../../protocol/table/host.ts';
+import type { GroupLog, GroupResult } from '../../../../protocol/table/order-formats.ts';
+import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
+import type { MessageNote } from '../../../base/interfaces.ts';
+import type { TableBatch } from '../../../verifier/tables/batch.ts';
+import type { TableSession } from '../session.ts';
+import { programOf } from '../write/entry.ts';
+import { fuelForTransactions } from '../writer/large-size.ts';
+import { type LocalTableRun, runOnVersion, type TransitionRerun } from './reexecute.ts';
+
+/** The outcome and the note of each message of an order. */
+type NotedOrder = { readonly outcomes: readonly string[]; readonly notes: readonly MessageNote[] };
+export type LocalGroup = LocalTableRun<GroupResult | { readonly failure: TableFailure }> & {
+  /** By the place of each order whose messages have all run. */
+  readonly noted: ReadonlyMap<number, NotedOrder>;
+};
+
+type GroupStart = Pick<GroupLog['terms'], 'table' | 'version' | 'root' | 'timeMs'> &
+  Pick<GroupLog['orders'][number], 'writer' | 'program' | 'fuel'>;
+
+/** A group with one order of transactions for each batch. It has no prices, and all the room. */
+export function groupOfBatches(
+  head: TableHead,
+  { table, version, root, timeMs, writer, program, fuel }: GroupStart,
+  batches: readonly Pick<TableBatch, 'bytes' | 'count'>[],
+): GroupLog {
+  const { createdMs } = head;
+  assert(createdMs !== undefined, 'a table of format 2 has the time of its creation');
+  const { owners } = controlOf(head);
+  const free = { rate: 0n, price: 0n, room: trieBytesMax };
+  return {
+    terms: { table, version, root, timeMs, ...free, format: 2, patch: null, owners, createdMs },
+    orders: batches.map(({ bytes, count }) => ({
+      writer,
+      tag: 0n,
+      lines: bytes,
+      fuel,
+      rounds: 1,
+      program,
+      expected: null,
+      budget: 0n,
+      fuelMax: fuelForTransactions(count, fuel),
+      entry: 'transact',
+    })),
+  };
+}
+
+/** What a local run of a program needs from a session. */
+export async function localRerun(
+  session: TableSession,
+  program: Uint8Array | null,
+): Promise<Required<Omit<TransitionRerun, 'onTransactions'>>> {
+  const { node, signal } = session;
+  const copies = program === null ? [] : [(await programOf(session, program)).bytes];
+  const executor = await session.executor();
+  return { node, signal, executor, files: executor.files, copies };
+}
+
+/** @throws TableHostError */
+export async function runGroupLocally(session: TableSession, log: GroupLog): Promise<LocalGroup> {
+  const { program } = log.orders[0]!;
+  const noted = new Map<number, NotedOrder>();
+  const run = await runOnVersion(
+    unlessFailed(runGroup(log)),
+    { ...log.terms, program, batch: null },
+    {
+      ...(await localRerun(session, program)),
+      onTransactions: ({ result, notes }, { place }) => {
+        if (result.end === 'done') noted.set(place, { outcomes: result.outcomes, notes });
+      },
+    },
+  );
+  return { ...run, noted };
+}

@@ -1,0 +1,204 @@
+/** Re-executes a whole transition locally and compares the result with its record. */
+import { hex, joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
+import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
+import { blobCid, type Cid, listBlob } from '../../../../protocol/merkle/blob.ts';
+import { programBytesMax } from '../../../../protocol/params.ts';
+import type { ProvedOrder } from '../../../../protocol/receipt/table/audit.ts';
+import {
+  type RecordedRun,
+  rerunInput,
+  rerunRecord,
+  type TransitionEnd,
+} from '../../../../protocol/receipt/table/rerun.ts';
+import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
+import type { TableWork } from '../../../../protocol/table/host.ts';
+import { noSuccessCode } from '../../../../protocol/table/order-formats.ts';
+import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
+import { isTrieRoot } from '../../../../protocol/table/trie/node.ts';
+import type { LocalSandbox } from '../../../base/interfaces.ts';
+import { ClientError } from '../../../program/error.ts';
+import {
+  driveTable,
+  type MemoryTableHost,
+  TableBlobs,
+  TableHostError,
+  type TableRead,
+} from '../../../program/local-table.ts';
+import { LocalTries } from '../../../program/local-tries.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import { pagesOf } from '../../../verifier/tables/pages.ts';
+import { ApiError } from '../../http/error.ts';
+import type { Client } from '../../http/http.ts';
+import { type TableEndpoints, tableEndpoints } from '../endpoints.ts';
+import { nullIfUnavailable, wrongAnswer } from '../read/read.ts';
+import { remoteTrie, trieRows } from '../read/trie-version.ts';
+import {
+  openVersion,
+  type TableVersion,
+  type VersionName,
+  type VersionRows,
+} from '../read/version.ts';
+
+export type TransitionRerun = LocalSandbox & {
+  /** Not trusted: everything that the node sends is checked against the record. */
+  readonly node: Client;
+  /** The reader's own copies of blobs. Missing blobs are fetched from the node. */
+  readonly copies?: readonly Uint8Array[];
+  readonly onTransactions?: MemoryTableHost['onTransactions'];
+};
+
+/** The failures that follow from the rows, the batch and the program alone. */
+const computedCodes = [
+  ...['TABLE_BATCH', 'TABLE_STEP_THREW', 'TABLE_SENT_REFUSED', 'TABLE_TOO_MANY_ROUNDS'],
+  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL', 'TABLE_NO_TRANSACT', noSuccessCode],
+];
+
+/** @param record - The record from a verified receipt. */
+export async function reexecuteTransition(
+  table: Uint8Array,
+  record: TransitionRecord,
+  rerun: TransitionRerun,
+  order?: ProvedOrder,
+): Promise<CheckOutcome<true>> {
+  const { outcome } = record;
+  if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))
+    return holds(
+      `nothing was run again, because the failure ${outcome.failure.code} was not caused by the program`,
+      true,
+    );
+  try {
+    const run = { table, record, order };
+    const input = await fetchInput(run, rerun);
+    const copies = [...(rerun.copies ?? []), input];
+    const start = { ...record, table, batch: null };
+    return (await runOnVersion(rerunRecord(run, input), start, { ...rerun, copies })).end;
+  } catch (error) {
+    const kinds = [ApiError, ClientError, TableError, TableHostError];
+    if (!kinds.some((kind) => error instanceof kind)) throw error;
+    return cannotTell(
+      'TABLE_NOT_RUN',
+      `the transition could not be run again: ${(error as Error).message}`,
+    );
+  }
+}
+
+/** A log and the lines of an order were never uploaded, so they are requested by the record's number. */
+export async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Promise<Uint8Array> {
+  const { node, signal, copies = [] } = rerun;
+  const named = rerunInput(run);
+  if (named === null) return new Uint8Array();
+  const isNamed = (bytes: Uint8Array): boolean => sameBytes(blobCid(bytes), named.cid);
+  const copy = copies.find(isNamed);
+  if (copy !== undefined) return copy;
+  // This comes first, because a node searches its peers for a long time before it reports an unknown blob.
+  const ask = tableEndpoints(node, { signal });
+  const bytes = await ask.batch(run.table, run.record.number).catch(nullIfUnavailable);
+  if (bytes !== null && isNamed(bytes)) return bytes;
+  return fetchBlob(rerun, 'batch', named.cid, named.bytes);
+}
+
+/** Downloads a blob, which the HTTP client checks against its content id. */
+export async function fetchBlob(
+  { node, signal }: Pick<TransitionRerun, 'node' | 'signal'>,
+  what: string,
+  cid: Uint8Array,
+  bytesMax: number,
+): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  try {
+    for await (const piece of node.getBlob(cid as Cid, { signal })) {
+      length += piece.length;
+      if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
+      pieces.push(piece);
+    }
+  } catch (cause) {
+    if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
+    throw new TableError('TABLE_NOT_RUN', `the node does not have its ${what}`, {}, { cause });
+  }
+  return joinBytes(pieces);
+}
+
+type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
+export type LocalTableRun<End> = {
+  end: End;
+  blobs: TableBlobs;
+  before: TableVersion | VersionRows;
+};
+
+/** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
+export function runLocally(
+  input: LocalInput,
+  rerun: TransitionRerun,
+): Promise<LocalTableRun<TransitionEnd>> {
+  return runOnVersion(runTransition(input), input, rerun);
+}
+
+export async function runOnVersion<End>(
+  work: TableWork<End>,
+  input: Pick<LocalInput, 'table' | 'version' | 'root' | 'batch' | 'program'>,
+  rerun: TransitionRerun,
+): Promise<LocalTableRun<End>> {
+  const { node, executor, files, signal, copies = [], onTransactions } = rerun;
+  const { table, batch, program } = input;
+  const blobs = new TableBlobs();
+  for (const copy of copies) blobs.put(copy);
+  const blobOf = async (what: string, cid: Uint8Array, bytesMax: number): Promise<Uint8Array> =>
+    blobs.get(cid) ?? fetchBlob(rerun, what, cid, bytesMax);
+  if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
+  const module = program && (await blobOf('program', program, programBytesMax));
+  const start = isTrieRoot(input.root) ? trieStart : pagedStart;
+  const { before, ...rows } = await start(tableEndpoints(node, { signal }), table, input, blobs);
+  const programPath = module && (await files.write(module));
+  const sandbox = programPath === null ? null : { executor, programPath, signal };
+  try {
+    const end = await driveTable(work, {
+      blobs,
+      sandbox,
+      ...rows,
+      ...(onTransactions && { onTransactions }),
+    });
+    return { end, blobs, before };
+  } finally {
+    if (programPath !== null) await files.remove(programPath);
+  }
+}
+
+/** How a local run gets the rows that it reads. It fetches no others. */
+type RunStart = Pick<MemoryTableHost, 'fetch' | 'tries' | 'witness'> &
+  Pick<LocalTableRun<unknown>, 'before'>;
+
+async function pagedStart(
+  ask: TableEndpoints,
+  table: Uint8Array,
+  name: VersionName,
+  blobs: TableBlobs,
+): Promise<RunStart> {
+  const before = await openVersion({ ask }, table, name);
+  const { pages, page } = before;
+  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, name.root);
+  const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
+  const fetch = async ({ cids }: TableRead): Promise<void> => {
+    const wanted = cids.flatMap((cid) => indexes.get(hex(cid)) ?? []);
+    const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
+    for await (const bytes of pagesOf(some)) blobs.put(bytes);
+  };
+  return { before, fetch };
+}
+
+async function trieStart(
+  ask: TableEndpoints,
+  table: Uint8Array,
+  name: VersionName,
+): Promise<RunStart> {
+  const open = remoteTrie(ask, table, name);
+  const view = await open([]);
+  const tries = new LocalTries();
+  tries.add(view);
+  return {
+    before: trieRows((queries) => open(queries, view)),
+    tries,
+    witness: (queries) => ask.witness(table, name.version, queries),
+  };
+}

@@ -1,0 +1,281 @@
+/** Gathers the history of a table from an untrusted node, and has it audited. */
+
+import { sameBytes } from '../../../../protocol/bytes.ts';
+import { tryDecode } from '../../../../protocol/codec/codec.ts';
+import type { CryptoSuite } from '../../../../protocol/crypto/suite.ts';
+import {
+  erasKey,
+  type TableEras,
+  tableErasCodec,
+} from '../../../../protocol/ledger/tables/eras.ts';
+import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableKeys,
+  transitionCountMax,
+} from '../../../../protocol/ledger/tables/store.ts';
+import { stateProofBytesMax, stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
+import { headOfEntry, recordOfEntry } from '../../../../protocol/receipt/table/audit.ts';
+import {
+  auditedRecords,
+  auditedSpans,
+  auditTableHistory,
+  type TableHistory,
+} from '../../../../protocol/receipt/table/history.ts';
+import {
+  historyLimits,
+  issueTableHistory,
+  tableHistoryCodec,
+} from '../../../../protocol/receipt/table/history-proof.ts';
+import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
+import { featuresOf, versionAt } from '../../../../protocol/versions.ts';
+import { type CopyComparison, notCompared } from '../../../verifier/evidence.ts';
+import { type CommonReport, conclude } from '../../../verifier/report.ts';
+import {
+  convertedVersion,
+  evidenceOfHistory,
+  type TableHistoryFields,
+} from '../../../verifier/table-history.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import { earliestCurrentMs } from '../../http/catch-up.ts';
+import { ApiError } from '../../http/error.ts';
+import type { TableSession } from '../session.ts';
+import { type ChangedRows, editedRows } from './changed-rows.ts';
+import { wrongAnswer } from './read.ts';
+
+/** Number of receipts that are fetched concurrently. */
+const concurrentCount = 8;
+/** Rows are looked up for this many edits, because each can take many pages. */
+const explainedEditCountMax = 8;
+
+/** The options for auditing the history of a table. */
+export type TableAuditOptions = {
+  /** The last version that you accept as it is. Required without `saved`. */
+  readonly since?: number | undefined;
+  /**
+   * The content ids of the allowed programs. Default: those of `saved`, or else the one program that
+   * made version `since`, or else the first program after it.
+   */
+  readonly programs?: readonly Uint8Array[] | undefined;
+  /** The `evidence` of an earlier audit. Only the records that it lacks are fetched. */
+  readonly saved?: Uint8Array | undefined;
+  /** Verifies signatures. Default: a portable implementation. */
+  readonly suite?: CryptoSuite;
+};
+
+/** The result of auditing the history of a table. */
+export type AuditedTable = {
+  readonly report: CommonReport & TableHistoryFields;
+  /** The first edits, each with the version that it made. `changed` is null if it is unavailable. */
+  readonly edits: readonly { readonly version: number; readonly changed: ChangedRows | null }[];
+  /** A file for `anwansi verify`, and for the next audit. */
+  readonly evidence: Uint8Array;
+};
+
+/** A record with its state proof, which has not been verified yet. */
+type ClaimedRecord = { readonly record: TransitionRecord; readonly proof: Uint8Array };
+type ClaimedEras = { readonly eras: TableEras; readonly proof: Uint8Array };
+type ClaimedHistory = Omit<TableHistory, 'programs'>;
+
+/** @throws TableError if a proof is invalid or stale, which says nothing about the table's owner */
+export async function auditTable(
+  session: TableSession,
+  table: Uint8Array,
+  options: TableAuditOptions,
+): Promise<AuditedTable> {
+  const { node, trust, signal } = session;
+  const saved = options.saved && readSaved(options.saved, table, options.since);
+  const since = options.since ?? saved?.since;
+  if (since === undefined || !Number.isInteger(since) || since < 0 || since > 2 ** 48)
+    throw new TableError('TABLE_MALFORMED', 'an audit needs a version to start from');
+  if ((options.programs?.length ?? 0) > historyLimits.programs)
+    throw new TableError(
+      'TABLE_MALFORMED',
+      `at most ${historyLimits.programs} programs are allowed`,
+    );
+  const notBeforeMs = Math.max(earliestCurrentMs(trust), saved?.timeMs ?? 0);
+  const headProof = await node.stateProof(tableKeys.head(table), { signal });
+  if (claimedEntry(headProof)?.value === null)
+    throw new TableError('TABLE_UNKNOWN', 'the node has no such table');
+  const head = claimedHead(headProof, table);
+  if (head === null) throw wrongAnswer('a proof that is not about this table');
+  const summary = await latestEras(session, table, headProof, saved?.eras);
+  const start = { head, since, eras: summary?.eras ?? null };
+  const { found, withheld } = await gatherRecords(session, table, start, saved?.records);
+  const records = found.map(({ record }) => record);
+  const chosen = options.programs ?? (saved?.programs.length ? saved.programs : undefined);
+  const evidence = issueTableHistory({
+    since,
+    programs: chosen ?? defaultPrograms({ ...start, records }),
+    head: headProof,
+    records: found.map(({ proof }) => proof),
+    ...(summary && { eras: summary.proof }),
+  });
+  const audit = auditTableHistory(evidence, trust, { ...options, nowMs: Date.now(), notBeforeMs });
+  if (audit.history === null) throw new TableError(audit.code!, audit.findings[0]!.because);
+  const failsAnyway = audit.history.faults.some(
+    ({ kind }) => kind === 'edit' || kind === 'deletion',
+  );
+  // A node must not be able to choose the allowed program by hiding the record that made `since`.
+  if (withheld !== null && chosen === undefined && !failsAnyway && !hasEra(start.eras, since))
+    throw new TableError('AUDIT_TABLE_GAP', `the node does not provide transition ${withheld}`);
+  const comparison: CopyComparison =
+    options.programs === undefined
+      ? notCompared
+      : { status: 'same', copy: 'a program that you allowed' };
+  const complete = auditedRecords(audit.history);
+  const edits = await Promise.all(
+    firstEdits(audit.history).map(async (version) => {
+      const record = complete.find((one) => one.version + 1 === version);
+      return { version, changed: record ? await editedRows(session, table, record) : null };
+    }),
+  );
+  const report = conclude(
+    evidenceOfHistory(audit, trust, () => comparison),
+    trust,
+  );
+  return { report, edits, evidence };
+}
+
+/** The versions that the first edits made. */
+function firstEdits(history: ClaimedHistory): readonly number[] {
+  const versions: number[] = [];
+  const converted = convertedVersion(history);
+  for (const span of auditedSpans(history).filter(({ origin }) => origin === 'edit'))
+    for (
+      let at = span.version;
+      at <= span.lastVersion && versions.length < explainedEditCountMax;
+      at++
+    )
+      if (at !== converted) versions.push(at);
+  return versions;
+}
+
+/** Nothing made version 0, so the era of version 1 counts for it. */
+function hasEra(summary: TableHistory['eras'], version: number): boolean {
+  const first = summary?.eras[0];
+  return (
+    first !== undefined && first.version <= Math.max(version, 1) && version <= summary!.version
+  );
+}
+
+/** Fetched after the head, so that the eras reach its version. A node cannot replace saved eras with older ones. */
+async function latestEras(
+  { node, signal, genesis }: TableSession,
+  table: Uint8Array,
+  headProof: Uint8Array,
+  saved: Uint8Array | undefined,
+): Promise<ClaimedEras | undefined> {
+  const { sharedTables } = featuresOf(versionAt(claimedEntry(headProof)!.final, genesis));
+  const fresh = sharedTables ? await node.stateProof(erasKey(table), { signal }) : undefined;
+  const found = [fresh, saved].flatMap((proof) => {
+    const value = proof && claimedEntry(proof)?.value;
+    const eras = value && tryDecode(tableErasCodec, value);
+    return proof && eras ? [{ eras, proof }] : [];
+  });
+  return found.sort((a, b) => b.eras.next - a.eras.next)[0];
+}
+
+function defaultPrograms(history: ClaimedHistory): readonly Uint8Array[] {
+  const sources = [...auditedSpans({ ...history, since: history.since - 1 }), history.head];
+  return sources.flatMap(({ program }) => program ?? []).slice(0, 1);
+}
+
+function claimedEntry(bytes: Uint8Array) {
+  const proof = tryDecode(stateProofCodec, bytes);
+  return proof && { ...proof, network: proof.final.network };
+}
+
+function claimedHead(proof: Uint8Array, table: Uint8Array): TableHead | null {
+  const entry = claimedEntry(proof);
+  const found = entry && headOfEntry(entry);
+  return found !== null && sameBytes(found.table, table) ? found.head : null;
+}
+
+function claimedRecord(proof: Uint8Array): ClaimedRecord | null {
+  const entry = claimedEntry(proof);
+  const found = entry && recordOfEntry(entry);
+  return found && { record: found.record, proof };
+}
+
+function readSaved(bytes: Uint8Array, table: Uint8Array, since: number | undefined) {
+  const refuse = (reason: string): never => {
+    throw new TableError('TABLE_AUDIT_FILE', `the saved file ${reason}`);
+  };
+  const file = tryDecode(tableHistoryCodec, bytes) ?? refuse('is not a readable table audit');
+  if (claimedHead(file.head, table) === null) refuse('is the audit of another table');
+  if (file.since !== (since ?? file.since)) refuse(`starts at version ${file.since}, not ${since}`);
+  const records = file.records.map((proof) => claimedRecord(proof) ?? refuse('is damaged'));
+  return { ...file, records, timeMs: claimedEntry(file.head)!.final.timeMs };
+}
+
+/**
+ * Walks back from the head to the record that made `since`. `withheld` is the number of a record that
+ * the node did not provide, although the state at the head had it.
+ *
+ * Records add only their writers to what the eras prove. So the walk ends within the eras if the list of
+ * writers cannot be complete: at a group, or if the history is longer than the state's records.
+ */
+async function gatherRecords(
+  { ask }: TableSession,
+  table: Uint8Array,
+  start: Omit<ClaimedHistory, 'records'>,
+  saved: readonly ClaimedRecord[] = [],
+): Promise<{ readonly found: readonly ClaimedRecord[]; readonly withheld: number | null }> {
+  const { head, since, eras } = start;
+  const { transitions } = head;
+  const isLong = head.version - since > transitionCountMax;
+  // Saved records can lead up to eras that begin after `since`.
+  const savedVersion = auditedRecords({ records: saved.map(({ record }) => record), since }).reduce(
+    (reached, { version }) => (version === reached ? reached + 1 : reached),
+    since,
+  );
+  const erasSuffice = (record: TransitionRecord): boolean =>
+    record.number < (eras?.next ?? 0) && (isLong || isGroup(record)) && hasEra(eras, savedVersion);
+  const known = new Map<number, ClaimedRecord>();
+  // Leave room for the proofs of the head and the eras, and for the framing.
+  let bytesLeft = historyLimits.bytes - 3 * stateProofBytesMax;
+  const keep = (one: ClaimedRecord): void => {
+    if (!known.has(one.record.number)) bytesLeft -= one.proof.length;
+    known.set(one.record.number, one);
+    if (bytesLeft < 0 || known.size > historyLimits.records)
+      throw new TableError('TABLE_AUDIT_FILE', 'the history is too long for one audit');
+  };
+  const fetch = async (number: number): Promise<ClaimedRecord | null> => {
+    try {
+      const receipt = tryDecode(tableProofCodec, await ask.receipt(table, number));
+      const claimed = receipt && claimedRecord(receipt.state);
+      if (claimed?.record.number === number) return claimed;
+      throw wrongAnswer(`something other than the receipt of transition ${number}`);
+    } catch (error) {
+      if (error instanceof ApiError && error.code === 'API_TABLE_UNKNOWN') return null;
+      throw error;
+    }
+  };
+  saved.forEach(keep);
+  const oldest = Math.max(0, transitions - transitionCountMax);
+  let withheld: number | null = null;
+  let isComplete = false;
+  for (let end = transitions; end > oldest && !isComplete; end -= concurrentCount) {
+    const length = Math.min(concurrentCount, end - oldest);
+    const numbers = Array.from({ length }, (_, index) => end - 1 - index);
+    const group = await Promise.all(numbers.map((number) => known.get(number) ?? fetch(number)));
+    for (const [index, one] of group.entries()) {
+      if (one === null) withheld = numbers[index]!;
+      else keep(one);
+      isComplete = one !== null && (one.record.version < since || erasSuffice(one.record));
+      if (isComplete) break;
+    }
+  }
+  // The report also shows the root of `since`, and the rows of the first edits.
+  const records = [...known.values()].map(({ record }) => record);
+  const made = new Set(auditedRecords({ records, since }).map(({ version }) => version + 1));
+  for (const version of new Set([since + 1, ...firstEdits({ ...start, records })])) {
+    if (made.has(version) || !hasEra(eras, version)) continue;
+    const [view] = (await ask.transitions(table, { limit: 1 }, { version: `${version - 1}` })).data;
+    const one = view && view.number < transitions && (await fetch(view.number));
+    if (one) keep(one);
+  }
+  return { found: [...known.values()].sort((a, b) => a.record.number - b.record.number), withheld };
+}

@@ -1,0 +1,230 @@
+/** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
+
+import { hex } from '../../../../protocol/bytes.ts';
+import { contractsOf, machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
+import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
+import type { MachineLedger } from '../../../../protocol/ledger/machines/store.ts';
+import { tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
+import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
+import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
+import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
+import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
+import { minBigInt } from '../../../../protocol/machine/value.ts';
+import { byteFuel } from '../../../../protocol/table/limits.ts';
+import {
+  orderCharges,
+  orderGrowthMax,
+  orderLimitsOf,
+  type TableOrder,
+} from '../../../../protocol/table/order-formats.ts';
+import { pageLimits } from '../../../../protocol/table/paged/page.ts';
+import {
+  callBaseFuel,
+  formatOf,
+  listEntryCost,
+  messageFuelMax,
+  partCountMax,
+  roundBytesMax,
+  type TableSize,
+} from '../../../../protocol/table/round-formats.ts';
+import { partCostMin, rowCost } from '../../../../protocol/table/trie/gather.ts';
+import { rowWorkBytes } from '../../../../protocol/table/trie/round-formats.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import type { TransitionForecast } from '../local/sample.ts';
+import type { OrderBasis, TableSession } from '../session.ts';
+
+/** A message may use this many times the fuel of the most expensive sampled message. */
+const fuelFactor = 3n;
+/** Minimum fuel for all messages of a round together, because a few messages make a poor sample. */
+const roundFuelMin = 2n ** 29n;
+const messageFuelMin = 2n ** 14n;
+/** Lower bound on the average size of a page after a split, in bytes. */
+const splitPageBytes = 1_024;
+/** The bytes of the shortest row, and those that a line of a part needs for the number of its sender. */
+const rowBytesMin = 8;
+const senderBytes = 10;
+
+/** The weight that a large order is expected to add at most, for each byte of its lines. */
+const lineGrowthFactor = 32;
+
+/** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
+const transactionPrices = 256n;
+
+/** Chooses a budget from `least` to `ample`. @throws TableError TRANSACTION_TOKENS */
+export function affordableBudget(
+  { genesis, account }: TableSession,
+  { tokens, fee, least, ample }: Readonly<Record<'tokens' | 'fee' | 'least' | 'ample', bigint>>,
+  concurrentCount = 1,
+): bigint {
+  const needed = least + fee + transactionPrices * machinePrice({ genesis });
+  if (tokens < needed)
+    throw new TableError(
+      'TRANSACTION_TOKENS',
+      `account ${hex(account)} has ${tokens} tokens and needs ${needed}; unused tokens are refunded`,
+    );
+  // Leave half of the spare tokens for the account's other work.
+  return ample > least
+    ? minBigInt(ample, least + (tokens - needed) / BigInt(2 * concurrentCount))
+    : least;
+}
+
+/** The fuel for the page list, which the orders of a group share. */
+export function listFuelOf({ pages }: TableHead): bigint {
+  return byteFuel * BigInt(listEntryCost * pages);
+}
+
+/** By default, enough for all the fuel that the order may use. @throws TableError TRANSACTION_TOKENS */
+export function orderBudget(
+  session: TableSession,
+  { head, status, tokens }: OrderBasis,
+  order: Pick<TableOrder, 'lines' | 'fuelMax'>,
+  {
+    budget: given,
+    concurrentCount,
+  }: { readonly budget?: bigint | undefined; readonly concurrentCount?: number | undefined },
+): bigint {
+  const price = machinePrice({ genesis: session.genesis });
+  // A lane needs at most one seat more than consensus tolerates as faulty.
+  const rate = price * BigInt(Math.ceil(status.seats / 3));
+  const listFuel = listFuelOf(head);
+  const growthMax = orderGrowthMax + (order.fuelMax ? lineGrowthFactor * order.lines.length : 0);
+  const charge = (fuel: bigint, growth: number): bigint => {
+    const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
+    return work + deposit;
+  };
+  return affordableBudget(
+    session,
+    {
+      tokens,
+      fee: orderFee(order, price),
+      least: given ?? charge(2n * callBaseFuel, 0),
+      ample: given ?? charge(orderLimitsOf(order).fuel, growthMax),
+    },
+    concurrentCount,
+  );
+}
+
+export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
+  const most = Math.max(16, ...rounds.map(({ messages }) => messages));
+  const candidates = [fuelFactor * fuel, roundFuelMin / BigInt(Math.min(most, roundBytesMax))];
+  return minBigInt(
+    candidates.reduce((a, b) => (a > b ? a : b), messageFuelMin),
+    messageFuelMax,
+  );
+}
+
+export type BudgetTerms = {
+  readonly genesis: Genesis;
+  readonly seats: number;
+  readonly head: TableHead;
+  readonly fuel: bigint;
+  readonly isEdit: boolean;
+};
+
+/** What the escrow of a round's step depends on. */
+type RoundWork = Readonly<Record<'parts' | 'messages' | 'partBytes', number>>;
+type ForecastRounds = TransitionForecast['rounds'];
+
+/** The sum of all jobs' escrows (their refunds do not return to the budget) and the deposit for growth. */
+export function budgetFor(
+  terms: BudgetTerms,
+  { rounds, growth }: Omit<TransitionForecast, 'fuel'>,
+): bigint {
+  const { head } = terms;
+  const bytes = head.bytes + growth;
+  const batchBytes = rounds[0]?.bytes ?? 0;
+  if (formatOf(head) === 1) {
+    const grown = { ...head, bytes, pages: head.pages + Math.ceil(growth / splitPageBytes) };
+    return escrowsAndDeposit(terms, batchBytes, pagedRounds(grown, rounds), grown);
+  }
+  const messages = rounds.reduce((sum, round) => sum + round.messages, 0);
+  const rows = head.rows + Math.min(messages, Math.ceil(growth / rowBytesMin));
+  const grown = { ...head, bytes, rows };
+  return escrowsAndDeposit(terms, batchBytes, trieRounds(terms, grown, rounds), grown);
+}
+
+/** The budget that converts a table at its present size to format 2. @see spec/protocol/trie.md Z113 */
+export function conversionBudget(terms: Pick<BudgetTerms, 'genesis' | 'seats' | 'head'>): bigint {
+  const { head } = terms;
+  const round = trieRound(0n, { messages: 0, bytes: 0 }, head);
+  const converted = { ...head, pages: 0 };
+  return escrowsAndDeposit({ ...terms, fuel: 1n, isEdit: true }, 0, [round], converted);
+}
+
+function pagedRounds(grown: TableSize, rounds: ForecastRounds): readonly RoundWork[] {
+  return rounds.map(({ messages, bytes }) => ({
+    parts: Math.min(messages, grown.pages),
+    messages,
+    partBytes: Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + senderBytes * messages,
+  }));
+}
+
+/** Each round also carries the rows that earlier rounds have changed. */
+function trieRounds(
+  { head, fuel, isEdit }: BudgetTerms,
+  grown: TableSize,
+  rounds: ForecastRounds,
+): readonly RoundWork[] {
+  const averageRow = Math.ceil(head.bytes / Math.max(1, head.rows));
+  let earlier = 0;
+  return rounds.map(({ messages, bytes }) => {
+    const rows = Math.min(earlier, grown.rows);
+    const carried = { rows, bytes: rows && rows * averageRow + grown.bytes - head.bytes };
+    earlier += messages;
+    const read = bytes + (senderBytes + averageRow) * messages;
+    return trieRound(isEdit ? 0n : fuel, { messages, bytes: read }, carried);
+  });
+}
+
+/** @see spec/protocol/trie.md Z109 */
+function trieRound(
+  fuel: bigint,
+  { messages, bytes }: ForecastRounds[number],
+  carried: Pick<TableSize, 'rows' | 'bytes'>,
+): RoundWork {
+  const rows = messages + carried.rows;
+  const cost =
+    fuel * BigInt(messages) + rowCost * BigInt(rows) + byteFuel * BigInt(bytes + carried.bytes);
+  return {
+    parts: Math.min(rows, Number(cost / partCostMin) + 1),
+    messages,
+    partBytes: bytes + carried.bytes + rowWorkBytes * rows,
+  };
+}
+
+function escrowsAndDeposit(
+  { genesis, seats, head, fuel, isEdit }: BudgetTerms,
+  batchBytes: number,
+  rounds: readonly RoundWork[],
+  after: TableSize,
+): bigint {
+  const price = machinePrice({ genesis });
+  // These are stubs: the escrow depends only on the fields that are set here.
+  const ledger = { price, count: () => 0, rules: { features: {} } } as unknown as MachineLedger;
+  const any = head.root;
+  const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
+    contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
+  const gather = (values: readonly Uint8Array[], bytes: number): bigint =>
+    escrow(gatherTask(ledger, any, head, { root: any, batch: null, isEach: false, values }, bytes));
+  // A deposit that is freed returns only at the end, so it pays for no job.
+  const deposit = tableDepositOf(after, price) - head.deposit;
+  let budget = gather([], batchBytes) + (deposit > 0n ? deposit : 0n);
+  for (const round of rounds) {
+    const parts = new Array(Math.max(1, Math.min(partCountMax, round.parts))).fill(any);
+    const gathered = { ...round, parts } as unknown as Parameters<typeof stepTask>[4];
+    const run = { fuel, isEdit, program: null } as TableRun;
+    budget += escrow(stepTask(ledger, any, head, run, gathered)) + gather([any], 0);
+  }
+  return budget;
+}
+
+/** Allows for what a sample can miss: every permitted round, each twice the size of the largest. */
+export function withReserve(
+  { rounds, growth }: TransitionForecast,
+  roundsMax: number,
+): Omit<TransitionForecast, 'fuel'> {
+  const most = (of: 'messages' | 'bytes'): number =>
+    2 * Math.max(16, ...rounds.map((round) => round[of]));
+  const round = { messages: most('messages'), bytes: most('bytes') };
+  return { rounds: new Array(roundsMax).fill(round), growth: 4 * growth + round.bytes + 2 ** 20 };
+}

@@ -1,0 +1,114 @@
+/** Decides which export of a table's program gets a batch, and whether a table can have that program. */
+import { hex } from '../../../../protocol/bytes.ts';
+import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import { programBytesMax } from '../../../../protocol/params.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { formatOf } from '../../../../protocol/table/round-formats.ts';
+import { readModule } from '../../../../protocol/wasm/sections.ts';
+import { abortable } from '../../../base/async.ts';
+import { remembered } from '../../../base/cache/memo.ts';
+import { exportsTransact } from '../../../sandbox/executor/program.ts';
+import type { TableBatch } from '../../../verifier/tables/batch.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import type { Status } from '../../http/http.ts';
+import { fetchBlob } from '../local/reexecute.ts';
+import type { KnownProgram, TableEntry, TableSession } from '../session.ts';
+import { hasLargeOrders } from './order-basis.ts';
+
+export type { TableEntry };
+
+/** The first one that a program exports is its default. */
+export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
+
+/** A program without `transact` is taken to have a step, as the ledger does. */
+export function knownProgram(bytes: Uint8Array): KnownProgram {
+  if (!exportsTransact(bytes)) return { bytes, entries: ['step'] };
+  const hasStep = readModule(bytes).exports.some(({ name }) => name === 'anw_render');
+  return { bytes, entries: hasStep ? tableEntries : ['transact'] };
+}
+
+/** Downloads a program once for all calls of a session. Commands also keep it in the user's cache. */
+export function programOf(session: TableSession, cid: Uint8Array): Promise<KnownProgram> {
+  const { programs, signal } = session;
+  const name = hex(cid);
+  let program = programs.get(name);
+  if (!program) {
+    const download = () => fetchBlob(session.parent ?? session, 'program', cid, programBytesMax);
+    program = remembered('table-program', [cid], download).then(knownProgram);
+    programs.set(name, program);
+    program.catch(() => programs.set(name, null));
+  }
+  return abortable(program, signal);
+}
+
+type EntryRequest = {
+  readonly batch: TableBatch | null;
+  readonly each?: unknown;
+  readonly isEdit?: boolean | undefined;
+  readonly entry?: TableEntry | undefined;
+};
+
+/**
+ * Depends only on the request and the program, and never on the size of the batch or an earlier failure.
+ * @param head - It has a program, unless the batch is an edit.
+ */
+export async function entryFor(
+  session: TableSession,
+  head: TableHead,
+  { batch, each = null, isEdit, entry }: EntryRequest,
+): Promise<TableEntry> {
+  if (entry === 'transact' && formatOf(head) === 1) throw needsFormat2(head.name);
+  if (isEdit || formatOf(head) === 1) return 'step';
+  const { entries } = await programOf(session, head.program!);
+  const chosen = entry ?? (each === null ? entries[0]! : 'step');
+  if (!entries.includes(chosen))
+    throw new TableError(
+      chosen === 'step' ? 'TABLE_NO_STEP' : 'TABLE_NO_TRANSACT',
+      `the program of the table ${head.name} does not export ${chosen}`,
+    );
+  if (entry === undefined && each !== null && batch !== null && entries.includes('transact'))
+    throw new TableError(
+      'TABLE_MALFORMED',
+      'the message for each row would go to step, and the lines to transact; send them as two batches, or choose the entry point step for both',
+    );
+  return chosen;
+}
+
+/** @throws TableError TABLE_BATCH_TOO_LONG */
+export function checkFitsOneOrder({ bytes, count, lineOf }: TableBatch): void {
+  const { bytes: bytesMax, messages: countMax } = largeOrderLimits;
+  if (bytes.length <= bytesMax && count <= countMax) return;
+  const fitting = bytes.subarray(0, bytesMax).filter((byte) => byte === 0x0a).length;
+  const line = lineOf(Math.min(fitting, countMax) + 1);
+  throw new TableError(
+    'TABLE_BATCH_TOO_LONG',
+    `a batch of transactions can have at most ${countMax} messages and ${bytesMax} bytes, and line ${line} exceeds that limit`,
+    { line },
+  );
+}
+
+function needsFormat2(name: string): TableError {
+  return new TableError(
+    'TABLE_NEEDS_FORMAT_2',
+    `transactions need format 2, but the table ${name} has format 1; its owners can convert it with \`anwansi table convert\`, which changes no row`,
+  );
+}
+
+/**
+ * Rejects a program with `transact` that the network or the table could not run.
+ * @param head - Omit it for a new table of format 2.
+ */
+export function checkInstallable(
+  session: TableSession,
+  program: Uint8Array | null | undefined,
+  status: Pick<Status, 'rules'>,
+  head?: TableHead,
+): void {
+  if (!program || !exportsTransact(program)) return;
+  if (!hasLargeOrders(session, status))
+    throw new TableError(
+      'TABLE_TRANSACT_UNSUPPORTED',
+      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --for-table-step`, or ask the operators to switch the network to rules 6',
+    );
+  if (head !== undefined && formatOf(head) === 1) throw needsFormat2(head.name);
+}

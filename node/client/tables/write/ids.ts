@@ -1,0 +1,279 @@
+/**
+ * Applies a write at most once for each id, from any number of calls and computers.
+ *
+ * The ledger refuses a second order with the same tag, so the tags are derived from the id. A failure
+ * uses up a tag, so an id has numbered *attempts*, and every call walks through them in the same way.
+ *
+ * The ledger remembers a tag for ten minutes after its order has ended. Each attempt therefore has a
+ * *start*, before which it cannot have ended, and is signed only in the ten minutes after that time.
+ *
+ * @see spec/protocol/orders.md Z74 to Z76
+ */
+import { assert, mark } from '../../../../protocol/assert.ts';
+import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
+import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
+import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import { jobLifeMsMax } from '../../../../protocol/params.ts';
+import { isDevGenesis } from '../../../../protocol/receipt/trust/trust.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import {
+  notSmallCode,
+  orderBytesMax,
+  orderFuelMax,
+  orderMessageCountMax,
+} from '../../../../protocol/table/order-formats.ts';
+import { formatOf } from '../../../../protocol/table/round-formats.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
+import { wait } from '../../../base/async.ts';
+import type { TableBatch } from '../../../verifier/tables/batch.ts';
+import { quoted, TableError } from '../../../verifier/tables/error.ts';
+import { awaitChainTime } from '../../http/catch-up.ts';
+import { nullIfUnavailable, type ProvedRecord, provedHead } from '../read/read.ts';
+import type { TableSession } from '../session.ts';
+import { declaredFuel } from '../writer/large-size.ts';
+import { findOrder, followOrder, provedAfter } from './follow.ts';
+import {
+  failureCodeOf,
+  fitsOrder,
+  isWorthResending,
+  type OrderRequest,
+  resendCountMax,
+  type SentOrder,
+  sendOrder,
+  takesLargeOrders,
+} from './order.ts';
+
+const idBytesMax = 200;
+/** Chain time can lag, so an order can end this many milliseconds before the clock time of its call. */
+const startMarginMs = 90_000;
+/** How much earlier the first call may have been, if the caller does not say. */
+const idWindowMs = 300_000;
+/** A node could claim that other calls sent our failed attempts, so that we keep paying for new ones. */
+const attemptCountMax = 256;
+/** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
+const rulesRetries = { count: 80, ms: 250 };
+
+/** The failures that lead to the next attempt. All clients must agree on them. */
+const advancingCodes: ReadonlySet<string | null> = new Set([
+  'TABLE_JOB_FAILED',
+  'TABLE_NOT_STORED',
+  'TABLE_DAMAGED',
+  'TABLE_OTHER_PROGRAM',
+  'TABLE_NO_PROGRAM',
+  'TABLE_NOT_WRITER',
+  'TABLE_DELETED',
+  'TABLE_BUDGET',
+  'TABLE_TOO_LARGE',
+  'TABLES_FULL',
+]);
+
+export type IdRequest = OrderRequest & {
+  readonly id: string;
+  /** The time of the first call on any computer, if the caller knows it. */
+  readonly firstSentMs?: number | undefined;
+  /** The time of the first call on this computer, if that call has left a ticket. */
+  readonly ticketMs?: number | undefined;
+};
+
+export function attemptTag(id: string, attempt: number): bigint {
+  mark('Z74');
+  return BigInt(`0x${hex(hash('machine', 'order id', id, attempt).subarray(0, 8))}`);
+}
+
+/** Returns the attempts that this call has made, or else the last attempt of an earlier call. */
+export async function sendWithId(
+  session: TableSession,
+  request: IdRequest,
+): Promise<readonly SentOrder[]> {
+  const { id, batch, firstSentMs = 0 } = request;
+  if (!Number.isSafeInteger(firstSentMs) || firstSentMs > Date.now() + startMarginMs)
+    throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
+  await checkFitsFormat(session, request);
+  // Another call with this id may still succeed, so the expiry of our transactions settles nothing.
+  const order = { ...request, fuelMax: fuelMaxFor(request), settled: () => undefined };
+  const own: SentOrder[] = [];
+  let sent = await sendFirst(session, order);
+  for (let next = 1; ; next++) {
+    const { record } = sent.proved;
+    const code = failureCodeOf(sent.proved);
+    // Otherwise the ledger may forget the tag in time to accept a transaction that this call has signed.
+    const blocksOwnTransactions = sent.latestMs < record.timeMs + keptOutcomes.ms;
+    if (!namesBatch(sent.proved, batch)) {
+      if (blocksOwnTransactions) request.settled();
+      throw new TableError('TABLE_ID_REUSED', `the id ${quoted(id)} was used for other messages`);
+    }
+    if (!sent.isRepeated) own.push(sent);
+    const isOutcomeOfId = !advancingCodes.has(code);
+    if (isOutcomeOfId) {
+      if (code !== null && blocksOwnTransactions) request.settled();
+      break;
+    }
+    const mayResend = isWorthResending(code, request) && own.length <= resendCountMax;
+    const triesNext = (sent.isRepeated || mayResend) && next < attemptCountMax;
+    if (!triesNext) break;
+    mark('Z75');
+    const { timeMs } = (await session.node.status({ signal: session.signal })).final;
+    const startMs = record.timeMs;
+    const renewMs = timeMs - startMs > idWindowMs ? timeMs : null;
+    sent = await sendAttempt(session, order, { number: next, fromMs: 0, startMs, renewMs });
+  }
+  assert(sent.isRepeated || own.at(-1) === sent, 'the last attempt is the one that is reported');
+  return sent.isRepeated ? [sent] : own;
+}
+
+/** Rejects what no call can have applied. @param batch - Null unless the write has only messages. */
+export function checkIdFits(id: unknown, batch: TableBatch | null): void {
+  if (typeof id !== 'string' || id === '' || !id.isWellFormed() || utf8(id).length > idBytesMax)
+    throw new TableError('TABLE_MALFORMED', `an id is a string of 1 to ${idBytesMax} bytes`);
+  if (batch === null)
+    throw new TableError(
+      'TABLE_MALFORMED',
+      'an edit, or a message for each row, cannot have an id',
+    );
+}
+
+function tooLongForId({
+  messages,
+  bytes,
+}: Readonly<Record<'messages' | 'bytes', number>>): TableError {
+  return new TableError(
+    notSmallCode,
+    `a batch with an id can have at most ${messages} messages and ${bytes} bytes`,
+  );
+}
+
+/**
+ * In format 1, a retry can come from release 0.5, which would report that a longer batch had no effect.
+ * @see spec/protocol/orders.md Z74
+ */
+async function checkFitsFormat(session: TableSession, request: IdRequest): Promise<void> {
+  const { table, batch } = request;
+  if (fitsOrder(batch, false)) return;
+  const beganMs = Date.now();
+  const hasLarge = await takesLargeOrders(session, table);
+  const fitsLarge = fitsOrder(batch, true);
+  if (hasLarge && fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
+  // A ticket shows that an earlier call has sent this batch, whatever the node says now.
+  const hasTicket = request.ticketMs !== undefined;
+  const isProvedUnsent = (): Promise<boolean> =>
+    hasLarge ? isUnsent(session, request, beganMs) : lacksLargeOrders(session, beganMs);
+  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.settled();
+  const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
+  throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
+}
+
+/** A node can hide a switch to later rules, so the rules are proved after the call's start. */
+async function lacksLargeOrders(session: TableSession, beganMs: number): Promise<boolean> {
+  for (let tries = 0; tries < rulesRetries.count; tries++) {
+    const state = await provedAfter(session, beganMs, []).catch(nullIfUnavailable);
+    if (state !== 'open') return state !== null && !featuresOf(state.rules).largeOrders;
+    await wait(rulesRetries.ms, session.signal);
+  }
+  return false;
+}
+
+/**
+ * The table may have had format 2 before it was deleted and created again, and a node can serve a head from
+ * before a conversion. So both the absence of the order and the format are proved after the call's start.
+ */
+async function isUnsent(
+  session: TableSession,
+  { table, id, batch, firstSentMs = Infinity }: IdRequest,
+  beganMs: number,
+): Promise<boolean> {
+  const earlier = await followOrder(session, {
+    table: hex(table),
+    tag: `${attemptTag(id, 0)}`,
+    since: 0,
+    earliestMs: Math.min(firstSentMs, beganMs - idWindowMs) - startMarginMs,
+    latestMs: beganMs,
+  });
+  if (earlier !== null) return !namesBatch(earlier, batch);
+  const state = await provedAfter(session, beganMs, [tableKeys.head(table)]);
+  const head = state === 'open' ? null : tableStore(state.cursor).head(table).get();
+  return head !== null && formatOf(head) === 1;
+}
+
+export function namesBatch({ record }: ProvedRecord, { bytes }: TableBatch): boolean {
+  assert(record.batch !== null, 'the record of an order names its lines');
+  return sameBytes(record.batch.cid, blobCid(bytes));
+}
+
+/**
+ * TABLE_NOT_SMALL is the outcome of an id (Z75), so there is no second try with more fuel. Each message
+ * of a step therefore gets what a small order would give it alone, or else the caller's `fuel`.
+ */
+function fuelMaxFor({ batch, fuel }: IdRequest): bigint | undefined {
+  if (batch.count === 1 && fuel === undefined && fitsOrder(batch, false)) return undefined;
+  return declaredFuel(batch.count, Math.max(Number(orderFuelMax) / 2, Number(fuel ?? 0)));
+}
+
+async function sendFirst(session: TableSession, request: IdRequest): Promise<SentOrder> {
+  mark('Z76');
+  const { node, genesis, signal } = session;
+  const { firstSentMs, ticketMs = Infinity } = request;
+  const beganMs = Date.now();
+  // The call that left the ticket may itself have been a repeat.
+  const isLateRetry = beganMs - ticketMs > idWindowMs;
+  const firstCallMs = firstSentMs ?? (isLateRetry ? ticketMs : beganMs) - idWindowMs;
+  const startMs = Math.min(firstCallMs, ticketMs) - startMarginMs;
+  // A development network is often resumed after days, and takes long to catch up.
+  const fromMs = isDevGenesis(genesis) ? 0 : (firstSentMs ?? beganMs) - startMarginMs;
+  const isTooLateToSign = (atMs: number): boolean =>
+    atMs + jobLifeMsMax >= startMs + keptOutcomes.ms;
+  const attempt = { number: 0, fromMs, startMs, renewMs: null };
+  // A caller that names a first call that old wants only its outcome.
+  if (firstSentMs !== undefined && isTooLateToSign(beganMs))
+    return sendAttempt(session, request, attempt);
+  const status = await node.status({ signal });
+  // An outcome that exists needs no wait for the network.
+  const isDelayed = status.sync === 'stalled' || status.catchUp !== undefined;
+  const proved =
+    isDelayed && (await findOrder(session, request.table, `${attemptTag(request.id, 0)}`));
+  if (proved) return repeatOf(proved);
+  const basis = { genesis, status, isWrite: true };
+  const { final } = await awaitChainTime(node, basis, { ...session.retryPolicy, signal });
+  const renewMs = isTooLateToSign(Date.now()) && final.timeMs > startMs ? final.timeMs : null;
+  return sendAttempt(session, request, { ...attempt, renewMs });
+}
+
+function repeatOf(proved: SentOrder['proved']): SentOrder {
+  return { proved, price: null, isRepeated: true, latestMs: 0 };
+}
+
+type IdAttempt = {
+  readonly number: number;
+  /** No transaction is signed that could be ordered before this chain time. */
+  readonly fromMs: number;
+  readonly startMs: number;
+  /** The present chain time, if too little of the attempt's ten minutes is left. */
+  readonly renewMs: number | null;
+};
+
+async function sendAttempt(
+  session: TableSession,
+  request: IdRequest,
+  { number, fromMs, startMs, renewMs }: IdAttempt,
+): Promise<SentOrder> {
+  const tag = attemptTag(request.id, number);
+  // A proof that the attempt has not been made until some time moves its start to that time.
+  const provedStartMs = renewMs === null ? startMs : renewMs - 1;
+  if (renewMs !== null) {
+    const ticket = { table: hex(request.table), tag: `${tag}`, since: 0 };
+    const proved = await followOrder(session, {
+      ...ticket,
+      earliestMs: startMs,
+      latestMs: provedStartMs,
+    });
+    if (proved !== null) return repeatOf(proved);
+  }
+  assert(provedStartMs >= startMs, 'a start only moves forward');
+  const attempt = { tag, fromMs, untilMs: provedStartMs + keptOutcomes.ms };
+  const sent = await sendOrder(session, { ...request, attempt });
+  if (sent !== null) return sent;
+  throw number === 0
+    ? new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5')
+    : new TableError('TABLE_ANSWER_WRONG', 'the node denies that the network has orders');
+}

@@ -1,0 +1,77 @@
+/** What a client must know to sign an order. A writer that sends one order after another reuses it. */
+
+import { hex } from '../../../../protocol/bytes.ts';
+import { machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
+import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
+import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
+import { abortable } from '../../../base/async.ts';
+import { rulesOf } from '../../http/catch-up.ts';
+import type { Status } from '../../http/http.ts';
+import { suggestConversion } from '../admin/formats.ts';
+import { type AuditedOrder, latestHead } from '../read/read.ts';
+import { type OrderBasis, ownTokens, type TableSession } from '../session.ts';
+
+/** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
+const reuseMs = { idle: 2_000, all: 60_000 };
+
+/**
+ * Concurrent calls share one read. The basis is null if the network has no orders.
+ * @returns `isFresh` if the basis was read after this call began.
+ */
+export async function basisFor(
+  session: TableSession,
+  table: Uint8Array,
+  needsFresh: boolean,
+): Promise<{ readonly basis: OrderBasis | null; readonly isFresh: boolean }> {
+  const { basisReads, signal } = session;
+  const name = hex(table);
+  const known = needsFresh ? null : (recentBasis(session, table) ?? basisReads.get(name));
+  if (known) return { basis: await abortable(Promise.resolve(known), signal), isFresh: false };
+  const read = readBasis(session.parent ?? session, table).finally(() => {
+    if (basisReads.get(name) === read) basisReads.delete(name);
+  });
+  basisReads.set(name, read);
+  return { basis: await abortable(read, signal), isFresh: true };
+}
+
+async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {
+  const { node, signal, genesis } = session;
+  const status = await node.status({ signal });
+  if (!featuresOf(rulesOf(status, genesis)).orders) return null;
+  const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
+  const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
+  const job = { lossExponent, adversary: head.adversary, tier: 'ledger', subtasks: 1 } as const;
+  const rate = machinePrice({ genesis }) * BigInt(planOf(job, status.seats, 0).perLane);
+  return { head, status, tokens, rate, readMs: Date.now(), usedMs: Date.now() };
+}
+
+/** Without a status, the answer is that of the network's first rules. */
+export function hasLargeOrders(
+  { genesis }: TableSession,
+  status: Pick<Status, 'rules'> = {},
+): boolean {
+  return featuresOf(rulesOf(status, genesis)).largeOrders;
+}
+
+function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {
+  const basis = orderBases.get(hex(table));
+  if (basis === undefined || basis.status.catchUp !== undefined) return null;
+  const isWithin = (sinceMs: number, ms: number): boolean => Math.abs(Date.now() - sinceMs) < ms;
+  return isWithin(basis.usedMs, reuseMs.idle) && isWithin(basis.readMs, reuseMs.all) ? basis : null;
+}
+
+/** A receipt has passed the reader's policy too, and gives the chain time for the next order. */
+export function keepBasis(
+  session: TableSession,
+  table: Uint8Array,
+  basis: OrderBasis,
+  { blockTimeMs }: AuditedOrder,
+): void {
+  suggestConversion(session, table, basis);
+  const { orderBases } = session;
+  const kept = orderBases.get(hex(table));
+  const newer = kept !== undefined && kept.readMs > basis.readMs ? kept : basis;
+  const status = { ...newer.status, final: { ...newer.status.final, timeMs: blockTimeMs } };
+  orderBases.set(hex(table), { ...newer, status, usedMs: Date.now() });
+}

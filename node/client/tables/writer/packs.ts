@@ -1,0 +1,323 @@
+/**
+ * Sends the queue of a writer in orders, and gives each message its own outcome.
+ *
+ * An order costs about the same with one message as with many, so messages travel in *packs*. A full pack is
+ * sent at once. Only a few packs that are not full are under way together, so the others fill while they wait.
+ *
+ * A failed order has no effect, so its messages are sent again after a proof of the failure. If the pack was
+ * too large, they return to the queue, and `order-size.ts` chooses a smaller size. Otherwise its halves are
+ * sent, until the message that caused the failure is alone.
+ *
+ * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
+ * `culprits.ts` divides a failed pack in fewer steps than halving takes. `send-window.ts` sets the pace on a
+ * slow line.
+ *
+ * A transaction that fails does not fail its order, so a pack of transactions fails only for its size.
+ */
+import { assert } from '../../../../protocol/assert.ts';
+import { joinBytes } from '../../../../protocol/bytes.ts';
+import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import {
+  notSmallCode,
+  orderBytesMax,
+  orderFuelMax,
+} from '../../../../protocol/table/order-formats.ts';
+import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
+import { wait } from '../../../base/async.ts';
+import type { Deque } from '../../../base/deque.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import type { OrderRequest } from '../write/order.ts';
+import { type AppliedBatch, isFailure, type MessageOutcomes } from '../write/result.ts';
+import type { WriteDeadline } from '../write/write-deadline.ts';
+import { asWriteError } from '../write/write-error.ts';
+import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
+import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
+import type { OrderSize } from './order-size.ts';
+import type { SendWindow } from './send-window.ts';
+
+/** The orders that one writer has under way: in all, and of those that are not full. */
+export const writerOrderCountMax = 128;
+const partialCountMax = 4;
+/** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
+const placeCountMax = 720;
+/** A shorter order does not count in the window, which saves the requests that tell when it leaves. */
+const unpacedBytesMax = 1_024;
+/** How often, and after how many milliseconds, missing refusals and replies are requested again. */
+const outcomeRetries = { count: 10, ms: 1_000 };
+
+/** The failures that a smaller order avoids. */
+const tooLargeCodes: readonly string[] = [notSmallCode, 'TABLE_BUDGET'];
+/** The failures that every part of an order would have too. */
+const tableWideCodes = /^TABLE_(NOT_WRITER|NO_PROGRAM|OTHER_PROGRAM|DELETED|CANCELLED|NOT_STORED)$/;
+
+/** The verified outcome of one message. */
+export type WriteOutcome = {
+  /** The version of the table that its order is part of. */
+  readonly version: number;
+  /** The message's line in its order, from 1. */
+  readonly line: number;
+  /** What a transaction has returned. Null for a step, and for a message without effect. */
+  readonly reply: unknown;
+  /** Why the message had no effect. Null only if it was applied. */
+  readonly refusal: string | null;
+  /** Whether the program refused the message, or how a transaction failed. Null if it was applied. */
+  readonly cause: FailureCause | null;
+  /** Where a transaction failed, if a run on this computer has shown it. Null after `refuse`. */
+  readonly source: string | null;
+  /** A file for `anwansi verify`. It covers the whole order, but has only a hash of the messages. */
+  readonly receipt: Uint8Array;
+};
+
+type PackOptions = Pick<OrderRequest, 'fuelMax' | 'onFuel' | 'onOrdered' | 'concurrentCount'> &
+  Pick<WriteDeadline, 'signal'>;
+
+export type WriterParts = {
+  /** Whether the network has large orders, and the table's number of pages, as far as is known. */
+  readonly isLarge: () => boolean;
+  readonly pages: () => number;
+  /** A batch of several messages must go as an order. Errors say whether it may have been applied. */
+  readonly apply: (bytes: Uint8Array, count: number, options: PackOptions) => Promise<AppliedBatch>;
+  /** Fetches the refusals and replies of a batch again. */
+  readonly outcomesOf: (applied: AppliedBatch) => Promise<MessageOutcomes>;
+  /** Adds source lines to the refusals of transactions that have failed. It never rejects. */
+  readonly withSources: (applied: AppliedBatch) => Promise<AppliedBatch>;
+  /** Makes the error for a message whose deadline has passed. */
+  readonly explain: (reason: unknown) => Promise<unknown>;
+  readonly signal: AbortSignal;
+  /** A monotonic clock in milliseconds. */
+  readonly now?: () => number;
+  /** For each message that has none of its own. */
+  readonly deadline?: WriteDeadline;
+};
+
+export type QueuedMessage = {
+  readonly line: Uint8Array;
+  readonly hasDeadline: boolean;
+  readonly resolve: (outcome: WriteOutcome) => void;
+  readonly reject: (error: unknown) => void;
+  /** Set as soon as it is known. The message may then still wait for its source line. */
+  outcome: WriteOutcome | null;
+  /** Set once its caller has stopped waiting. The message is then never sent again. */
+  isAbandoned: boolean;
+  /** Set while the message is in an order. Call it after abandoning the message. */
+  leaveOrder: (() => void) | null;
+};
+type WriterPack = readonly QueuedMessage[];
+/** With `fuelMin`, the pack goes as a large order, and each message is expected to use at least that. */
+type SizedPack = { readonly pack: WriterPack; readonly fuelMin?: number | undefined };
+
+/** What a writer has learned, and what it has under way. */
+export type WriterState = {
+  readonly parts: WriterParts;
+  readonly queue: Deque<QueuedMessage>;
+  /** The parts of failed packs. They go before the queue. */
+  readonly resends: Deque<SizedPack>;
+  readonly small: OrderSize;
+  readonly large: LargeSize;
+  readonly failures: FailureRate;
+  readonly window: SendWindow;
+  readonly running: Record<'all' | 'partial' | 'trials' | 'places', number>;
+  /** Asks for another look at the queue. */
+  readonly schedule: () => void;
+};
+
+/** Sends the next pack. Returns false if there is none, or if it has to wait. */
+export function startPack(writer: WriterState): boolean {
+  const { parts, queue, resends, running, window } = writer;
+  const isLarge = parts.isLarge();
+  const size = isLarge ? writer.large : writer.small;
+  const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
+  if (running.all >= writerOrderCountMax) return false;
+  if (isLarge && (running.places >= placeCountMax || !window.hasRoom(bytesMax))) return false;
+  const start = (sized: SizedPack, isPartial = false, isTrial = false): true => {
+    const count = (change: 1 | -1): void => {
+      running.all += change;
+      if (isPartial) running.partial += change;
+      if (isTrial) running.trials += change;
+    };
+    count(1);
+    assert(running.trials <= 1, 'only one order of an unproven size is under way');
+    void deliver(writer, sized).then(() => {
+      count(-1);
+      writer.schedule();
+    });
+    return true;
+  };
+  if (resends.length > 0) return start(resends.shift()!);
+  const target = Math.min(size.target(), writer.failures.countMax());
+  const proven = Math.min(size.proven(), target);
+  const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
+  if (pack.length === 0) return false;
+  const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
+  if (!isPartial || running.partial < partialCountMax)
+    return start({ pack }, isPartial, pack.length > proven);
+  queue.unshift(pack);
+  return false;
+}
+
+/** Gives each message of a pack its outcome, or arranges for it to be sent again. */
+async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack): Promise<void> {
+  const { parts, large, failures } = writer;
+  const pack = given.filter(({ isAbandoned }) => !isAbandoned);
+  const { length: count } = pack;
+  if (count === 0) return;
+  const isLarge = parts.isLarge();
+  const size = isLarge ? large : writer.small;
+  const bytes = joinBytes(pack.map(({ line }) => line));
+  const fuel = Math.max(fuelMin ?? 0, large.fuel());
+  const fitsSmall = isLikelySmall({ bytes, count }, { fuel, fanOut: size.fanOut() });
+  const isSmall = !isLarge || (fitsSmall && fuelMin === undefined);
+  const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
+  // Without a price, a receipt does not show the fuel.
+  let used = count * fuel;
+  const onFuel = (measured: number): void => {
+    used = measured;
+  };
+  try {
+    const applied = await sendPack(writer, pack, bytes, { fuelMax, onFuel });
+    size.succeeded(count, applied.messages);
+    large.measured(count, used);
+    failures.ended(count, false);
+    await report(parts, pack, applied);
+  } catch (error) {
+    if (count === 1 || !isWorthSplitting(error)) {
+      for (const { reject } of pack) reject(error);
+      return;
+    }
+    for (const message of pack) message.leaveOrder = null;
+    const hasSteps = error.detail.entry === undefined;
+    // A step that loops and a lack of fuel look alike: both use up what the order has declared.
+    const lacksFuel =
+      hasSteps && isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
+    const isTooLarge = tooLargeCodes.includes(error.code) && !lacksFuel;
+    if (isTooLarge && hasSteps && isLarge && isSmall) writer.resends.push({ pack, fuelMin: fuel });
+    else if (isTooLarge) {
+      size.exceeded(count);
+      writer.queue.unshift(pack);
+    } else if (isLarge) {
+      failures.ended(count, !lacksFuel);
+      const countMax = Math.min(count, failures.countMax());
+      for (const part of isolatingParts(pack, error.detail).flatMap((one) =>
+        inParts(one, countMax),
+      ))
+        writer.resends.push({ pack: part, fuelMin: lacksFuel ? large.lacked(fuel) : fuelMin });
+    } else {
+      const halves = inParts(pack, Math.ceil(count / 2));
+      await Promise.all(halves.map((half) => deliver(writer, { pack: half })));
+    }
+  }
+}
+
+/**
+ * A message that is too long for an order is alone, and goes as a bulk batch.
+ * @returns `bytes` is Infinity if the next message did not fit.
+ */
+function takePack(
+  queue: Deque<QueuedMessage>,
+  countMax: number,
+  bytesMax: number,
+): { readonly pack: WriterPack; readonly bytes: number } {
+  const pack: QueuedMessage[] = [];
+  let bytes = 0;
+  while (pack.length < countMax) {
+    const next = queue.shift();
+    if (next === undefined) break;
+    if (next.isAbandoned) continue;
+    bytes += next.line.length;
+    if (bytes > bytesMax && pack.length > 0) {
+      queue.unshift([next]);
+      return { pack, bytes: Infinity };
+    }
+    pack.push(next);
+  }
+  return { pack, bytes: Math.min(bytes, bytesMax) };
+}
+
+/** Stops waiting for the order once all of its callers have. */
+async function sendPack(
+  { parts, running, window, schedule }: WriterState,
+  pack: WriterPack,
+  bytes: Uint8Array,
+  options: Pick<PackOptions, 'fuelMax' | 'onFuel'>,
+): Promise<AppliedBatch> {
+  const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
+  const leaveOrder = (): void => {
+    if (pack.every(({ isAbandoned }) => isAbandoned)) stop?.abort();
+  };
+  for (const message of pack) message.leaveOrder = leaveOrder;
+  const isLarge = parts.isLarge();
+  const places = isLarge ? placesOf({ lines: bytes }) : 1;
+  const leave = isLarge && bytes.length > unpacedBytesMax ? window.enter(bytes.length) : null;
+  const onOrdered = (): void => {
+    leave?.(true);
+    schedule();
+  };
+  running.places += places;
+  try {
+    const applied = await parts.apply(bytes, pack.length, {
+      ...options,
+      concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
+      signal: stop?.signal,
+      onOrdered: leave ? onOrdered : undefined,
+    });
+    leave?.(true);
+    return applied;
+  } finally {
+    leave?.(false);
+    running.places -= places;
+  }
+}
+
+/** Without a proof of the failure, which is its receipt, sending again could apply a message twice. */
+function isWorthSplitting(error: unknown): error is TableError {
+  const isProved = error instanceof TableError && error.detail.receipt !== undefined;
+  return isProved && !tableWideCodes.test(error.code);
+}
+
+async function report(
+  { outcomesOf, withSources, signal }: WriterParts,
+  pack: WriterPack,
+  applied: AppliedBatch,
+): Promise<void> {
+  const { version, receipt, refused } = applied;
+  let outcomes: MessageOutcomes = applied;
+  try {
+    for (let tries = 0; outcomes.refusals === null && tries < outcomeRetries.count; tries++)
+      outcomes = await wait(outcomeRetries.ms, signal).then(() => outcomesOf(applied));
+  } catch (error) {
+    throw asWriteError(error, true);
+  }
+  // A program that is not written with our runtime can refuse without naming a line.
+  const refusals = new Map(
+    outcomes.refusals?.map((one) => [pack.length === 1 ? 1 : one.line, one]),
+  );
+  const namesOwnLines = [...refusals.keys()].every((line) => line && line <= pack.length);
+  if (outcomes.refusals === null || !namesOwnLines) {
+    const unknown =
+      outcomes.replies === null ? 'their outcomes could not be fetched' : 'it is not known which';
+    const message = `version ${version} refused ${refused} of the order's ${pack.length} messages, but ${unknown}`;
+    throw asWriteError(new TableError('TABLE_FATE_UNKNOWN', message), true);
+  }
+  const replies = new Map(outcomes.replies?.map(({ line, reply }) => [line, reply]));
+  for (const [at, message] of pack.entries()) {
+    const line = at + 1;
+    const refusal = refusals.get(line);
+    message.outcome = {
+      version,
+      line,
+      reply: replies.get(line) ?? null,
+      refusal: refusal?.reason ?? null,
+      cause: refusal ? (refusal.cause ?? 'refused') : null,
+      source: null,
+      receipt,
+    };
+    if (!refusal || !isFailure(refusal)) message.resolve(message.outcome);
+  }
+  if (!outcomes.refusals.some(isFailure)) return;
+  const explained = await withSources({ ...applied, ...outcomes });
+  for (const { line, source = null } of explained.refusals!.filter(isFailure)) {
+    const { resolve, outcome } = pack[line! - 1]!;
+    resolve({ ...outcome!, source });
+  }
+}

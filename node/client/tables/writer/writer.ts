@@ -1,0 +1,140 @@
+/** Queues the messages of concurrent callers for one table. `packs.ts` sends the queue in orders. */
+import { assert } from '../../../../protocol/assert.ts';
+import { bytesOfLines } from '../../../../protocol/table/row.ts';
+import { Deque } from '../../../base/deque.ts';
+import { checkedKey, checkedValue, type TableMessage } from '../../../verifier/tables/batch.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import { checkCall } from '../options.ts';
+import { checkDeadline, type WriteDeadline, watchDeadline } from '../write/write-deadline.ts';
+import { asWriteError } from '../write/write-error.ts';
+import { failureRate } from './culprits.ts';
+import { largeSize } from './large-size.ts';
+import { orderSize } from './order-size.ts';
+import {
+  type QueuedMessage,
+  startPack,
+  type WriteOutcome,
+  type WriterParts,
+  type WriterState,
+} from './packs.ts';
+import { sendWindow } from './send-window.ts';
+
+export type { WriteOutcome, WriterParts };
+
+/** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
+const queuedCountMax = { small: 4_096, large: 16_384 };
+/** Sends the messages of any number of concurrent callers to one table. */
+export type TableWriter = {
+  /**
+   * Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order.
+   * @param options - Default: those of the writer.
+   */
+  readonly send: (
+    message: Pick<TableMessage, 'key' | 'message'>,
+    options?: WriteDeadline,
+  ) => Promise<WriteOutcome>;
+  /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
+  readonly ready: () => Promise<void>;
+  /** Refuses further messages, and resolves when all earlier ones have their outcome. */
+  readonly close: () => Promise<void>;
+};
+
+export function openWriter(parts: WriterParts): TableWriter {
+  const writer: WriterState = {
+    parts,
+    queue: new Deque(),
+    resends: new Deque(),
+    small: orderSize(),
+    large: largeSize(parts.pages),
+    failures: failureRate(),
+    window: sendWindow(parts.now),
+    running: { all: 0, partial: 0, trials: 0, places: 0 },
+    schedule: () => schedule(),
+  };
+  const { queue, resends, running } = writer;
+  const waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
+  let isScheduled = false;
+  let isClosed = false;
+
+  const isReady = (): boolean =>
+    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && parts.isLarge());
+  const pump = (): void => {
+    isScheduled = false;
+    for (let hasStarted = true; hasStarted; ) hasStarted = startPack(writer);
+    const waitingCount = queue.length + resends.length;
+    assert(waitingCount === 0 || running.all > 0, 'a waiting message has an order to wait for');
+    if (isReady()) for (const wake of waiting.ready.splice(0)) wake();
+    if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
+  };
+  /** Calls that are made together go into one order. */
+  const schedule = (): void => {
+    if (!isScheduled) queueMicrotask(pump);
+    isScheduled = true;
+  };
+
+  const enqueue: TableWriter['send'] = (given, options) => {
+    if (isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
+    checkCall('a line of a batch', given);
+    checkCall('writer.send', options);
+    const { key, message } = Object(given);
+    const line = bytesOfLines([`[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`]);
+    const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
+      options ?? {};
+    checkDeadline({ timeoutMs });
+    schedule();
+    return queueMessage(parts, queue, line, { timeoutMs, signal });
+  };
+  const waitFor = (event: keyof typeof waiting): Promise<void> =>
+    new Promise((resolve) => {
+      waiting[event].push(resolve);
+      schedule();
+    });
+  return {
+    send: (message, options) => {
+      try {
+        return enqueue(message, options);
+      } catch (error) {
+        return Promise.reject(asWriteError(error, false));
+      }
+    },
+    ready: async () => (isReady() ? undefined : waitFor('ready')),
+    close: () => {
+      isClosed = true;
+      return waitFor('close');
+    },
+  };
+}
+
+/** Puts a message into the queue, and returns its outcome. */
+function queueMessage(
+  { explain }: WriterParts,
+  queue: Deque<QueuedMessage>,
+  line: Uint8Array,
+  deadline: WriteDeadline,
+): Promise<WriteOutcome> {
+  const hasDeadline = (deadline.timeoutMs ?? deadline.signal) !== undefined;
+  let unwatch = (): void => {};
+  const outcome = new Promise<WriteOutcome>((resolve, reject) => {
+    const queued: QueuedMessage = {
+      line,
+      hasDeadline,
+      resolve,
+      reject: (error) => {
+        if (!queued.isAbandoned) reject(error);
+      },
+      outcome: null,
+      isAbandoned: false,
+      leaveOrder: null,
+    };
+    queue.push(queued);
+    if (!hasDeadline) return;
+    unwatch = watchDeadline(deadline, (reason) => {
+      if (queued.outcome !== null) return resolve(queued.outcome);
+      const isInOrder = queued.leaveOrder !== null;
+      queued.isAbandoned = true;
+      queued.leaveOrder?.();
+      void explain(reason).then((error) => reject(asWriteError(error, isInOrder)));
+    });
+  });
+  return hasDeadline ? outcome.finally(unwatch) : outcome;
+}
