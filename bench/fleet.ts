@@ -11,7 +11,7 @@ import { readWorkerSettings } from '../node/validator/operator/fleet-worker.ts';
 import { installHashes } from '../node/validator/runtime/hashes.ts';
 import { type LaneParts, runLane } from '../node/validator/runtime/lanes/execute.ts';
 import type { JobPlaces } from '../node/validator/runtime/lanes/item-locations.ts';
-import { type Blobs, openBlobStore } from '../node/validator/storage/blobs.ts';
+import { type Blobs, openBlobStore } from '../node/validator/storage/blobs/blobs.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import type { Job } from '../protocol/job/job.ts';
 import { blobCid } from '../protocol/merkle/blob.ts';

@@ -1,7 +1,7 @@
 /** Counts how many earlier versions of a large table a checkout's page store keeps in a given space. */
 import { createHash, randomInt } from 'node:crypto';
 import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
-import type { NamedPage, TableShelf } from '../node/validator/storage/page-store.ts';
+import type { NamedPage, TableShelf } from '../node/validator/storage/pages/page-store.ts';
 import { hex, utf8 } from '../protocol/bytes.ts';
 import { rawCid } from '../protocol/merkle/blob.ts';
 import { importFrom } from './import-from.ts';
@@ -12,7 +12,10 @@ const retiredBytesMax = 256 * 1024 * 1024;
 const lineBytes = 30;
 
 export async function keptVersions(checkout: string): Promise<number> {
-  const { openTableShelf } = await importFrom(checkout, 'node/validator/storage/page-store.ts');
+  const { openTableShelf } = await importFrom(
+    checkout,
+    'node/validator/storage/pages/page-store.ts',
+  );
   const directory = temporaryFolder('versions');
   const blobs = { claim: () => {}, release: () => {} };
   const shelf: TableShelf = await openTableShelf({

@@ -7,7 +7,7 @@ import type { Executor } from '../node/base/interfaces.ts';
 import { temporaryFolder } from '../node/base/temporary.ts';
 import { runWorker } from '../node/validator/fleet/worker.ts';
 import { readWorkerSettings } from '../node/validator/operator/fleet-worker.ts';
-import { openBlobStore } from '../node/validator/storage/blobs.ts';
+import { openBlobStore } from '../node/validator/storage/blobs/blobs.ts';
 import { outcomeOf, quiet } from '../test/support/fleet/scene.ts';
 
 const [ms, , file, , count] = process.argv.slice(2) as [string, '', string, '', string];

@@ -87,7 +87,7 @@ const bans: readonly (readonly [word: RegExp, instead: string])[] = [
 /** Files that classify or trim a message that has no suitable field, and the source of that message. */
 const messageReaders: Readonly<Record<string, string>> = {
   'node/cli/frame/frame.ts': 'commander',
-  'node/validator/network/dial-peers.ts':
+  'node/validator/network/peers/dial-peers.ts':
     'libp2p, which keeps only the message of a failed handshake',
   'node/validator/network/network.ts': 'libp2p',
   'node/validator/operator/config.ts': 'smol-toml',

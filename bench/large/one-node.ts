@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../../node/base/crypto.ts';
 import { createExecutor } from '../../node/sandbox/executor/pool.ts';
-import { openBlobStore } from '../../node/validator/storage/blobs.ts';
+import { openBlobStore } from '../../node/validator/storage/blobs/blobs.ts';
 import { signedTransactionCodec } from '../../protocol/account/transaction.ts';
 import { ledgerRules } from '../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../protocol/ledger/contract-calls.ts';

@@ -9,7 +9,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
-import { peerIdOf } from '../../node/validator/network/dial-peers.ts';
 import {
   answerCountMax,
   attestAnswerCountMax,
@@ -21,6 +20,7 @@ import {
   seenCountMax,
   strangersHeldBytesMax,
 } from '../../node/validator/network/limits.ts';
+import { peerIdOf } from '../../node/validator/network/peers/dial-peers.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';

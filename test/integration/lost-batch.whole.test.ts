@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import type { Network } from '../../node/base/interfaces.ts';
 import { runJob } from '../../node/client/jobs/generator.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import { isBatchRequest } from '../../node/validator/network/blob-batch.ts';
+import { isBatchRequest } from '../../node/validator/network/fetch/blob-batch.ts';
 import { startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 

@@ -11,7 +11,10 @@ import type { Network } from '../../node/base/interfaces.ts';
 import { execOn } from '../../node/cli/job/exec.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { blobRequestCodec, encodeBlobAnswer } from '../../node/validator/network/blob-codec.ts';
+import {
+  blobRequestCodec,
+  encodeBlobAnswer,
+} from '../../node/validator/network/fetch/blob-codec.ts';
 import {
   type Embedded,
   seatDirectory,

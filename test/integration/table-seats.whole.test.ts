@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { Executor } from '../../node/base/interfaces.ts';
-import { requestedPageCount } from '../../node/validator/network/page-requests.ts';
+import { requestedPageCount } from '../../node/validator/network/fetch/page-requests.ts';
 import type { AnwansiNode, NodeOptions } from '../../node/validator/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

@@ -5,12 +5,12 @@
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { requestedPageCount } from '../../node/validator/network/page-requests.ts';
+import { requestedPageCount } from '../../node/validator/network/fetch/page-requests.ts';
 import {
   answerTrieRequest,
   isTrieRequest,
   isWitnessRequest,
-} from '../../node/validator/network/trie-requests.ts';
+} from '../../node/validator/network/fetch/trie-requests.ts';
 import type { AnwansiNode, NodeOptions } from '../../node/validator/runtime/node.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';

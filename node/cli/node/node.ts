@@ -36,7 +36,7 @@ export const nodeInit = defineCommand({
   ],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const { peerIdOf } = await import('../../validator/network/dial-peers.ts');
+    const { peerIdOf } = await import('../../validator/network/peers/dial-peers.ts');
     const directory = dataDirectory(context, dataDir);
     const paths = await operatorPaths(directory);
     const done = await makeKeys(paths);

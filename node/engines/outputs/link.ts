@@ -4,7 +4,7 @@
  * The *keeper* (`programs/runtime/outputs/`) is linked into a program whose result is a listing of files. It
  * hashes each file, and drops the contents from a value that would be too large. A small result is
  * therefore a listing, and a large one has only the SHA-256 and path of each file. The contents are then
- * in the values of the subtasks, which seats store (`node/validator/storage/kept-outputs.ts`) and serve
+ * in the values of the subtasks, which seats store (`node/validator/storage/blobs/kept-outputs.ts`) and serve
  * once the job is settled (`node/validator/runtime/outputs.ts`). None of this is part of the protocol.
  *
  * - This file links the keeper. `../../program/kept-outputs.ts` reads its values and results.

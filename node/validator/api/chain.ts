@@ -18,8 +18,8 @@ import {
   type StateEntry,
 } from '../../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
-import { HistoryError } from '../storage/history-limit.ts';
-import { transactionsIn } from '../storage/transaction-index.ts';
+import { HistoryError } from '../storage/chain/history-limit.ts';
+import { transactionsIn } from '../storage/chain/transaction-index.ts';
 import { actionView } from './action-view.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';

@@ -4,7 +4,7 @@ import type { SignedName } from '../../../protocol/account/validator-name.ts';
 import type { DutyView } from '../../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import type { Executor } from '../../base/interfaces.ts';
-import type { AddressDirectory } from '../network/directory.ts';
+import type { AddressDirectory } from '../network/peers/directory.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { GuardOptions } from './request-guard.ts';
 

@@ -16,7 +16,7 @@ import type { JobView } from '../../api-schema/schemas.ts';
 import { plainText, seatsText } from '../../base/text.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { HistoryError } from '../storage/history-limit.ts';
+import { HistoryError } from '../storage/chain/history-limit.ts';
 import { ApiServerError } from './error.ts';
 import { nextLeader, reasonOf, stallText } from './status-view.ts';
 

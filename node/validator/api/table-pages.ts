@@ -28,7 +28,7 @@ import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
 import { withTimeout } from '../../base/async.ts';
 import type { WantedTrie } from '../runtime/tables/node-tables.ts';
-import { type Eviction, retiredMs } from '../storage/page-store.ts';
+import { type Eviction, retiredMs } from '../storage/pages/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { resumableWork } from './resumable.ts';

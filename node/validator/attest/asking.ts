@@ -6,7 +6,7 @@ import { type Hex, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import type { AttestBody, SeatAnswer } from '../../api-schema/routes/attestations.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { backoffMs, wait } from '../../base/async.ts';
-import { shortAnswer, transfer } from '../network/silence.ts';
+import { shortAnswer, transfer } from '../network/requests/silence.ts';
 import type { Attester } from '../runtime/node-interface.ts';
 import {
   type AttestHost,

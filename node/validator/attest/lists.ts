@@ -16,7 +16,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
 import { immediate } from '../../base/async.ts';
 import type { StoreChange } from '../../base/interfaces.ts';
-import { shortAnswer, transfer } from '../network/silence.ts';
+import { shortAnswer, transfer } from '../network/requests/silence.ts';
 import { type AttestHost, attestMessageCodec } from './wire.ts';
 
 /** Signatures are fetched for this many of the newest lists. */

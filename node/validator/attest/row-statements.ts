@@ -30,7 +30,7 @@ import {
 import { limit, poll, turns, wait } from '../../base/async.ts';
 import { awakeMs } from '../../base/awake.ts';
 import { plainText } from '../../base/text.ts';
-import { shortAnswer, transfer } from '../network/silence.ts';
+import { shortAnswer, transfer } from '../network/requests/silence.ts';
 import { ownHeader } from './check.ts';
 import { type AttestHost, attestMessageCodec } from './wire.ts';
 

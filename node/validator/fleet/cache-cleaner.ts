@@ -1,5 +1,5 @@
 /** Clears a worker's whole cache when its seat deletes a job, because a worker knows tasks but no jobs. */
-import type { Blobs } from '../storage/blobs.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { FleetLog } from './connection.ts';
 
 export type CacheCleaner = {

@@ -7,7 +7,7 @@ import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { abortable, fired, turns, wait, withTimeout } from '../../base/async.ts';
 import type { Executor, SubtaskOutcome } from '../../base/interfaces.ts';
-import type { Blobs } from '../storage/blobs.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
 import { type CacheCleaner, cacheCleaner } from './cache-cleaner.ts';
 import {
   checkPayload,

@@ -10,10 +10,7 @@ import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import { protocolName } from '../../../protocol/params.ts';
-import { type GateParts, withGate } from './closed.ts';
-import { type Discovery, discovery } from './discovery.ts';
-import type { BanList } from './expiring-peer-list.ts';
-import { gossipOptions } from './gossip.ts';
+import { gossipOptions } from './gossip/gossip.ts';
 import {
   addressBytesMax,
   advertisedCountMax,
@@ -30,7 +27,10 @@ import { ignoreObservedAddresses } from './patches/host-internals.ts';
 import { withSodiumCipher } from './patches/noise-cipher.ts';
 import { batching, thrifty } from './patches/packets.ts';
 import { boundPeerRecords } from './patches/peer-records.ts';
-import type { PeerBudgets } from './peer-budget.ts';
+import { type GateParts, withGate } from './peers/closed.ts';
+import { type Discovery, discovery } from './peers/discovery.ts';
+import type { BanList } from './peers/expiring-peer-list.ts';
+import type { PeerBudgets } from './peers/peer-budget.ts';
 
 /**
  * Maximum number of streams on one connection: our protocols in both directions, gossip, identify,

@@ -34,29 +34,9 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Network, NetworkHandlers, Topic } from '../../base/interfaces.ts';
-import type { SavedAddresses } from './address-book.ts';
-import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
-import {
-  type GateParts,
-  isAdmitted,
-  keyOfConnection,
-  type NetworkGate,
-  type PeerRole,
-} from './closed.ts';
-import {
-  createRedial,
-  lostReason,
-  type Redial,
-  type RefusedPeers,
-  readAddress,
-  strangers,
-  type Wanted,
-} from './dial-peers.ts';
-import { type AddressDirectory, addressDirectory } from './directory.ts';
-import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
-import { type BanList, banList } from './expiring-peer-list.ts';
-import { type Gossip, startGossip } from './gossip.ts';
+import { hangUp, startWatchdog, type Watchdog } from './gossip/ban-and-repair.ts';
+import { type Gossip, startGossip } from './gossip/gossip.ts';
 import { createHost, type Host } from './libp2p-host.ts';
 import {
   type NetworkEvent,
@@ -66,13 +46,33 @@ import {
   strangerMs,
   type Unreachable,
 } from './limits.ts';
-import { lineOf } from './line.ts';
-import { type NameExchange, nameExchange } from './name-exchange.ts';
 import { listeningOf, stopHost } from './patches/host-internals.ts';
 import { checkLibrary } from './patches/library-check.ts';
-import { type PeerBudgets, peerBudgets } from './peer-budget.ts';
-import { connectionTo, createAsker, type Requester } from './requests.ts';
-import { registerAnswers } from './responses.ts';
+import type { SavedAddresses } from './peers/address-book.ts';
+import {
+  type GateParts,
+  isAdmitted,
+  keyOfConnection,
+  type NetworkGate,
+  type PeerRole,
+} from './peers/closed.ts';
+import {
+  createRedial,
+  lostReason,
+  type Redial,
+  type RefusedPeers,
+  readAddress,
+  strangers,
+  type Wanted,
+} from './peers/dial-peers.ts';
+import { type AddressDirectory, addressDirectory } from './peers/directory.ts';
+import { type ReportedPeer, type Searches, startSearches } from './peers/discovery.ts';
+import { type BanList, banList } from './peers/expiring-peer-list.ts';
+import { type NameExchange, nameExchange } from './peers/name-exchange.ts';
+import { type PeerBudgets, peerBudgets } from './peers/peer-budget.ts';
+import { lineOf } from './requests/line.ts';
+import { connectionTo, createAsker, type Requester } from './requests/requests.ts';
+import { registerAnswers } from './requests/responses.ts';
 
 /** Bytes of the seed of a peer id. */
 const seedBytes = 32;

@@ -9,11 +9,11 @@ import { writeWhole } from '../../base/files.ts';
 import type { Network } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { isMissing } from '../../base/system-error.ts';
-import type { NetworkGate } from '../network/closed.ts';
 import { notClosedReason } from '../network/limits.ts';
 import type { KnownPeer } from '../network/network.ts';
-import { isRoute, relayOf, targetOf } from '../network/route.ts';
-import { peerKeys } from '../network/seat-peers.ts';
+import type { NetworkGate } from '../network/peers/closed.ts';
+import { peerKeys } from '../network/peers/seat-peers.ts';
+import { isRoute, relayOf, targetOf } from '../network/requests/route.ts';
 import {
   createMembership,
   type KeySuccession,

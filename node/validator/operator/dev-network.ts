@@ -30,8 +30,8 @@ import { type OperatorPaths, operatorPaths } from '../../base/paths.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../../object-store/allowed.ts';
 import { originsSchema } from '../api/origins.ts';
 import { attestPlugin } from '../attest/attester.ts';
-import { peerIdOf } from '../network/dial-peers.ts';
-import { withRelays } from '../network/relay.ts';
+import { peerIdOf } from '../network/peers/dial-peers.ts';
+import { withRelays } from '../network/requests/relay.ts';
 import {
   devPeerSeed,
   type Embedded,

@@ -10,7 +10,7 @@ import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerParts } from '../fleet/worker.ts';
 import { installHashes } from '../runtime/hashes.ts';
-import { openBlobStore } from '../storage/blobs.ts';
+import { openBlobStore } from '../storage/blobs/blobs.ts';
 import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import { workerNameFault } from './fleet-files.ts';

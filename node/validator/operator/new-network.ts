@@ -6,7 +6,7 @@ import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
 import { wait } from '../../base/async.ts';
 import type { Network } from '../../base/interfaces.ts';
-import { peerKeys, peerSeats } from '../network/seat-peers.ts';
+import { peerKeys, peerSeats } from '../network/peers/seat-peers.ts';
 
 const roundPauseMs = 250;
 /** The answers have less than 100 bytes. */

@@ -15,10 +15,10 @@ import type { Network, Store, StoreChange } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { storeDirectoryOf } from '../runtime/resources.ts';
+import { fenceChange } from '../storage/chain/fence.ts';
+import { readKept } from '../storage/chain/recovery.ts';
 import { StorageError } from '../storage/error.ts';
-import { fenceChange } from '../storage/fence.ts';
 import { openLevelStore } from '../storage/level.ts';
-import { readKept } from '../storage/recovery.ts';
 import type { Log } from './log.ts';
 import { isNewNetwork } from './new-network.ts';
 

@@ -1,7 +1,7 @@
 /** The file with the addresses of a node's earlier peers, one per line. The node also runs without it. */
 import { readBounded, writeWhole } from '../../base/files.ts';
 import { savedText } from '../../base/saved-text.ts';
-import type { SavedAddresses } from '../network/address-book.ts';
+import type { SavedAddresses } from '../network/peers/address-book.ts';
 import type { Log } from './log.ts';
 
 const fileBytesMax = 256 * 1024;

@@ -13,10 +13,10 @@ import { seatSetsOf } from '../../../protocol/receipt/handover.ts';
 import { isBlockOf } from '../../../protocol/snapshot/recent-blocks.ts';
 import { abortable, wait } from '../../base/async.ts';
 import type { Bucket, Network, Store } from '../../base/interfaces.ts';
+import { readHandovers } from '../storage/chain/handovers.ts';
+import { readHeaderHash } from '../storage/chain/history.ts';
+import { blockChanges, readBlock, readUint64 } from '../storage/chain/records.ts';
 import { StorageError } from '../storage/error.ts';
-import { readHandovers } from '../storage/handovers.ts';
-import { readHeaderHash } from '../storage/history.ts';
-import { blockChanges, readBlock, readUint64 } from '../storage/records.ts';
 import { askPeers } from './sync.ts';
 
 const roundPauseMs = 2_000;

@@ -10,9 +10,9 @@ import type { Input } from '../../../protocol/replica/input.ts';
 import { type Stepped, step } from '../../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
 import type { Clock, Store, StoreChange } from '../../base/interfaces.ts';
-import { handoverChanges } from '../storage/handovers.ts';
-import { appendHashes } from '../storage/history.ts';
-import { storeChanges } from '../storage/records.ts';
+import { handoverChanges } from '../storage/chain/handovers.ts';
+import { appendHashes } from '../storage/chain/history.ts';
+import { storeChanges } from '../storage/chain/records.ts';
 
 /**
  * Maximum number of queued gossip messages, in total and per peer. Local events (job results, answers to

@@ -10,7 +10,7 @@ import {
   type SecondEnd,
   type SignedNonce,
 } from '../../../protocol/receipt/state/expiry-proof.ts';
-import { readHistory } from '../storage/history.ts';
+import { readHistory } from '../storage/chain/history.ts';
 import { type StateProofParts, stateProofOf } from './receipts.ts';
 
 /**

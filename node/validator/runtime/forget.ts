@@ -20,9 +20,9 @@ import {
 } from '../../api-schema/forget-view.ts';
 import { poll, withTimeout } from '../../base/async.ts';
 import { awakeTimeout } from '../../base/awake.ts';
-import { nameText } from '../storage/blob-files.ts';
-import { firstUse } from '../storage/blob-uses.ts';
-import { readPlaces, readSignedJob } from '../storage/jobs.ts';
+import { nameText } from '../storage/blobs/blob-files.ts';
+import { firstUse } from '../storage/blobs/blob-uses.ts';
+import { readPlaces, readSignedJob } from '../storage/chain/jobs.ts';
 import { noteJob, type SweptJobs } from './job-data.ts';
 import { isJobActive, type Parts, tell } from './resources.ts';
 

@@ -2,9 +2,9 @@
 
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
-import type { AdminLog } from '../storage/admin-log.ts';
-import { pruneHistory, readHistoryStart } from '../storage/history-limit.ts';
-import { pruneTransactions } from '../storage/transaction-index.ts';
+import type { AdminLog } from '../storage/chain/admin-log.ts';
+import { pruneHistory, readHistoryStart } from '../storage/chain/history-limit.ts';
+import { pruneTransactions } from '../storage/chain/transaction-index.ts';
 import { type SnapshotCatchUp, type SnapshotHost, snapshotCatchUp } from './snapshots/catch-up.ts';
 import { type SnapshotServer, snapshotServer } from './snapshots/serve.ts';
 

@@ -1,7 +1,7 @@
 /**
  * Records which blobs each job uses, and sweeps at startup, at intervals and on request.
  *
- * `../storage/sweep.ts` decides what is deleted, and `forget.ts` handles the requests of submitters.
+ * `../storage/blobs/sweep.ts` decides what is deleted, and `forget.ts` handles the requests of submitters.
  */
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
@@ -18,10 +18,15 @@ import {
 import { runInSlices, turns } from '../../base/async.ts';
 import type { Store, StoreChange } from '../../base/interfaces.ts';
 import { nameBlob } from '../../base/name-blob.ts';
-import { isList } from '../storage/blob-files.ts';
-import { type BlobUser, firstUse, useChanges, useCidCountMax } from '../storage/blob-uses.ts';
-import type { Blobs } from '../storage/blobs.ts';
-import { blobsOfJobs, type SweepOutcome, type SweepParts, sweepBlobs } from '../storage/sweep.ts';
+import { isList } from '../storage/blobs/blob-files.ts';
+import { type BlobUser, firstUse, useChanges, useCidCountMax } from '../storage/blobs/blob-uses.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
+import {
+  blobsOfJobs,
+  type SweepOutcome,
+  type SweepParts,
+  sweepBlobs,
+} from '../storage/blobs/sweep.ts';
 import type { LaneParts } from './lanes/execute.ts';
 
 /** The pause between sweeps is a share of the retention time, within these limits. */

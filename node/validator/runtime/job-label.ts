@@ -3,8 +3,8 @@ import { hex } from '../../../protocol/bytes.ts';
 import { type Recent, recent } from '../../../protocol/lru.ts';
 import { programManifest } from '../../../protocol/wasm/manifest.ts';
 import type { Store } from '../../base/interfaces.ts';
-import type { Blobs } from '../storage/blobs.ts';
-import { readJobName, readSignedJob, readSubmission } from '../storage/jobs.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
+import { readJobName, readSignedJob, readSubmission } from '../storage/chain/jobs.ts';
 
 export type JobLabel = {
   /**

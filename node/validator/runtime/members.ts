@@ -15,7 +15,7 @@ import { type Genesis, seatSetHash } from '../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { seatCountMin } from '../../../protocol/params.ts';
 import type { Renewal } from '../../../protocol/receipt/trust/trust.ts';
-import type { NetworkGate } from '../network/closed.ts';
+import type { NetworkGate } from '../network/peers/closed.ts';
 
 export type KeySuccession = readonly [before: string, after: string];
 

@@ -48,22 +48,22 @@ import { judgeRules, readGossip } from '../../../protocol/replica/validate-gossi
 import { featuresOf, latestRules, versionAt } from '../../../protocol/versions.ts';
 import { awakeMs } from '../../base/awake.ts';
 import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
-import { answerBlob } from '../network/blob-fetch.ts';
-import { judging } from '../network/gossip-judge.ts';
-import { isTableRequest } from '../network/page-requests.ts';
+import { answerBlob } from '../network/fetch/blob-fetch.ts';
+import { isTableRequest } from '../network/fetch/page-requests.ts';
+import { judging } from '../network/gossip/gossip-judge.ts';
 import { isReportRequest } from '../network/vote-reports.ts';
-import { StorageError } from '../storage/error.ts';
+import { prune, pruneStep } from '../storage/blobs/retention.ts';
 import {
   endedChanges,
   jobLogChanges,
   orderedChanges,
   readSubmissionsSince,
   type Submission,
-} from '../storage/jobs.ts';
-import { hasVote } from '../storage/records.ts';
-import { readKept, refuseOtherKey } from '../storage/recovery.ts';
-import { prune, pruneStep } from '../storage/retention.ts';
-import { transactionChanges } from '../storage/transaction-index.ts';
+} from '../storage/chain/jobs.ts';
+import { hasVote } from '../storage/chain/records.ts';
+import { readKept, refuseOtherKey } from '../storage/chain/recovery.ts';
+import { transactionChanges } from '../storage/chain/transaction-index.ts';
+import { StorageError } from '../storage/error.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
 import { answerForget } from './forget.ts';

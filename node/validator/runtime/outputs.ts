@@ -19,13 +19,13 @@ import { digestBytes, valueBytesMax } from '../../../protocol/params.ts';
 import { awakeTimeout } from '../../base/awake.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
-import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
-import { fetchBlob } from '../network/blob-fetch.ts';
-import { isRoute, relayOf } from '../network/route.ts';
-import { shortAnswer, transfer } from '../network/silence.ts';
-import type { Blobs } from '../storage/blobs.ts';
-import { readEnded } from '../storage/jobs.ts';
-import { type KeptOutputs, outputKey, outputTag } from '../storage/kept-outputs.ts';
+import { blobRequestCodec, decodeBlobAnswer } from '../network/fetch/blob-codec.ts';
+import { fetchBlob } from '../network/fetch/blob-fetch.ts';
+import { isRoute, relayOf } from '../network/requests/route.ts';
+import { shortAnswer, transfer } from '../network/requests/silence.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
+import { type KeptOutputs, outputKey, outputTag } from '../storage/blobs/kept-outputs.ts';
+import { readEnded } from '../storage/chain/jobs.ts';
 
 type OutputParts = {
   readonly outputs: KeptOutputs;

@@ -14,7 +14,7 @@ import { pooledJobCountMax } from '../../../protocol/replica/mempool.ts';
 import { withTimeout } from '../../base/async.ts';
 import { selectStore } from '../../object-store/allowed.ts';
 import { StoreError } from '../../object-store/error.ts';
-import { firstUse } from '../storage/blob-uses.ts';
+import { firstUse } from '../storage/blobs/blob-uses.ts';
 import {
   jobNameChange,
   placesChange,
@@ -23,9 +23,9 @@ import {
   readSignedJob,
   readSubmission,
   submissionChanges,
-} from '../storage/jobs.ts';
-import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
-import { completeId, readTransaction } from '../storage/transaction-index.ts';
+} from '../storage/chain/jobs.ts';
+import { readBlock, readCertificate, readHeight } from '../storage/chain/records.ts';
+import { completeId, readTransaction } from '../storage/chain/transaction-index.ts';
 import type { Driver } from './driver.ts';
 import { expiryProofOf } from './expiry.ts';
 import { forgetEverywhere } from './forget.ts';

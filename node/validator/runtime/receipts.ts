@@ -25,12 +25,12 @@ import { issueStateProof, stateProofCodec } from '../../../protocol/receipt/stat
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import { runInSlices } from '../../base/async.ts';
 import type { Store } from '../../base/interfaces.ts';
-import type { Blobs } from '../storage/blobs.ts';
-import { readHandovers } from '../storage/handovers.ts';
-import { readHistory } from '../storage/history.ts';
-import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
-import { readEnded, readJobLog } from '../storage/jobs.ts';
-import { readBlock } from '../storage/records.ts';
+import type { Blobs } from '../storage/blobs/blobs.ts';
+import { readHandovers } from '../storage/chain/handovers.ts';
+import { readHistory } from '../storage/chain/history.ts';
+import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
+import { readEnded, readJobLog } from '../storage/chain/jobs.ts';
+import { readBlock } from '../storage/chain/records.ts';
 
 /** What a node provides in order to issue a receipt. */
 export type ReceiptParts = {

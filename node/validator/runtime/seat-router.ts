@@ -16,8 +16,8 @@ import {
 import type { ReplicaRules } from '../../../protocol/replica/state.ts';
 import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
 import type { Network, NetworkHandlers } from '../../base/interfaces.ts';
-import { isRoute } from '../network/route.ts';
-import { provedKey, seatProof } from '../network/seat-peers.ts';
+import { provedKey, seatProof } from '../network/peers/seat-peers.ts';
+import { isRoute } from '../network/requests/route.ts';
 import { budgetOfPeers } from './gossip-admission.ts';
 
 /** Milliseconds after which unchanged distances are sent again, for a peer that restarted unnoticed. */

@@ -21,11 +21,11 @@ import { withTimeout } from '../../base/async.ts';
 import { awakeDeadline, awakeMs } from '../../base/awake.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
 import { connectionCountMax } from '../network/limits.ts';
-import { shuffled } from '../network/relay.ts';
-import { isRoute } from '../network/route.ts';
-import { transfer } from '../network/silence.ts';
-import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
-import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
+import { shuffled } from '../network/requests/relay.ts';
+import { isRoute } from '../network/requests/route.ts';
+import { transfer } from '../network/requests/silence.ts';
+import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
+import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/chain/records.ts';
 import type { DriverInput } from './driver.ts';
 
 /** Milliseconds of silence that end a request, and the number of peers that are asked in turn. */

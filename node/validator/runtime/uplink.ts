@@ -2,8 +2,8 @@
 import { mark } from '../../../protocol/assert.ts';
 import { turns } from '../../base/async.ts';
 import type { Network } from '../../base/interfaces.ts';
-import { shuffled } from '../network/relay.ts';
-import { isRoute } from '../network/route.ts';
+import { shuffled } from '../network/requests/relay.ts';
+import { isRoute } from '../network/requests/route.ts';
 
 /** Beyond this number, seats are assumed to fetch the input from each other. */
 const probedCountMax = 8;

@@ -19,7 +19,7 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import { turns } from '../../base/async.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { isMissing } from '../../base/system-error.ts';
-import type { Blobs } from './blobs.ts';
+import type { Blobs } from './blobs/blobs.ts';
 import { DisposableDatabase } from './disposable-database.ts';
 import { disposableFailure, StorageError } from './error.ts';
 

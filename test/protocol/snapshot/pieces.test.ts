@@ -1,7 +1,10 @@
 // Goal: the pieces of a snapshot rebuild exactly what was cut, and no altered piece is accepted.
 // Method: seeded maps and histories of many sizes, with flipped bits, truncation and crafted pieces.
 import { expect, test } from 'vitest';
-import { appendHashes, readHistoryBaseBytes } from '../../../node/validator/storage/history.ts';
+import {
+  appendHashes,
+  readHistoryBaseBytes,
+} from '../../../node/validator/storage/chain/history.ts';
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import { sha256, uint64, zeroDigest } from '../../../protocol/crypto/hash.ts';
 import type { Header } from '../../../protocol/ledger/header.ts';

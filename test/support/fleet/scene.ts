@@ -7,7 +7,7 @@ import type { FleetLogin } from '../../../node/validator/fleet/connection.ts';
 import { type Fleet, type FleetOptions, openFleet } from '../../../node/validator/fleet/fleet.ts';
 import { runWorker } from '../../../node/validator/fleet/worker.ts';
 import { readWorkerSettings } from '../../../node/validator/operator/fleet-worker.ts';
-import { type Blobs, openBlobStore } from '../../../node/validator/storage/blobs.ts';
+import { type Blobs, openBlobStore } from '../../../node/validator/storage/blobs/blobs.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { until } from '../nodes/in-process.ts';
 import type { TestFleet } from './nats.ts';

@@ -1,9 +1,9 @@
 /** Checks what a node's disk must contain, whenever the power failed. */
 
 import type { Bucket, Store } from '../../../node/base/interfaces.ts';
-import { readSubmission } from '../../../node/validator/storage/jobs.ts';
-import { readHeight } from '../../../node/validator/storage/records.ts';
-import { readKept } from '../../../node/validator/storage/recovery.ts';
+import { readSubmission } from '../../../node/validator/storage/chain/jobs.ts';
+import { readHeight } from '../../../node/validator/storage/chain/records.ts';
+import { readKept } from '../../../node/validator/storage/chain/recovery.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { Codec } from '../../../protocol/codec/codec.ts';
 import { type Vote, voteCodec, votesOf } from '../../../protocol/consensus/message.ts';

@@ -9,8 +9,8 @@ import {
   orderedChanges,
   readSubmission,
   submissionChanges,
-} from '../../../node/validator/storage/jobs.ts';
-import { readKept } from '../../../node/validator/storage/recovery.ts';
+} from '../../../node/validator/storage/chain/jobs.ts';
+import { readKept } from '../../../node/validator/storage/chain/recovery.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { voteCodec } from '../../../protocol/consensus/message.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';

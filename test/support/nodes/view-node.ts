@@ -7,7 +7,7 @@ import type {
   UnknownVote,
 } from '../../../node/validator/runtime/node-interface.ts';
 import type { ChainLag } from '../../../node/validator/runtime/stats/chain-lag.ts';
-import type { Submission } from '../../../node/validator/storage/jobs.ts';
+import type { Submission } from '../../../node/validator/storage/chain/jobs.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';

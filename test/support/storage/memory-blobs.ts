@@ -1,11 +1,16 @@
 /** An in-memory blob store for tests and simulations, with the quota and checks of the disk store. */
 
 import { nameBlob } from '../../../node/base/name-blob.ts';
-import { isList, nameAs, nameText, pinName } from '../../../node/validator/storage/blob-files.ts';
-import type { Blobs } from '../../../node/validator/storage/blobs.ts';
+import {
+  isList,
+  nameAs,
+  nameText,
+  pinName,
+} from '../../../node/validator/storage/blobs/blob-files.ts';
+import type { Blobs } from '../../../node/validator/storage/blobs/blobs.ts';
+import { openQuota } from '../../../node/validator/storage/blobs/quota.ts';
+import { fileHold } from '../../../node/validator/storage/blobs/small-blobs.ts';
 import { StorageError } from '../../../node/validator/storage/error.ts';
-import { openQuota } from '../../../node/validator/storage/quota.ts';
-import { fileHold } from '../../../node/validator/storage/small-blobs.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';

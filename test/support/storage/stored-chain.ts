@@ -18,7 +18,7 @@ import {
   endedChanges,
   jobLogChanges,
   orderedChanges,
-} from '../../../node/validator/storage/jobs.ts';
+} from '../../../node/validator/storage/chain/jobs.ts';
 import { jobsIn } from '../../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain, type LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { proposalMessage } from '../../../protocol/ledger/header.ts';

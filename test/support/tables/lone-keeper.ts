@@ -1,7 +1,7 @@
 /** The real store and keeper of format 2 for a single seat, whose peers and state are a model in memory. */
 import { immediate } from '../../../node/base/async.ts';
-import type { HolderAsker } from '../../../node/validator/network/ask-holders.ts';
-import { answerTrieRequest } from '../../../node/validator/network/trie-requests.ts';
+import type { HolderAsker } from '../../../node/validator/network/fetch/ask-holders.ts';
+import { answerTrieRequest } from '../../../node/validator/network/fetch/trie-requests.ts';
 import { startTrieKeeper } from '../../../node/validator/runtime/tables/trie/keeper.ts';
 import { trieReader } from '../../../node/validator/runtime/tables/trie/reader.ts';
 import { startTrieSurveyor } from '../../../node/validator/runtime/tables/trie/survey.ts';

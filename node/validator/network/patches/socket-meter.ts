@@ -2,7 +2,7 @@
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { mark } from '../../../../protocol/assert.ts';
 import { smallStreamBytesMax, streamProtocols } from '../limits.ts';
-import type { TimeShare } from '../time-share.ts';
+import type { TimeShare } from '../peers/time-share.ts';
 import { repairByteLists } from './byte-lists.ts';
 import { type FramePortions, framePortions, type PortionedMuxer } from './frame-portions.ts';
 import { patch } from './patches.ts';

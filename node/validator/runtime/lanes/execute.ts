@@ -28,7 +28,7 @@ import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import { type Resumable, stretchHashCount } from '../../../../protocol/steps.ts';
 import { runInSlices } from '../../../base/async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../../../base/interfaces.ts';
-import type { KeptOutputs } from '../../storage/kept-outputs.ts';
+import type { KeptOutputs } from '../../storage/blobs/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../../storage/lane-journal.ts';
 import { runLedgerTask } from '../machines/turns.ts';
 import { runTableTask, type TableLaneParts, tableTaskOf } from '../tables/lane.ts';

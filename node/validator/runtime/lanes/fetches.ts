@@ -6,11 +6,11 @@ import { itemBytesMax } from '../../../../protocol/params.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import { limit, wait } from '../../../base/async.ts';
 import type { Network } from '../../../base/interfaces.ts';
-import { fetchBatch } from '../../network/blob-batch.ts';
-import { fetchBlob } from '../../network/blob-fetch.ts';
-import { awaitedPollMs, peersFrom } from '../../network/peer-choice.ts';
-import type { PeerSeats } from '../../network/seat-peers.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import { fetchBatch } from '../../network/fetch/blob-batch.ts';
+import { fetchBlob } from '../../network/fetch/blob-fetch.ts';
+import { awaitedPollMs, peersFrom } from '../../network/fetch/peer-choice.ts';
+import type { PeerSeats } from '../../network/peers/seat-peers.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { type LanePartners, lanePartners } from './partners.ts';
 import type { SupplyParts } from './supply.ts';
 

@@ -11,8 +11,8 @@ import {
   placesRequestCodec,
   type StoreCause,
 } from '../../../object-store/places.ts';
-import { shortAnswer, transfer } from '../../network/silence.ts';
-import { placesChange, readPlaces } from '../../storage/jobs.ts';
+import { shortAnswer, transfer } from '../../network/requests/silence.ts';
+import { placesChange, readPlaces } from '../../storage/chain/jobs.ts';
 
 export type PlacesAnswer = CodecOf<typeof placesAnswerCodec>;
 export type StoreFailure = NonNullable<PlacesAnswer['failure']>;

@@ -4,7 +4,7 @@ import { recent } from '../../../../protocol/lru.ts';
 import { valueBytesMax } from '../../../../protocol/params.ts';
 import { isWholeValue } from '../../../program/kept-outputs.ts';
 import { programOutput } from '../../../program/output.ts';
-import type { KeptOutputs } from '../../storage/kept-outputs.ts';
+import type { KeptOutputs } from '../../storage/blobs/kept-outputs.ts';
 
 /** Whether outputs are kept, by program path. A path always refers to the same program. */
 const keeping = recent<boolean>(1_024);

@@ -11,8 +11,8 @@ import { concatBytes, type Hex, hex, unhex } from '../../../../protocol/bytes.ts
 import { awakeMs } from '../../../base/awake.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import type { Network } from '../../../base/interfaces.ts';
-import { isRoute } from '../../network/route.ts';
-import { receivedFrom } from '../../network/silence.ts';
+import { isRoute } from '../../network/requests/route.ts';
+import { receivedFrom } from '../../network/requests/silence.ts';
 
 /** A partner may lag by this many milliseconds, plus the time that the job declares for an item. */
 const lagMsMax = 2_000;

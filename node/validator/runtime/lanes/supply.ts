@@ -14,7 +14,7 @@ import type {
   SubtaskRun,
 } from '../../../base/interfaces.ts';
 import { reasonError } from '../../../object-store/error.ts';
-import type { BlobHold, Blobs } from '../../storage/blobs.ts';
+import type { BlobHold, Blobs } from '../../storage/blobs/blobs.ts';
 import {
   type ItemWhereabouts,
   type LanePlaces,

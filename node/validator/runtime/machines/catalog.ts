@@ -29,7 +29,7 @@ import { digestBytes } from '../../../../protocol/params.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
 import { noteMember, SortedSet } from '../../../base/sorted-set.ts';
 import { machineOf, serialOf } from '../../../program/machine.ts';
-import { readRows, replaceRows, rowChanges } from '../../storage/machine-rows.ts';
+import { readRows, replaceRows, rowChanges } from '../../storage/chain/machine-rows.ts';
 
 /** Addresses are hexadecimal. Each list is in ascending order and starts at `least`. */
 export type MachineLists = {

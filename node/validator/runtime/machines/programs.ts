@@ -1,6 +1,6 @@
 /** Keeps every machine's program on this node, since any seat may be drawn to run it years later. */
 import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
 
 /** Fetch attempts for a program that nobody has. A draw for its machine, or a restart, tries again. */
 const tryCountMax = 3;

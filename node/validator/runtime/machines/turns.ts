@@ -30,7 +30,7 @@ import { rewriterVersion, valueBytesMax } from '../../../../protocol/params.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { MachineSandbox } from '../../../program/machine.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { bringProgram } from '../lanes/program.ts';
 
 type TaskParts = MachineSandbox & {

@@ -16,7 +16,7 @@ import {
   compareHistory,
   lastHeightOf,
   readHeaderHash,
-} from '../../storage/history.ts';
+} from '../../storage/chain/history.ts';
 import type { AskSnapshot, AssembledSnapshot } from './assemble.ts';
 import { SnapshotError } from './error.ts';
 

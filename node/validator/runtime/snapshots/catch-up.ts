@@ -19,7 +19,7 @@ import type { Trust } from '../../../../protocol/receipt/trust/trust.ts';
 import { checkManifest, type ProvedManifest } from '../../../../protocol/snapshot/manifest.ts';
 import { poll, withTimeout } from '../../../base/async.ts';
 import type { Store } from '../../../base/interfaces.ts';
-import { readFinalHeight } from '../../storage/recovery.ts';
+import { readFinalHeight } from '../../storage/chain/recovery.ts';
 import { acceptAncestry, ancestryOf, askAncestry } from './ancestry.ts';
 import { type AssembledSnapshot, assemble, downloadManifest } from './assemble.ts';
 import { SnapshotError, unavailableSnapshot } from './error.ts';

@@ -13,8 +13,8 @@ import {
 } from '../../../../protocol/snapshot/manifest.ts';
 import { snapshotRequestCodec } from '../../../../protocol/snapshot/wire.ts';
 import type { Store } from '../../../base/interfaces.ts';
-import { readBlock } from '../../storage/records.ts';
-import { readFinalHeight } from '../../storage/recovery.ts';
+import { readBlock } from '../../storage/chain/records.ts';
+import { readFinalHeight } from '../../storage/chain/recovery.ts';
 import { acceptAncestry, ancestryOf } from './ancestry.ts';
 import { type AskSnapshot, assemble, downloadManifest } from './assemble.ts';
 import { checkSuccessor } from './catch-up.ts';

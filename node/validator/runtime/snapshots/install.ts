@@ -10,12 +10,17 @@ import { checkpointOf, devPolicy } from '../../../../protocol/receipt/trust/trus
 import { ledgerJobs } from '../../../../protocol/replica/finality.ts';
 import { checkManifest } from '../../../../protocol/snapshot/manifest.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
-import { handoverChange, handoverChanges } from '../../storage/handovers.ts';
-import { appendHashes, historyBaseChanges } from '../../storage/history.ts';
-import { historyStartChange } from '../../storage/history-limit.ts';
-import { jobLogChanges, orderedChanges } from '../../storage/jobs.ts';
-import { blockChanges, finalityChange, readUint64, storeChanges } from '../../storage/records.ts';
-import { readFinalHeight, readMap } from '../../storage/recovery.ts';
+import { handoverChange, handoverChanges } from '../../storage/chain/handovers.ts';
+import { appendHashes, historyBaseChanges } from '../../storage/chain/history.ts';
+import { historyStartChange } from '../../storage/chain/history-limit.ts';
+import { jobLogChanges, orderedChanges } from '../../storage/chain/jobs.ts';
+import {
+  blockChanges,
+  finalityChange,
+  readUint64,
+  storeChanges,
+} from '../../storage/chain/records.ts';
+import { readFinalHeight, readMap } from '../../storage/chain/recovery.ts';
 import { type AssembledSnapshot, assemble, blockPieces } from './assemble.ts';
 import { invalidSnapshot } from './error.ts';
 import {

@@ -7,9 +7,9 @@ import { backoffMs, wait } from '../../../base/async.ts';
 import { awakeDeadline, awakeMs, awakeTimeout } from '../../../base/awake.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import { NetworkError } from '../../network/error.ts';
-import { shuffled } from '../../network/relay.ts';
-import { isRoute } from '../../network/route.ts';
-import { transfer } from '../../network/silence.ts';
+import { shuffled } from '../../network/requests/relay.ts';
+import { isRoute } from '../../network/requests/route.ts';
+import { transfer } from '../../network/requests/silence.ts';
 import type { AskSnapshot, PieceSource } from './assemble.ts';
 import { unavailableSnapshot } from './error.ts';
 

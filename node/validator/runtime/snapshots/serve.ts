@@ -17,9 +17,9 @@ import {
 import { immediate, semaphore, wait } from '../../../base/async.ts';
 import { awakeMs } from '../../../base/awake.ts';
 import type { Store } from '../../../base/interfaces.ts';
-import { readHandovers } from '../../storage/handovers.ts';
-import { readHistoryBaseBytes } from '../../storage/history.ts';
-import { readBlock, readCertificate, readOverrun } from '../../storage/records.ts';
+import { readHandovers } from '../../storage/chain/handovers.ts';
+import { readHistoryBaseBytes } from '../../storage/chain/history.ts';
+import { readBlock, readCertificate, readOverrun } from '../../storage/chain/records.ts';
 import { SnapshotError } from './error.ts';
 
 /** Recent final states, so that this node can help with a snapshot that another peer has just offered. */

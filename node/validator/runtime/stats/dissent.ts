@@ -23,8 +23,8 @@ import { seatCountMax } from '../../../../protocol/params.ts';
 import type { SealedBlock } from '../../../../protocol/replica/wire.ts';
 import { type DissentView, dissentRate } from '../../../api-schema/dissent-view.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
-import { readSignedJob } from '../../storage/jobs.ts';
-import { pages } from '../../storage/records.ts';
+import { readSignedJob } from '../../storage/chain/jobs.ts';
+import { pages } from '../../storage/chain/records.ts';
 import type { FinalStretch } from './duty-history.ts';
 
 /** Maximum number of counters of each kind. The least recently updated counter is evicted first. */

@@ -14,7 +14,7 @@ import { mark } from '../../../../protocol/assert.ts';
 import { isCid } from '../../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax, programBytesMax } from '../../../../protocol/params.ts';
 import { type Semaphore, semaphore } from '../../../base/async.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
 
 export const batchMissingCode = 'TABLE_BATCH_MISSING';
 

@@ -7,7 +7,7 @@ import {
   askedPageCountMax,
   encodePageRequest,
   readPageAnswer,
-} from '../../network/page-requests.ts';
+} from '../../network/fetch/page-requests.ts';
 import { shareOf } from './share.ts';
 import type { HeldTable, ListedPage } from './supply.ts';
 

@@ -22,7 +22,7 @@ import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { formatOf, type TableSize } from '../../../../protocol/table/round-formats.ts';
-import { leaseName } from '../../storage/page-leases.ts';
+import { leaseName } from '../../storage/pages/page-leases.ts';
 import type { TrieStore } from '../../storage/trie/trie-store.ts';
 import { scheduleTables } from './schedule.ts';
 import { isReplicated, replicatedBytesMax, type ShareParts, shareOf, storingOf } from './share.ts';

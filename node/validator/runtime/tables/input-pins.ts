@@ -1,6 +1,6 @@
 /** Keeps the programs and the queued batches of tables in the blob store. */
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import type { TableIndex } from './catalog.ts';
 

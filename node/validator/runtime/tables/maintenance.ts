@@ -12,7 +12,7 @@ import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import { wait } from '../../../base/async.ts';
-import { askedPageCountMax } from '../../network/page-requests.ts';
+import { askedPageCountMax } from '../../network/fetch/page-requests.ts';
 import type { TrieStore } from '../../storage/trie/trie-store.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
 import { type AskSeat, classifyPages, type PageCensus } from './copies.ts';

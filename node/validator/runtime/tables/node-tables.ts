@@ -1,7 +1,7 @@
 /** What the rest of a node, such as its API, can ask about tables. */
 import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
-import type { TableShelf } from '../../storage/page-store.ts';
+import type { TableShelf } from '../../storage/pages/page-store.ts';
 import type { TableJournal } from '../../storage/table-journal.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
 import type { TableHolding } from './copies.ts';

@@ -2,8 +2,8 @@
 import type { Hex } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { roundPartCodec } from '../../../../protocol/table/round-formats.ts';
-import { askedPageCountMax } from '../../network/page-requests.ts';
-import { leaseName } from '../../storage/page-leases.ts';
+import { askedPageCountMax } from '../../network/fetch/page-requests.ts';
+import { leaseName } from '../../storage/pages/page-leases.ts';
 import type { WantedPage } from './supply.ts';
 
 /** The maximum number of pages to read ahead, which is 16 MiB if all are full. */

@@ -4,8 +4,8 @@ import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { blobCid, listBlobBytesMax, readListStretches } from '../../../../protocol/merkle/blob.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
-import type { Blobs } from '../../storage/blobs.ts';
-import { retiredMs } from '../../storage/page-store.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
+import { retiredMs } from '../../storage/pages/page-store.ts';
 import type { ShareParts } from './share.ts';
 import type { HeldTable, WantedPage } from './supply.ts';
 

@@ -10,7 +10,7 @@ import {
   tableStore,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { bucketOf } from '../../../../protocol/table/holders.ts';
-import type { TableShelf } from '../../storage/page-store.ts';
+import type { TableShelf } from '../../storage/pages/page-store.ts';
 import type { ListedPage, TableSupply } from './supply.ts';
 
 /** The size of a busy table that all seats keep, in each format. */

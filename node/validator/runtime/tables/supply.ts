@@ -13,11 +13,11 @@ import {
   type TablePage,
 } from '../../../../protocol/table/paged/page.ts';
 import { boundedWork, runInSlices } from '../../../base/async.ts';
-import type { PageFetch, PageFetcher } from '../../network/page-fetch.ts';
-import { askedPageCountMax, type PageBases } from '../../network/page-requests.ts';
-import type { Blobs } from '../../storage/blobs.ts';
-import { leaseName } from '../../storage/page-leases.ts';
-import type { NamedPage, TableShelf } from '../../storage/page-store.ts';
+import type { PageFetch, PageFetcher } from '../../network/fetch/page-fetch.ts';
+import { askedPageCountMax, type PageBases } from '../../network/fetch/page-requests.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
+import { leaseName } from '../../storage/pages/page-leases.ts';
+import type { NamedPage, TableShelf } from '../../storage/pages/page-store.ts';
 
 /** Timeout in milliseconds for peers to supply what a reader asks for. */
 export const readTimeoutMs = 1_000;

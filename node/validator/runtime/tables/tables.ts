@@ -6,8 +6,8 @@
  * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
  *   `schedule.ts` schedules that work.
  * - `supply.ts` gets pages and lists for both of these and for readers, through
- *   `../../network/page-fetch.ts`.
- * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
+ *   `../../network/fetch/page-fetch.ts`.
+ * - `../../storage/pages/page-store.ts` stores the pages and tracks why each is kept.
  * - `trie/` does the same for tables of format 2, and `share.ts` has what both formats need.
  * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
  * - `restore.ts` accepts lost pages from clients.
@@ -25,12 +25,12 @@ import { blobCid, cidCodec, isCid } from '../../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../../protocol/merkle/cid.ts';
 import { defaultScrubIntervalMs } from '../../../base/defaults.ts';
 import type { Network } from '../../../base/interfaces.ts';
-import { holderAsker } from '../../network/ask-holders.ts';
-import { pageFetcher } from '../../network/page-fetch.ts';
-import { answerTableRequest } from '../../network/page-requests.ts';
-import { peerKeys, seatProof } from '../../network/seat-peers.ts';
-import { answerTrieRequest, isTrieRequest } from '../../network/trie-requests.ts';
-import { openTableShelf } from '../../storage/page-store.ts';
+import { holderAsker } from '../../network/fetch/ask-holders.ts';
+import { pageFetcher } from '../../network/fetch/page-fetch.ts';
+import { answerTableRequest } from '../../network/fetch/page-requests.ts';
+import { answerTrieRequest, isTrieRequest } from '../../network/fetch/trie-requests.ts';
+import { peerKeys, seatProof } from '../../network/peers/seat-peers.ts';
+import { openTableShelf } from '../../storage/pages/page-store.ts';
 import { openTableJournal, type TableJournalOptions } from '../../storage/table-journal.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';

@@ -15,7 +15,7 @@ import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import { turns } from '../../../base/async.ts';
 import { disposableFailure, StorageError } from '../error.ts';
-import { type Eviction, retiredMs } from '../page-store.ts';
+import { type Eviction, retiredMs } from '../pages/page-store.ts';
 import { OpenFiles, Segments } from './segments.ts';
 import { TrieVersions } from './versions.ts';
 

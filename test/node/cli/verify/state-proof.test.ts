@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
 import { verify } from '../../../../node/cli/verify/verify.ts';
 import { stateProofOf } from '../../../../node/validator/runtime/receipts.ts';
-import { appendHashes } from '../../../../node/validator/storage/history.ts';
+import { appendHashes } from '../../../../node/validator/storage/chain/history.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';

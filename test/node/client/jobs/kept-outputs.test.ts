@@ -15,7 +15,7 @@ import {
   keptMsMax,
   openKeptOutputs,
   outputKey,
-} from '../../../../node/validator/storage/kept-outputs.ts';
+} from '../../../../node/validator/storage/blobs/kept-outputs.ts';
 import { concatBytes, type Hex, hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';

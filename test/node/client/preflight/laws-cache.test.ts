@@ -12,7 +12,7 @@ import { checkLaws, quickBounds } from '../../../../node/client/preflight/laws/c
 import { lawBlob } from '../../../../node/client/preflight/laws/report.ts';
 import type { Items } from '../../../../node/client/preflight/laws/runner.ts';
 import { type ChildPool, createExecutor } from '../../../../node/sandbox/executor/pool.ts';
-import { nameText } from '../../../../node/validator/storage/blob-files.ts';
+import { nameText } from '../../../../node/validator/storage/blobs/blob-files.ts';
 import { rawCid } from '../../../../protocol/merkle/cid.ts';
 import { type CombineName, eightByteProgram } from '../../../fixtures/programs/lawless.ts';
 import { floatItems, lawSubject } from '../../../support/programs/law-subject.ts';

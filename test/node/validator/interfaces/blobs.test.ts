@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { turns } from '../../../../node/base/async.ts';
-import { openBlobStore } from '../../../../node/validator/storage/blobs.ts';
+import { openBlobStore } from '../../../../node/validator/storage/blobs/blobs.ts';
 import { isFull } from '../../../../node/validator/storage/error.ts';
 import { formatCid } from '../../../../protocol/merkle/blob.ts';
 import { blobBlockBytes } from '../../../../protocol/params.ts';

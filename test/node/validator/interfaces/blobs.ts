@@ -1,7 +1,7 @@
 /** The conformance tests that every blob store must pass. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Blobs } from '../../../../node/validator/storage/blobs.ts';
+import type { Blobs } from '../../../../node/validator/storage/blobs/blobs.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import {
   blobCid,

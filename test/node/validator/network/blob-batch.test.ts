@@ -10,9 +10,9 @@ import {
   encodeBatchRequest,
   fetchBatch,
   readBatchAnswer,
-} from '../../../../node/validator/network/blob-batch.ts';
-import { blobRequestCodec } from '../../../../node/validator/network/blob-codec.ts';
-import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
+} from '../../../../node/validator/network/fetch/blob-batch.ts';
+import { blobRequestCodec } from '../../../../node/validator/network/fetch/blob-codec.ts';
+import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
 import { observeMarks } from '../../../../protocol/assert.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { accept } from '../../../../protocol/errors.ts';

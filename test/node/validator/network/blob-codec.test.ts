@@ -8,8 +8,8 @@ import {
   blobRequestCodec,
   decodeBlobAnswer,
   encodeBlobAnswer,
-} from '../../../../node/validator/network/blob-codec.ts';
-import { answerBlob } from '../../../../node/validator/network/blob-fetch.ts';
+} from '../../../../node/validator/network/fetch/blob-codec.ts';
+import { answerBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
 import { observeMarks } from '../../../../protocol/assert.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';

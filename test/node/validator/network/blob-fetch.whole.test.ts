@@ -9,14 +9,14 @@ import {
   type BlobRequest,
   blobRequestCodec,
   encodeBlobAnswer,
-} from '../../../../node/validator/network/blob-codec.ts';
+} from '../../../../node/validator/network/fetch/blob-codec.ts';
 import {
   answerBlob,
   emptyPartial,
   fetchBlob,
   partials,
   putBlock,
-} from '../../../../node/validator/network/blob-fetch.ts';
+} from '../../../../node/validator/network/fetch/blob-fetch.ts';
 import { createLibp2pNetwork } from '../../../../node/validator/network/network.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';

@@ -6,14 +6,14 @@ import type { Connection, MessageStream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { onTestFinished } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
-import { startGossip } from '../../../../node/validator/network/gossip.ts';
+import { startGossip } from '../../../../node/validator/network/gossip/gossip.ts';
 import { createHost } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
 import type { GossipInternals } from '../../../../node/validator/network/patches/gossip-internals.ts';
 import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
-import { peerBudgets } from '../../../../node/validator/network/peer-budget.ts';
-import { registerAnswers } from '../../../../node/validator/network/responses.ts';
+import { banList } from '../../../../node/validator/network/peers/expiring-peer-list.ts';
+import { peerBudgets } from '../../../../node/validator/network/peers/peer-budget.ts';
+import { registerAnswers } from '../../../../node/validator/network/requests/responses.ts';
 import { until } from '../../../support/until.ts';
 import { bare, names, quiet } from './hosts.ts';
 

@@ -5,7 +5,7 @@ import type { ConnectionEncrypter, MessageStream, PeerId } from '@libp2p/interfa
 import { streamPair } from '@libp2p/utils';
 import { expect, test } from 'vitest';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
-import { type NetworkGate, withGate } from '../../../../node/validator/network/closed.ts';
+import { type NetworkGate, withGate } from '../../../../node/validator/network/peers/closed.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';

@@ -4,16 +4,19 @@ import { multiaddr } from '@multiformats/multiaddr';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
-  type SocketSlot,
-  surplusSocket,
-} from '../../../../node/validator/network/connection-slots.ts';
-import {
   addressConnectionCountMax,
   connectionCountMax,
   handshakeCountMax,
   watchGraceMs,
 } from '../../../../node/validator/network/limits.ts';
-import { addressOf, preferredPeers } from '../../../../node/validator/network/preferred-peers.ts';
+import {
+  type SocketSlot,
+  surplusSocket,
+} from '../../../../node/validator/network/peers/connection-slots.ts';
+import {
+  addressOf,
+  preferredPeers,
+} from '../../../../node/validator/network/peers/preferred-peers.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 

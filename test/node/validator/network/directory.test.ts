@@ -7,7 +7,7 @@ import { addressOfKey } from '../../../../node/client/accounts/addresses.ts';
 import {
   addressCheckCountMax,
   addressDirectory,
-} from '../../../../node/validator/network/directory.ts';
+} from '../../../../node/validator/network/peers/directory.ts';
 import {
   type AddressRecord,
   addressMessage,

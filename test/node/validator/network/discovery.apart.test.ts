@@ -7,12 +7,6 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import {
-  addressBook,
-  protectedMs,
-  rememberedPeerCountMax,
-} from '../../../../node/validator/network/address-book.ts';
-import { createRedial, type Redial } from '../../../../node/validator/network/dial-peers.ts';
 import { createHost, type Host } from '../../../../node/validator/network/libp2p-host.ts';
 import {
   foundMsMax,
@@ -21,6 +15,12 @@ import {
   wantedPeerCountMax,
 } from '../../../../node/validator/network/limits.ts';
 import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
+import {
+  addressBook,
+  protectedMs,
+  rememberedPeerCountMax,
+} from '../../../../node/validator/network/peers/address-book.ts';
+import { createRedial, type Redial } from '../../../../node/validator/network/peers/dial-peers.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { reachEveryLine, specLines } from '../../../support/spec/lines.ts';

@@ -7,7 +7,7 @@ import {
   repeatWindow,
   unwrapMessage,
   wrapMessage,
-} from '../../../../node/validator/network/gossip.ts';
+} from '../../../../node/validator/network/gossip/gossip.ts';
 import {
   networkNames,
   repeatCountMax,

@@ -1,7 +1,7 @@
 // Goal: only one certificate per subject is gossiped, not one per seat, and none is suppressed forever.
 // Method: certificates with different voters from the `laboratory` fixture, and a fake clock.
 import { expect, test } from 'vitest';
-import { judging } from '../../../../node/validator/network/gossip-judge.ts';
+import { judging } from '../../../../node/validator/network/gossip/gossip-judge.ts';
 import { type Certificate, voteMessage } from '../../../../protocol/consensus/message.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { ballotCodec } from '../../../../protocol/replica/wire.ts';

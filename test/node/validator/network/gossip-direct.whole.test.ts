@@ -4,7 +4,7 @@
 
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
-import { startGossip } from '../../../../node/validator/network/gossip.ts';
+import { startGossip } from '../../../../node/validator/network/gossip/gossip.ts';
 import type { GossipInternals } from '../../../../node/validator/network/patches/gossip-internals.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { accept } from '../../../../protocol/errors.ts';

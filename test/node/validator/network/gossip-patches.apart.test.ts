@@ -5,7 +5,7 @@
 import { type GossipSub, gossipsub } from '@chainsafe/libp2p-gossipsub';
 import type { PeerId } from '@libp2p/interface';
 import { afterEach, expect, test, vi } from 'vitest';
-import { gossipOptions, wrapMessage } from '../../../../node/validator/network/gossip.ts';
+import { gossipOptions, wrapMessage } from '../../../../node/validator/network/gossip/gossip.ts';
 import { gossipFrameBytesMax } from '../../../../node/validator/network/limits.ts';
 import { screenGossip } from '../../../../node/validator/network/patches/gossip-incoming.ts';
 import type {

@@ -6,7 +6,7 @@ import { gossipsub } from '@chainsafe/libp2p-gossipsub';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { gossipOptions, meshShape } from '../../../../node/validator/network/gossip.ts';
+import { gossipOptions, meshShape } from '../../../../node/validator/network/gossip/gossip.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { ignore } from '../../../../protocol/errors.ts';
 import { eventually, hears, listen } from '../interfaces/network.ts';

@@ -9,10 +9,10 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, onTestFinished, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
-import { createRedial } from '../../../../node/validator/network/dial-peers.ts';
 import { createHost } from '../../../../node/validator/network/libp2p-host.ts';
 import { foundPeerCountMax } from '../../../../node/validator/network/limits.ts';
 import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
+import { createRedial } from '../../../../node/validator/network/peers/dial-peers.ts';
 import { eventually } from '../interfaces/network.ts';
 import { addressOf, bare, hostParts, names, ours, quiet, soon } from './hosts.ts';
 

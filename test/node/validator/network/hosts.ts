@@ -13,7 +13,6 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { afterEach } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { banList } from '../../../../node/validator/network/expiring-peer-list.ts';
 import type { HostParts } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
 import { networkNames, topics } from '../../../../node/validator/network/limits.ts';
@@ -22,7 +21,8 @@ import {
   type Libp2pNetwork,
   type Libp2pNetworkOptions,
 } from '../../../../node/validator/network/network.ts';
-import { peerBudgets } from '../../../../node/validator/network/peer-budget.ts';
+import { banList } from '../../../../node/validator/network/peers/expiring-peer-list.ts';
+import { peerBudgets } from '../../../../node/validator/network/peers/peer-budget.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { accept } from '../../../../protocol/errors.ts';

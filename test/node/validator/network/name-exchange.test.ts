@@ -5,7 +5,7 @@ import { nativeKeys } from '../../../../node/base/crypto.ts';
 import {
   type NameExchange,
   nameExchange,
-} from '../../../../node/validator/network/name-exchange.ts';
+} from '../../../../node/validator/network/peers/name-exchange.ts';
 import {
   isValidatorName,
   isValidatorUrl,

@@ -9,7 +9,7 @@ import { lpStream } from '@libp2p/utils';
 import { describe, expect, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { wrapMessage } from '../../../../node/validator/network/gossip.ts';
+import { wrapMessage } from '../../../../node/validator/network/gossip/gossip.ts';
 import {
   gossipFrameBytesMax,
   repeatHoldMs,

@@ -5,10 +5,10 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { abortable } from '../../../../node/base/async.ts';
 import { awakeMs, awakeTimeout, pauseMsMax } from '../../../../node/base/awake.ts';
 import type { Network } from '../../../../node/base/interfaces.ts';
+import { peerSelector } from '../../../../node/validator/network/fetch/peer-choice.ts';
+import { standing } from '../../../../node/validator/network/fetch/peer-statistics.ts';
 import { attackCostFactor, timeRates } from '../../../../node/validator/network/limits.ts';
-import { peerSelector } from '../../../../node/validator/network/peer-choice.ts';
-import { standing } from '../../../../node/validator/network/peer-statistics.ts';
-import { timeShare } from '../../../../node/validator/network/time-share.ts';
+import { timeShare } from '../../../../node/validator/network/peers/time-share.ts';
 import { askPeers } from '../../../../node/validator/runtime/sync.ts';
 import { syncResponseCodec } from '../../../../protocol/replica/wire.ts';
 

@@ -2,19 +2,19 @@
 // a node accept another page.
 // Method: seeded edits and arbitrary bytes; answers that are changed at every byte; a peer that refuses.
 import { expect, test } from 'vitest';
-import { holderAsker } from '../../../../node/validator/network/ask-holders.ts';
+import { holderAsker } from '../../../../node/validator/network/fetch/ask-holders.ts';
 import {
   applyPageDelta,
   isDeltaOf,
   pageDelta,
-} from '../../../../node/validator/network/page-delta.ts';
-import { pageFetcher } from '../../../../node/validator/network/page-fetch.ts';
+} from '../../../../node/validator/network/fetch/page-delta.ts';
+import { pageFetcher } from '../../../../node/validator/network/fetch/page-fetch.ts';
 import {
   answerTableRequest,
   encodeDeltaRequest,
   readDeltaAnswer,
-} from '../../../../node/validator/network/page-requests.ts';
-import { answerBytesMax } from '../../../../node/validator/network/relay-quota.ts';
+} from '../../../../node/validator/network/fetch/page-requests.ts';
+import { answerBytesMax } from '../../../../node/validator/network/requests/relay-quota.ts';
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { zeroDigest as table } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';

@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { lpStream } from '@libp2p/utils';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
-import { unwrapMessage, wrapMessage } from '../../../../node/validator/network/gossip.ts';
+import { unwrapMessage, wrapMessage } from '../../../../node/validator/network/gossip/gossip.ts';
 import {
   answerCountMax,
   answerCountPerPeerMax,

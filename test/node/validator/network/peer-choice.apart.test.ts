@@ -5,14 +5,17 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
 import { NetworkError } from '../../../../node/validator/network/error.ts';
-import { type BlobPeers, peerSelector } from '../../../../node/validator/network/peer-choice.ts';
+import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
+import {
+  type BlobPeers,
+  peerSelector,
+} from '../../../../node/validator/network/fetch/peer-choice.ts';
 import {
   type PeerStatistics,
   standing,
-} from '../../../../node/validator/network/peer-statistics.ts';
-import type { Requests } from '../../../../node/validator/network/silence.ts';
+} from '../../../../node/validator/network/fetch/peer-statistics.ts';
+import type { Requests } from '../../../../node/validator/network/requests/silence.ts';
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { accept } from '../../../../protocol/errors.ts';
 import { blobBlockBytes } from '../../../../protocol/params.ts';

@@ -3,11 +3,11 @@
 // Method: in-memory networks with chosen links; the periodic peer checks run on a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Network, NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { fetchBatch } from '../../../../node/validator/network/blob-batch.ts';
-import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
-import { encodePageRequest } from '../../../../node/validator/network/page-requests.ts';
-import { withRelays } from '../../../../node/validator/network/relay.ts';
-import { isRoute } from '../../../../node/validator/network/route.ts';
+import { fetchBatch } from '../../../../node/validator/network/fetch/blob-batch.ts';
+import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
+import { encodePageRequest } from '../../../../node/validator/network/fetch/page-requests.ts';
+import { withRelays } from '../../../../node/validator/network/requests/relay.ts';
+import { isRoute } from '../../../../node/validator/network/requests/route.ts';
 import { collectReports, signReport } from '../../../../node/validator/network/vote-reports.ts';
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';

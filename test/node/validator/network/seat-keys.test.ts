@@ -2,7 +2,7 @@
 // Method: a stub peer starts to answer with a real proof.
 import { expect, test } from 'vitest';
 import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
-import { peerKeys, seatProof } from '../../../../node/validator/network/seat-peers.ts';
+import { peerKeys, seatProof } from '../../../../node/validator/network/peers/seat-peers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 

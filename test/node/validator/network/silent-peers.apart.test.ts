@@ -7,10 +7,10 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
-import { createRedial } from '../../../../node/validator/network/dial-peers.ts';
 import { createHost } from '../../../../node/validator/network/libp2p-host.ts';
 import { dialMsMax } from '../../../../node/validator/network/limits.ts';
 import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
+import { createRedial } from '../../../../node/validator/network/peers/dial-peers.ts';
 import { eventually } from '../interfaces/network.ts';
 import { addressOf, bare, hostParts, logged, names, ours, quiet } from './hosts.ts';
 

@@ -7,17 +7,17 @@ import type { Network, PeerLine } from '../../../../node/base/interfaces.ts';
 import { createTransport } from '../../../../node/client/http/transport.ts';
 import { withTransfer } from '../../../../node/client/jobs/deadlines.ts';
 import { resumableWork } from '../../../../node/validator/api/resumable.ts';
-import { blobRequestCodec } from '../../../../node/validator/network/blob-codec.ts';
-import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
-import { compress } from '../../../../node/validator/network/compression.ts';
 import { NetworkError } from '../../../../node/validator/network/error.ts';
+import { blobRequestCodec } from '../../../../node/validator/network/fetch/blob-codec.ts';
+import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
+import { requestWindow } from '../../../../node/validator/network/fetch/request-window.ts';
+import { compress } from '../../../../node/validator/network/requests/compression.ts';
 import {
   recentPingCount,
   restCheckCount,
   watchDistance,
-} from '../../../../node/validator/network/line.ts';
-import { createPacer, queueMs } from '../../../../node/validator/network/pacer.ts';
-import { requestWindow } from '../../../../node/validator/network/request-window.ts';
+} from '../../../../node/validator/network/requests/line.ts';
+import { createPacer, queueMs } from '../../../../node/validator/network/requests/pacer.ts';
 import { askPeers } from '../../../../node/validator/runtime/sync.ts';
 import { uplinkMeter } from '../../../../node/validator/runtime/uplink.ts';
 import type { Job } from '../../../../protocol/job/job.ts';

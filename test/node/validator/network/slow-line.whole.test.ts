@@ -5,13 +5,13 @@ import { zstdCompressSync } from 'node:zlib';
 import { lpStream } from '@libp2p/utils';
 import { expect, test } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import { answerBlob, fetchBlob } from '../../../../node/validator/network/blob-fetch.ts';
+import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/blob-fetch.ts';
 import {
   type ConnectionLine,
   silentCheckCountMax,
-} from '../../../../node/validator/network/line.ts';
-import { compressed, responseFrame } from '../../../../node/validator/network/requests.ts';
-import { transfer } from '../../../../node/validator/network/silence.ts';
+} from '../../../../node/validator/network/requests/line.ts';
+import { compressed, responseFrame } from '../../../../node/validator/network/requests/requests.ts';
+import { transfer } from '../../../../node/validator/network/requests/silence.ts';
 import { laneFetches } from '../../../../node/validator/runtime/lanes/fetches.ts';
 import { uplinkMeter } from '../../../../node/validator/runtime/uplink.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';

@@ -9,7 +9,10 @@ import {
   gossipFrameBytesMax,
   smallStreamBytesMax,
 } from '../../../../node/validator/network/limits.ts';
-import { createAsker, responseFrame } from '../../../../node/validator/network/requests.ts';
+import {
+  createAsker,
+  responseFrame,
+} from '../../../../node/validator/network/requests/requests.ts';
 import { until } from '../../../support/until.ts';
 import { attacker, layersOf, mebibyte, type Victim, victim, yamuxHeader } from './budget-rig.ts';
 import { names, soon } from './hosts.ts';

@@ -1,7 +1,7 @@
 // Goal: sockets together get no more than their share of time, and a cheap one is not starved.
 // Method: reads that advance a fake clock, partly in microtasks, as decoding and validating do.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type TimeShare, timeShare } from '../../../../node/validator/network/time-share.ts';
+import { type TimeShare, timeShare } from '../../../../node/validator/network/peers/time-share.ts';
 
 /** Reads advance this clock, in addition to the fake timers. */
 let busyMs = 0;

@@ -20,7 +20,7 @@ import { writeReady } from '../../../../node/validator/operator/rules-readiness.
 import { servers } from '../../../../node/validator/operator/servers.ts';
 import { startValidator, type Validator } from '../../../../node/validator/operator/start.ts';
 import { type AnwansiNode, startNode } from '../../../../node/validator/runtime/node.ts';
-import { openKeptOutputs } from '../../../../node/validator/storage/kept-outputs.ts';
+import { openKeptOutputs } from '../../../../node/validator/storage/blobs/kept-outputs.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';

@@ -24,8 +24,8 @@ import {
   writeWhole,
 } from '../../../../node/base/files.ts';
 import { type OperatorPaths, operatorPaths } from '../../../../node/base/paths.ts';
-import { peerIdOf } from '../../../../node/validator/network/dial-peers.ts';
 import { createLibp2pNetwork } from '../../../../node/validator/network/network.ts';
+import { peerIdOf } from '../../../../node/validator/network/peers/dial-peers.ts';
 import {
   OperatorError,
   type OperatorErrorDetail,

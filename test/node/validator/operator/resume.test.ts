@@ -23,8 +23,8 @@ import {
 import { watchHalt } from '../../../../node/validator/runtime/halt-watch.ts';
 import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
 import { storeDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
+import { readKept } from '../../../../node/validator/storage/chain/recovery.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
-import { readKept } from '../../../../node/validator/storage/recovery.ts';
 import { offerSeat } from '../../../../protocol/account/seat.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { parentOf } from '../../../../protocol/consensus/chain.ts';

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Network } from '../../../../node/base/interfaces.ts';
 import { watchDamage } from '../../../../node/validator/runtime/damage.ts';
-import { openLevelStore } from '../../../../node/validator/storage/level.ts';
 import {
   readBlock,
   readCertificate,
   readHeight,
-} from '../../../../node/validator/storage/records.ts';
+} from '../../../../node/validator/storage/chain/records.ts';
+import { openLevelStore } from '../../../../node/validator/storage/level.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';
 import {
   type SealedBlock,

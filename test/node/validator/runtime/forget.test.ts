@@ -7,7 +7,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/te
 import { answerForget, forgetEverywhere } from '../../../../node/validator/runtime/forget.ts';
 import { createJobData } from '../../../../node/validator/runtime/job-data.ts';
 import { isJobActive, type Parts } from '../../../../node/validator/runtime/resources.ts';
-import { openBlobStore } from '../../../../node/validator/storage/blobs.ts';
+import { openBlobStore } from '../../../../node/validator/storage/blobs/blobs.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { devAccount, devSeat, devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';

@@ -7,12 +7,16 @@ import { nativeKeys, nativeSha256, nativeSuite } from '../../../../node/base/cry
 import {
   blobRequestCodec,
   encodeBlobAnswer,
-} from '../../../../node/validator/network/blob-codec.ts';
-import { seatRequest } from '../../../../node/validator/network/page-requests.ts';
-import { targetOf } from '../../../../node/validator/network/route.ts';
-import { peerKeys, peerSeats, seatProof } from '../../../../node/validator/network/seat-peers.ts';
+} from '../../../../node/validator/network/fetch/blob-codec.ts';
+import { seatRequest } from '../../../../node/validator/network/fetch/page-requests.ts';
+import {
+  peerKeys,
+  peerSeats,
+  seatProof,
+} from '../../../../node/validator/network/peers/seat-peers.ts';
+import { targetOf } from '../../../../node/validator/network/requests/route.ts';
 import { nodeOutputs } from '../../../../node/validator/runtime/outputs.ts';
-import { outputTag } from '../../../../node/validator/storage/kept-outputs.ts';
+import { outputTag } from '../../../../node/validator/storage/blobs/kept-outputs.ts';
 import { publicSeat } from '../../../../protocol/account/seat.ts';
 import { concatBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';

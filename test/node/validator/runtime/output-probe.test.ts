@@ -2,7 +2,7 @@
 // claim.
 // Method: the node queries fake peers that answer as old and new nodes do.
 import { expect, test } from 'vitest';
-import { encodeBlobAnswer } from '../../../../node/validator/network/blob-codec.ts';
+import { encodeBlobAnswer } from '../../../../node/validator/network/fetch/blob-codec.ts';
 import { nodeOutputs } from '../../../../node/validator/runtime/outputs.ts';
 
 test.each([

@@ -5,13 +5,13 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Store } from '../../../../node/base/interfaces.ts';
 import { makeReceipt } from '../../../../node/validator/runtime/receipts.ts';
-import { appendHashes } from '../../../../node/validator/storage/history.ts';
+import { appendHashes } from '../../../../node/validator/storage/chain/history.ts';
 import {
   endedChanges,
   jobLogChanges,
   readJobLog,
-} from '../../../../node/validator/storage/jobs.ts';
-import { storeChanges } from '../../../../node/validator/storage/records.ts';
+} from '../../../../node/validator/storage/chain/jobs.ts';
+import { storeChanges } from '../../../../node/validator/storage/chain/records.ts';
 import { laneLeafCodec } from '../../../../protocol/algebra/result.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';

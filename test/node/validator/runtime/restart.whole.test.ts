@@ -6,8 +6,8 @@ import { nativeKeys, nativeSha256, nativeSuite } from '../../../../node/base/cry
 import type { Bucket } from '../../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../../node/validator/runtime/node.ts';
 import { storeDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
+import { readKept } from '../../../../node/validator/storage/chain/recovery.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
-import { readKept } from '../../../../node/validator/storage/recovery.ts';
 import { concatBytes, hex } from '../../../../protocol/bytes.ts';
 import { voteCodec, voteMessage } from '../../../../protocol/consensus/message.ts';
 import { type Digest, uint64 } from '../../../../protocol/crypto/hash.ts';

@@ -2,7 +2,7 @@
 // does not receive.
 // Method: one router and one replica of an 18-seat network, with scripted peers and a fixed clock.
 import { expect, test } from 'vitest';
-import { seatProof } from '../../../../node/validator/network/seat-peers.ts';
+import { seatProof } from '../../../../node/validator/network/peers/seat-peers.ts';
 import { judgeByChain } from '../../../../node/validator/runtime/gossip-admission.ts';
 import { copiesAtOnceMax, seatRouter } from '../../../../node/validator/runtime/seat-router.ts';
 import { clockWord, createSeatClocks } from '../../../../node/validator/runtime/stats/clocks.ts';

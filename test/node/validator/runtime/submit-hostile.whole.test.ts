@@ -5,11 +5,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256 } from '../../../../node/base/crypto.ts';
 import type { Store } from '../../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
-import type { Submission } from '../../../../node/validator/storage/jobs.ts';
+import type { Submission } from '../../../../node/validator/storage/chain/jobs.ts';
 import {
   readSubmissionsSince,
   submissionChanges,
-} from '../../../../node/validator/storage/jobs.ts';
+} from '../../../../node/validator/storage/chain/jobs.ts';
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';

@@ -2,7 +2,10 @@
 // restarts, gaps and pruning.
 // Method: feed it blocks with events for two subjects, on a store in memory.
 import { expect, test } from 'vitest';
-import { type AdminLog, createAdminLog } from '../../../../node/validator/storage/admin-log.ts';
+import {
+  type AdminLog,
+  createAdminLog,
+} from '../../../../node/validator/storage/chain/admin-log.ts';
 import { openMemoryStore } from '../../../support/storage/memory-store.ts';
 
 const own = new Uint8Array(32).fill(1);

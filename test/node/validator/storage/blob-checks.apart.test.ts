@@ -17,10 +17,12 @@ vi.mock('../../../../node/base/crypto.ts', async (original) => {
   return { ...real, nativeSha256 };
 });
 const { openChecks, writtenMsMax } = await import(
-  '../../../../node/validator/storage/blob-files.ts'
+  '../../../../node/validator/storage/blobs/blob-files.ts'
 );
-const { openBlobStore } = await import('../../../../node/validator/storage/blobs.ts');
-const { answerBlob, fetchBlob } = await import('../../../../node/validator/network/blob-fetch.ts');
+const { openBlobStore } = await import('../../../../node/validator/storage/blobs/blobs.ts');
+const { answerBlob, fetchBlob } = await import(
+  '../../../../node/validator/network/fetch/blob-fetch.ts'
+);
 const { installSha256 } = await import('../../../../protocol/crypto/hash.ts');
 const { blobCid, parseCid, formatCid } = await import('../../../../protocol/merkle/blob.ts');
 const { blobBlockBytes } = await import('../../../../protocol/params.ts');

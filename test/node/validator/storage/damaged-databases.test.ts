@@ -8,7 +8,7 @@ import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { DisposableDatabase } from '../../../../node/validator/storage/disposable-database.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
-import { openTableShelf } from '../../../../node/validator/storage/page-store.ts';
+import { openTableShelf } from '../../../../node/validator/storage/pages/page-store.ts';
 import { openTableJournal } from '../../../../node/validator/storage/table-journal.ts';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { hash, uint64 } from '../../../../protocol/crypto/hash.ts';

@@ -3,7 +3,10 @@
 // Method: a bare ledger whose closing blocks become final either through later blocks or directly. Nodes
 // with real disks do the same in test/integration/epochs.whole.test.ts.
 import { expect, test } from 'vitest';
-import { handoverChanges, readHandovers } from '../../../../node/validator/storage/handovers.ts';
+import {
+  handoverChanges,
+  readHandovers,
+} from '../../../../node/validator/storage/chain/handovers.ts';
 import { observeMarks } from '../../../../protocol/assert.ts';
 import { type Certificate, voteMessage } from '../../../../protocol/consensus/message.ts';
 import { isClosed, rulesOnParent } from '../../../../protocol/ledger/epochs/epoch-change.ts';

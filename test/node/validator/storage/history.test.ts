@@ -7,7 +7,7 @@ import {
   appendHashes,
   readFrontier,
   readHistory,
-} from '../../../../node/validator/storage/history.ts';
+} from '../../../../node/validator/storage/chain/history.ts';
 import { sha256, uint64 } from '../../../../protocol/crypto/hash.ts';
 import { emptyFrontier, inclusionProof } from '../../../../protocol/merkle/list.ts';
 import { historyProofs } from '../../../../protocol/receipt/inclusion.ts';

@@ -5,7 +5,7 @@ import {
   orderedChanges,
   readJobs,
   submissionChanges,
-} from '../../../../node/validator/storage/jobs.ts';
+} from '../../../../node/validator/storage/chain/jobs.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import { type BlockItem, blockItemCodec } from '../../../../protocol/ledger/block.ts';

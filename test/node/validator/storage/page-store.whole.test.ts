@@ -9,15 +9,15 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { systemError } from '../../../../node/base/system-error.ts';
-import { differencePageCountMin } from '../../../../node/validator/storage/page-differences.ts';
-import { baseGraceMs } from '../../../../node/validator/storage/page-leases.ts';
+import { differencePageCountMin } from '../../../../node/validator/storage/pages/page-differences.ts';
+import { baseGraceMs } from '../../../../node/validator/storage/pages/page-leases.ts';
 import {
   type NamedPage,
   openTableShelf,
   retiredMs,
   type TableShelf,
   type TableShelfOptions,
-} from '../../../../node/validator/storage/page-store.ts';
+} from '../../../../node/validator/storage/pages/page-store.ts';
 import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';

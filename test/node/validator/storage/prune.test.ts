@@ -1,8 +1,8 @@
 // Goal: pruning deletes only records that no restart needs.
 // Method: an in-memory store with votes, blocks and statements on both sides of each threshold.
 import { expect, test, vi } from 'vitest';
-import { jobNameChange, submissionChanges } from '../../../../node/validator/storage/jobs.ts';
-import { prune } from '../../../../node/validator/storage/retention.ts';
+import { prune } from '../../../../node/validator/storage/blobs/retention.ts';
+import { jobNameChange, submissionChanges } from '../../../../node/validator/storage/chain/jobs.ts';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { cacheCleaner } from '../../../../node/validator/fleet/cache-cleaner.ts';
 import { createJobData } from '../../../../node/validator/runtime/job-data.ts';
-import { openBlobStore } from '../../../../node/validator/storage/blobs.ts';
+import { openBlobStore } from '../../../../node/validator/storage/blobs/blobs.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { blobCid, formatCid, listBlob } from '../../../../protocol/merkle/blob.ts';

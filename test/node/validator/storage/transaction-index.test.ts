@@ -6,7 +6,7 @@ import {
   pruneTransactions,
   readTransaction,
   transactionChanges,
-} from '../../../../node/validator/storage/transaction-index.ts';
+} from '../../../../node/validator/storage/chain/transaction-index.ts';
 import { transactionId } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { blockItemCodec } from '../../../../protocol/ledger/block.ts';

@@ -18,8 +18,8 @@ import { tcp } from '@libp2p/tcp';
 import { lpStream } from '@libp2p/utils';
 import { multiaddr } from '@multiformats/multiaddr';
 import { wait } from '../../../../node/base/async.ts';
-import { withGate } from '../../../../node/validator/network/closed.ts';
 import { withSodiumCipher } from '../../../../node/validator/network/patches/noise-cipher.ts';
+import { withGate } from '../../../../node/validator/network/peers/closed.ts';
 
 export const frameType = { data: 0, window: 1, ping: 2, goAway: 3 } as const;
 export const flag = { syn: 1, ack: 2, fin: 4, reset: 8 } as const;

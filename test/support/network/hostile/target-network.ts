@@ -6,7 +6,7 @@ import { wait } from '../../../../node/base/async.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { operatorPaths } from '../../../../node/base/paths.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
-import { peerIdOf } from '../../../../node/validator/network/dial-peers.ts';
+import { peerIdOf } from '../../../../node/validator/network/peers/dial-peers.ts';
 import { markUnused } from '../../../../node/validator/operator/keys.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';

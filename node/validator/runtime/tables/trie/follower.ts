@@ -20,7 +20,7 @@ import { allPaths, bucketIndexOf } from '../../../../../protocol/table/trie/path
 import { grains, select, spanQuery } from '../../../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../../../protocol/table/trie/witness.ts';
 import { runInSlices, turns } from '../../../../base/async.ts';
-import { askedPageCountMax } from '../../../network/page-requests.ts';
+import { askedPageCountMax } from '../../../network/fetch/page-requests.ts';
 import { unlessLost } from '../../../storage/trie/chunks.ts';
 import {
   type Buckets,

@@ -26,7 +26,7 @@ import {
 } from '../../../../../protocol/table/trie/view.ts';
 import { answerBytes, answerQueries } from '../../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../../base/async.ts';
-import type { TrieAnswers } from '../../../network/trie-requests.ts';
+import type { TrieAnswers } from '../../../network/fetch/trie-requests.ts';
 import type { TrieStore } from '../../../storage/trie/trie-store.ts';
 import { bucketsOf, type TrieVersions } from '../../../storage/trie/versions.ts';
 import { scheduleTables } from '../schedule.ts';

@@ -12,8 +12,8 @@ import {
   viewOfWitness,
 } from '../../../../../protocol/table/trie/witness.ts';
 import { mapLimit, runInSlices } from '../../../../base/async.ts';
-import type { HolderAsker } from '../../../network/ask-holders.ts';
-import { encodeWitnessRequest, fittingQueries } from '../../../network/trie-requests.ts';
+import type { HolderAsker } from '../../../network/fetch/ask-holders.ts';
+import { encodeWitnessRequest, fittingQueries } from '../../../network/fetch/trie-requests.ts';
 import type { FetchTimeouts, HeldTable } from '../supply.ts';
 
 /** Concurrent requests of one caller, and the queries in each. */

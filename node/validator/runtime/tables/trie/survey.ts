@@ -14,7 +14,7 @@ import { formatOf } from '../../../../../protocol/table/round-formats.ts';
 import { bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../../../protocol/table/trie/view.ts';
 import { poll, wait } from '../../../../base/async.ts';
-import { encodeClaimRequest, readClaim } from '../../../network/trie-requests.ts';
+import { encodeClaimRequest, readClaim } from '../../../network/fetch/trie-requests.ts';
 import { LostChunk } from '../../../storage/trie/chunks.ts';
 import type { TrieStore } from '../../../storage/trie/trie-store.ts';
 import type { AskSeat, PageCensus, TableHolding } from '../copies.ts';

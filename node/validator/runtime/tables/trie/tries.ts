@@ -1,6 +1,6 @@
 /** Connects the parts that keep the tables of format 2 on a node. `keeper.ts` describes them. */
 import { join } from 'node:path';
-import type { HolderAsker } from '../../../network/ask-holders.ts';
+import type { HolderAsker } from '../../../network/fetch/ask-holders.ts';
 import { openTrieStore, type TrieStore } from '../../../storage/trie/trie-store.ts';
 import type { AskSeat } from '../copies.ts';
 import { replicatedBytesMax, type ShareParts } from '../share.ts';

@@ -9,7 +9,7 @@ import { immediate, wait } from '../../../../../node/base/async.ts';
 import type { Executor, FoldFuel, SubtaskRun } from '../../../../../node/base/interfaces.ts';
 import { type LaneParts, runLane } from '../../../../../node/validator/runtime/lanes/execute.ts';
 import { laneFetchCountMax } from '../../../../../node/validator/runtime/lanes/supply.ts';
-import { type Blobs, openBlobStore } from '../../../../../node/validator/storage/blobs.ts';
+import { type Blobs, openBlobStore } from '../../../../../node/validator/storage/blobs/blobs.ts';
 import {
   journalPauseMs,
   openJournals,

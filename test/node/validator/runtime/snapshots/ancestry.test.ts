@@ -21,7 +21,7 @@ import {
 } from '../../../../../node/validator/runtime/snapshots/file.ts';
 import { installStaged } from '../../../../../node/validator/runtime/snapshots/install.ts';
 import type { SnapshotNetwork } from '../../../../../node/validator/runtime/snapshots/peers.ts';
-import { readFinalHeight } from '../../../../../node/validator/storage/recovery.ts';
+import { readFinalHeight } from '../../../../../node/validator/storage/chain/recovery.ts';
 import { snapshotRequestCodec } from '../../../../../protocol/snapshot/wire.ts';
 import { hiddenWorld } from '../../../../support/ledger/world.ts';
 import { linesElsewhere } from '../../../../support/spec/line-shares.ts';

@@ -31,13 +31,13 @@ import {
 } from '../../../../../node/validator/runtime/snapshots/peers.ts';
 import { snapshotServer } from '../../../../../node/validator/runtime/snapshots/serve.ts';
 import { answerSync } from '../../../../../node/validator/runtime/sync.ts';
-import type { Blobs } from '../../../../../node/validator/storage/blobs.ts';
+import type { Blobs } from '../../../../../node/validator/storage/blobs/blobs.ts';
 import {
   pruneHistory,
   readHistoryStart,
-} from '../../../../../node/validator/storage/history-limit.ts';
-import { readBlock } from '../../../../../node/validator/storage/records.ts';
-import { readKept } from '../../../../../node/validator/storage/recovery.ts';
+} from '../../../../../node/validator/storage/chain/history-limit.ts';
+import { readBlock } from '../../../../../node/validator/storage/chain/records.ts';
+import { readKept } from '../../../../../node/validator/storage/chain/recovery.ts';
 import { laneLeafCodec } from '../../../../../protocol/algebra/result.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../../../protocol/crypto/hash.ts';

@@ -12,7 +12,7 @@ import type {
   TableSupply,
 } from '../../../../../node/validator/runtime/tables/supply.ts';
 import { openTables } from '../../../../../node/validator/runtime/tables/tables.ts';
-import type { NamedPage } from '../../../../../node/validator/storage/page-store.ts';
+import type { NamedPage } from '../../../../../node/validator/storage/pages/page-store.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { machineLedger } from '../../../../../protocol/ledger/machines/store.ts';

@@ -5,14 +5,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { answerTableRequest } from '../../../../../node/validator/network/page-requests.ts';
+import { answerTableRequest } from '../../../../../node/validator/network/fetch/page-requests.ts';
 import {
   type MaintenanceParts,
   scrubTable,
   takeCensus,
 } from '../../../../../node/validator/runtime/tables/maintenance.ts';
 import { restorePage } from '../../../../../node/validator/runtime/tables/restore.ts';
-import { openTableShelf } from '../../../../../node/validator/storage/page-store.ts';
+import { openTableShelf } from '../../../../../node/validator/storage/pages/page-store.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { tableHolders } from '../../../../../protocol/ledger/tables/storing.ts';

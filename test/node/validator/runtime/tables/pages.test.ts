@@ -9,18 +9,18 @@ import { afterAll, expect, test } from 'vitest';
 import { fired } from '../../../../../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../../../../../node/base/crypto.ts';
 import type { Network } from '../../../../../node/base/interfaces.ts';
-import { holderAsker } from '../../../../../node/validator/network/ask-holders.ts';
-import { pageFetcher } from '../../../../../node/validator/network/page-fetch.ts';
+import { holderAsker } from '../../../../../node/validator/network/fetch/ask-holders.ts';
+import { pageFetcher } from '../../../../../node/validator/network/fetch/page-fetch.ts';
 import {
   answerTableRequest,
   encodePageRequest,
-} from '../../../../../node/validator/network/page-requests.ts';
-import { peerKeys, seatProof } from '../../../../../node/validator/network/seat-peers.ts';
+} from '../../../../../node/validator/network/fetch/page-requests.ts';
+import { peerKeys, seatProof } from '../../../../../node/validator/network/peers/seat-peers.ts';
 import {
   type NamedPage,
   openTableShelf,
   retiredMs,
-} from '../../../../../node/validator/storage/page-store.ts';
+} from '../../../../../node/validator/storage/pages/page-store.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';

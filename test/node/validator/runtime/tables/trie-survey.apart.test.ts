@@ -2,7 +2,7 @@
 // all its holders do.
 // Method: the real survey in virtual time, with four seats whose claims are scripted.
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { answerTrieRequest } from '../../../../../node/validator/network/trie-requests.ts';
+import { answerTrieRequest } from '../../../../../node/validator/network/fetch/trie-requests.ts';
 import { holdersOfIndex } from '../../../../../node/validator/runtime/tables/trie/reader.ts';
 import { startTrieSurveyor } from '../../../../../node/validator/runtime/tables/trie/survey.ts';
 import { hex } from '../../../../../protocol/bytes.ts';

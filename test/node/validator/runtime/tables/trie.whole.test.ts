@@ -6,7 +6,7 @@ import { cpSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
-import { retiredMs } from '../../../../../node/validator/storage/page-store.ts';
+import { retiredMs } from '../../../../../node/validator/storage/pages/page-store.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../../../../protocol/crypto/stream.ts';
