@@ -103,7 +103,7 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
 
 async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<ReaderCopies> {
   const [{ moduleSource }, { hashedFile }] = await Promise.all([
-    import('../verifier/program.ts'),
+    import('../verifier/jobs/program.ts'),
     import('../engines/outputs/compare.ts'),
   ]);
   const { input, table, output } = options;

@@ -31,7 +31,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
-import { compareProgramCopy, programDependency } from './program.ts';
+import { compareProgramCopy, programDependency } from './jobs/program.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 

@@ -1,14 +1,14 @@
 /** The type of a report about any kind of file. */
 import type { AttestedResult } from '../../protocol/attest/messages.ts';
 import type { AnswerFields } from './answer.ts';
-import type { ChainFields } from './chain.ts';
-import type { JobFields } from './job.ts';
+import type { ChainFields } from './jobs/chain.ts';
+import type { JobFields } from './jobs/job.ts';
 import type { CommonReport } from './report.ts';
-import type { RowStatementFields } from './row-statement.ts';
 import type { StateFields } from './state.ts';
-import type { TableFields } from './table.ts';
-import type { TableHistoryFields } from './table-history.ts';
-import type { TableRowsFields } from './table-rows.ts';
+import type { RowStatementFields } from './tables/row-statement.ts';
+import type { TableFields } from './tables/table.ts';
+import type { TableHistoryFields } from './tables/table-history.ts';
+import type { TableRowsFields } from './tables/table-rows.ts';
 
 export type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
 

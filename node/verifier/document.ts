@@ -13,12 +13,12 @@ import { isConversion } from '../../protocol/table/change.ts';
 import type { SqlQuestion } from '../engines/sql/question.ts';
 import { commandDocument } from '../engines/wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';
-import type { JobReport } from './chain.ts';
-import { statementDocument } from './row-statement.ts';
+import type { JobReport } from './jobs/chain.ts';
 import { entryDocument } from './state-entry.ts';
-import type { TableFields } from './table.ts';
-import { idText } from './table-facts.ts';
-import { tableRowsDocument } from './table-rows.ts';
+import { statementDocument } from './tables/row-statement.ts';
+import type { TableFields } from './tables/table.ts';
+import { idText } from './tables/table-facts.ts';
+import { tableRowsDocument } from './tables/table-rows.ts';
 import type { VerifyReport } from './verify.ts';
 
 type JsonFields = Readonly<Record<string, unknown>>;

@@ -7,12 +7,12 @@ import { bareDigits } from '../base/saved-text.ts';
 import { oneLine, spanText } from '../base/text.ts';
 import { plannerFeatures } from '../engines/sql/features.ts';
 import type { VerifyReport } from './any-report.ts';
-import type { JobReport } from './chain.ts';
 import { VerifyError } from './error.ts';
 import { type Dependency, type ReportFinding, reportFinding } from './evidence.ts';
+import type { JobReport } from './jobs/chain.ts';
 import { remainingWarnings } from './report.ts';
 import type { Requirements, VerifyCondition, VerifyRequest } from './request.ts';
-import { checkRowKey, checkTableName } from './table-requirements.ts';
+import { checkRowKey, checkTableName } from './tables/table-requirements.ts';
 import { dateText } from './text.ts';
 
 const conditions: Readonly<

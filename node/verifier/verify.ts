@@ -22,18 +22,18 @@ import { isRowsProof } from '../../protocol/receipt/table/rows-proof.ts';
 import { cannotTell } from '../../protocol/receipt/verdict.ts';
 import { answerEvidence } from './answer.ts';
 import type { AnyFields, UnknownFields, VerifyReport } from './any-report.ts';
-import { chainEvidence, outputEvidence } from './chain.ts';
 import { VerifyError } from './error.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
+import { chainEvidence, outputEvidence } from './jobs/chain.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
 import { conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { requirementFindings, validateRequirements } from './requirements.ts';
-import { statementEvidence } from './row-statement.ts';
 import { stateEvidence } from './state.ts';
-import { tableEvidence } from './table.ts';
-import { tableHistoryEvidence } from './table-history.ts';
-import { tableRowsEvidence } from './table-rows.ts';
+import { statementEvidence } from './tables/row-statement.ts';
+import { tableEvidence } from './tables/table.ts';
+import { tableHistoryEvidence } from './tables/table-history.ts';
+import { tableRowsEvidence } from './tables/table-rows.ts';
 
 export type { VerifyReport };
 

@@ -1,6 +1,7 @@
 /** Shows the labeled rows of a report, with their hashes under the technical details. */
-import type { JobReport } from '../../node/verifier/chain.ts';
+
 import type { Fact } from '../../node/verifier/evidence.ts';
+import type { JobReport } from '../../node/verifier/jobs/chain.ts';
 import { capitalized } from '../../node/verifier/text.ts';
 import type { VerifyReport } from '../../node/verifier/verify.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -1,10 +1,10 @@
 /** Displays the verifier's report: the verdict, the result, the question, the assurance and the findings. */
 
-import type { JobReport } from '../../node/verifier/chain.ts';
 import type { ReportFinding } from '../../node/verifier/evidence.ts';
-import { jobParts } from '../../node/verifier/job-fields.ts';
-import { openingCaveat } from '../../node/verifier/openings.ts';
+import type { JobReport } from '../../node/verifier/jobs/chain.ts';
+import { jobParts } from '../../node/verifier/jobs/job-fields.ts';
 import { remainingWarnings } from '../../node/verifier/report.ts';
+import { openingCaveat } from '../../node/verifier/tables/openings.ts';
 import { sentence } from '../../node/verifier/text.ts';
 import { validatorsOf } from '../../node/verifier/validators.ts';
 import type { VerifyReport } from '../../node/verifier/verify.ts';

@@ -3,7 +3,7 @@
 import { unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
-import type { OpenedField } from '../../node/verifier/openings.ts';
+import type { OpenedField } from '../../node/verifier/tables/openings.ts';
 import { count, element, section, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 

@@ -21,7 +21,7 @@ import { settleConfig } from '../../node/validator/operator/config.ts';
 import { openLog } from '../../node/validator/operator/log.ts';
 import { servers } from '../../node/validator/operator/servers.ts';
 import { startValidator, type Validator } from '../../node/validator/operator/start.ts';
-import { jobParts } from '../../node/verifier/job-fields.ts';
+import { jobParts } from '../../node/verifier/jobs/job-fields.ts';
 import { validatorsOf } from '../../node/verifier/validators.ts';
 import { signName } from '../../protocol/account/validator-name.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -15,7 +15,7 @@ import { ClientError } from '../../program/error.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import { executorHost } from '../../verifier/host.ts';
-import { reexecute } from '../../verifier/reexecute.ts';
+import { reexecute } from '../../verifier/jobs/reexecute.ts';
 import type { Reexecution, VerifyHost } from '../../verifier/request.ts';
 import type { SavedVersion } from '../../verifier/tables/input.ts';
 import { type NodeValues, openClient } from '../connection/connect.ts';

@@ -6,7 +6,7 @@
  *
  * - A folder here turns its request into work for the pipeline (`../jobs/engine.ts`).
  * - The verifier recognizes its program in a receipt, and says what was asked
- *   (`node/verifier/describers.ts`).
+ *   (`node/verifier/jobs/describers.ts`).
  * - Both use the same planner, reader or linker, so that they build the same bytes.
  *
  * Each engine is loaded when it is first called, so a command does not wait for those it does not use.

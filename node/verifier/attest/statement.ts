@@ -29,7 +29,7 @@ import { oneLine } from '../../base/text.ts';
 import { choiceCautions } from '../../engines/sql/choice-cautions.ts';
 import { hasItems } from '../../engines/sql/stages/check.ts';
 import type { VerifyReport } from '../any-report.ts';
-import type { JobReport } from '../chain.ts';
+import type { JobReport } from '../jobs/chain.ts';
 import {
   abiCell,
   abiValues,

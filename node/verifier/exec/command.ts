@@ -23,11 +23,15 @@ import {
   memoryMiBRange,
   programOrigin,
 } from '../../engines/wasi/origin.ts';
-import { inputCautions, submitterWarning } from '../input-cautions.ts';
-import type { InputOpener } from '../job-copies.ts';
-import { describeProgram, type JobDescription, type UnauditedJob } from '../job-description.ts';
-import { movedFileCautions } from '../linked-files.ts';
-import type { ProvedProgram } from '../program-cautions.ts';
+import { inputCautions, submitterWarning } from '../jobs/input-cautions.ts';
+import type { InputOpener } from '../jobs/job-copies.ts';
+import {
+  describeProgram,
+  type JobDescription,
+  type UnauditedJob,
+} from '../jobs/job-description.ts';
+import { movedFileCautions } from '../jobs/linked-files.ts';
+import type { ProvedProgram } from '../jobs/program-cautions.ts';
 import type { VerifyHost, VerifyRequest } from '../request.ts';
 import { fewNames } from '../text.ts';
 import { type CutTrial, checkCut, hasSeveralParts } from './cut-check.ts';

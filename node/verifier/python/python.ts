@@ -13,8 +13,13 @@
  */
 import { type Finding, findingOf } from '../../../protocol/receipt/verdict.ts';
 import { openCommandInput } from '../exec/command.ts';
-import { compareJobInput, readJobCopies } from '../job-copies.ts';
-import { dateRow, inputRow, type JobDescription, type UnauditedJob } from '../job-description.ts';
+import { compareJobInput, readJobCopies } from '../jobs/job-copies.ts';
+import {
+  dateRow,
+  inputRow,
+  type JobDescription,
+  type UnauditedJob,
+} from '../jobs/job-description.ts';
 import type { VerifyRequest } from '../request.ts';
 import { pythonCautions } from './cautions.ts';
 import { type PythonQuestion, pythonFacts } from './python-facts.ts';

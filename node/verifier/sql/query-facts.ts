@@ -6,7 +6,7 @@ import type { SqlQuestion } from '../../engines/sql/question.ts';
 import { pickSettings } from '../../engines/sql/settings.ts';
 import type { SqlTable } from '../../engines/sql/table.ts';
 import { type CopyComparison, type Dependency, type Fact, notCompared } from '../evidence.ts';
-import { copyToGive } from '../job-description.ts';
+import { copyToGive } from '../jobs/job-description.ts';
 
 /** The rows that take the place of the program and its parameters. */
 export function queryRows(

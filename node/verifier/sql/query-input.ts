@@ -25,12 +25,12 @@ import {
   isUnreadable,
   mismatch,
   neededRows,
-} from '../input.ts';
-import type { InputComparison, InputCopies } from '../job-copies.ts';
+} from '../jobs/input.ts';
+import type { InputComparison, InputCopies } from '../jobs/job-copies.ts';
+import { findSaved, type SavedCopy } from '../jobs/saved-result.ts';
 import type { SavedResult } from '../request.ts';
-import { findSaved, type SavedCopy } from '../saved-result.ts';
-import type { NetworkTable } from '../table-input.ts';
 import { rowsFile } from '../tables/input.ts';
+import type { NetworkTable } from '../tables/table-input.ts';
 import { namedPaths } from '../text.ts';
 import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 

@@ -22,14 +22,14 @@ import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../engine
 import { knownStageEngine } from '../../engines/sql/stages/engine-program.ts';
 import type { SqlTable } from '../../engines/sql/table.ts';
 import { type Dependency, type Fact, notCompared } from '../evidence.ts';
-import type { ClaimedWork } from '../input.ts';
+import type { ClaimedWork } from '../jobs/input.ts';
 import {
   canCompareInput,
   inputNotCompared,
   type JobCopies,
   withExportHint,
   withUse,
-} from '../job-copies.ts';
+} from '../jobs/job-copies.ts';
 import {
   dateRow,
   describeProgram,
@@ -37,8 +37,8 @@ import {
   type JobDescription,
   jobProgramRow,
   type UnauditedJob,
-} from '../job-description.ts';
-import { linkedFileRows } from '../linked-files.ts';
+} from '../jobs/job-description.ts';
+import { linkedFileRows } from '../jobs/linked-files.ts';
 import type { VerifyRequest } from '../request.ts';
 import { commandCaution, queryCautions } from './cautions.ts';
 import { columnsRow, linkedTableRows, queryRows } from './query-facts.ts';

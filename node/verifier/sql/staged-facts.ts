@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { counted, oneLine } from '../../base/text.ts';
 import type { SqlQuestion } from '../../engines/sql/question.ts';
 import type { Dependency, Fact } from '../evidence.ts';
-import { copyToGive } from '../job-description.ts';
+import { copyToGive } from '../jobs/job-description.ts';
 import { dateText } from '../text.ts';
 import { queryRows, shownName } from './query-facts.ts';
 import type { StagedQuery } from './staged-audit.ts';

@@ -21,9 +21,9 @@ import { type SqlTable, tableSheet } from '../../engines/sql/table.ts';
 import type { VersionedQuery } from '../../engines/sql/versions.ts';
 import { fewNotes, type InputFile, pathsOf } from '../../program/input.ts';
 import { type CopyComparison, notCompared } from '../evidence.ts';
-import { isUnreadable, mismatch, neededRows } from '../input.ts';
+import { isUnreadable, mismatch, neededRows } from '../jobs/input.ts';
+import { findSaved, type SavedCopy } from '../jobs/saved-result.ts';
 import type { SavedResult } from '../request.ts';
-import { findSaved, type SavedCopy } from '../saved-result.ts';
 import { namedPaths } from '../text.ts';
 import {
   candidatesFor,

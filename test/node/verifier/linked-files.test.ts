@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { packOrigin } from '../../../node/engines/wasi/origin.ts';
 import { memoryFile } from '../../../node/program/input.ts';
-import { fileRows, linkedFileRows } from '../../../node/verifier/linked-files.ts';
+import { fileRows, linkedFileRows } from '../../../node/verifier/jobs/linked-files.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { moduleMagic } from '../../../protocol/wasm/sections.ts';

@@ -10,8 +10,8 @@ import { packRecipe, type RecipeParts } from '../../../node/engines/python/recip
 import { sourceVariable } from '../../../node/engines/python/release.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
-import type { UnauditedJob } from '../../../node/verifier/job-description.ts';
-import { moduleSource } from '../../../node/verifier/program.ts';
+import type { UnauditedJob } from '../../../node/verifier/jobs/job-description.ts';
+import { moduleSource } from '../../../node/verifier/jobs/program.ts';
 import { describePythonJob } from '../../../node/verifier/python/python.ts';
 import { pythonFacts } from '../../../node/verifier/python/python-facts.ts';
 import { type ConfirmedProgram, pythonJob } from '../../../node/verifier/python/recipe.ts';

@@ -55,7 +55,7 @@ import { openProgram } from '../../../node/sandbox/executor/program.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { executorHost } from '../../../node/verifier/host.ts';
-import { moduleSource } from '../../../node/verifier/program.ts';
+import { moduleSource } from '../../../node/verifier/jobs/program.ts';
 import type { ReaderCopies } from '../../../node/verifier/request.ts';
 import { verifyFile } from '../../../node/verifier/verify.ts';
 import { verifierText } from '../../../packaging/bundle.ts';

@@ -1,7 +1,7 @@
 // Goal: a report names who made the claim, and says whether their own validator took part.
 // Method: released files of every kind, and the parts of one job with each validator as its submitter.
 import { expect, test } from 'vitest';
-import { jobParts } from '../../../node/verifier/job-fields.ts';
+import { jobParts } from '../../../node/verifier/jobs/job-fields.ts';
 import { describeSubmitters } from '../../../node/verifier/submitters.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';

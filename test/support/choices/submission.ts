@@ -8,7 +8,7 @@ import { findBrokenLaw } from '../../../node/job-host/laws.ts';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { executorHost } from '../../../node/verifier/host.ts';
-import { moduleSource } from '../../../node/verifier/program.ts';
+import { moduleSource } from '../../../node/verifier/jobs/program.ts';
 import type { CommonReport } from '../../../node/verifier/report.ts';
 import { verifyFile } from '../../../node/verifier/verify.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

@@ -17,7 +17,7 @@ import { hasItems } from '../../../engines/sql/stages/check.ts';
 import { addSums, isSameSum, type PieceSum, sumsOf } from '../../../engines/sql/stages/exchange.ts';
 import type { ScannedTable, StagedRun, StageHost } from '../../../engines/sql/stages/run.ts';
 import { JobError } from '../../../program/job-error.ts';
-import { isUnreadable, neededRows } from '../../../verifier/input.ts';
+import { isUnreadable, neededRows } from '../../../verifier/jobs/input.ts';
 import type { StagedWork } from '../../../verifier/request.ts';
 import { hostStages } from './host-stages.ts';
 import { type LocalSession, localHost, scratchItems } from './local.ts';

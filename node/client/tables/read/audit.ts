@@ -32,12 +32,12 @@ import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { featuresOf, versionAt } from '../../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verifier/evidence.ts';
 import { type CommonReport, conclude } from '../../../verifier/report.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
 import {
   convertedVersion,
   evidenceOfHistory,
   type TableHistoryFields,
-} from '../../../verifier/table-history.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
+} from '../../../verifier/tables/table-history.ts';
 import { earliestCurrentMs } from '../../http/catch-up.ts';
 import { ApiError } from '../../http/error.ts';
 import type { TableSession } from '../session.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { verify } from '../../../../node/cli/verify/verify.ts';
 import type { ReadItem } from '../../../../node/program/input.ts';
-import { compareInput } from '../../../../node/verifier/input.ts';
+import { compareInput } from '../../../../node/verifier/jobs/input.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';

@@ -19,7 +19,7 @@ import { mapEncoded, mapItem, openProgram } from '../../../../node/sandbox/execu
 import { threadExecutor } from '../../../../node/sandbox/executor/thread.ts';
 import { taskCodec } from '../../../../node/validator/fleet/messages.ts';
 import { packTask, withSubtasks } from '../../../../node/validator/fleet/task.ts';
-import { reexecute } from '../../../../node/verifier/reexecute.ts';
+import { reexecute } from '../../../../node/verifier/jobs/reexecute.ts';
 import { programPath } from '../../../../programs/build.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';

@@ -1,6 +1,6 @@
 /** Reads the receipt of a job, or a bundle of receipts. */
 
-import { hex } from '../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   type Audit,
   type AuditOptions,
@@ -8,27 +8,27 @@ import {
   concludeAudit,
   type FoldOutcome,
   failureSentence,
-} from '../../protocol/receipt/job/audit.ts';
+} from '../../../protocol/receipt/job/audit.ts';
 import {
   auditJobs,
   isBundle,
   readBundle,
   unprovedAudit,
-} from '../../protocol/receipt/job/bundle.ts';
-import { isStaged } from '../../protocol/receipt/job/staged.ts';
-import { findingOf } from '../../protocol/receipt/verdict.ts';
-import { readEnvelope } from '../engines/python/receipt/envelope.ts';
-import { summedFiles } from '../program/kept-outputs.ts';
-import { hasFiles } from '../program/output.ts';
+} from '../../../protocol/receipt/job/bundle.ts';
+import { isStaged } from '../../../protocol/receipt/job/staged.ts';
+import { findingOf } from '../../../protocol/receipt/verdict.ts';
+import { readEnvelope } from '../../engines/python/receipt/envelope.ts';
+import { summedFiles } from '../../program/kept-outputs.ts';
+import { hasFiles } from '../../program/output.ts';
+import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
+import type { VerifyRequest } from '../request.ts';
+import { sentence } from '../text.ts';
 import { type EngineFields, jobDescribers, noEngineFields, stagedEvidence } from './describers.ts';
-import type { FileEvidence, ProvedOutcome } from './evidence.ts';
 import { countCautions } from './input-cautions.ts';
 import { type JobCopies, readJobCopies } from './job-copies.ts';
 import { describeProgram, type JobDescription } from './job-description.ts';
 import { type CommonJobFields, jobParts, type ProvedResult, provedTables } from './job-fields.ts';
 import { jobProgram } from './program.ts';
-import type { VerifyRequest } from './request.ts';
-import { sentence } from './text.ts';
 
 export type JobFields = CommonJobFields & EngineFields;
 

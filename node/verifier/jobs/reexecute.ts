@@ -1,19 +1,19 @@
 /** Re-executes subtasks of a receipt on this machine, from the reader's own copy of the input. */
 
 import { randomBytes } from 'node:crypto';
-import type { SubtaskResult } from '../../protocol/algebra/result.ts';
-import { subtaskWorkStretches } from '../../protocol/algebra/work.ts';
-import { mark } from '../../protocol/assert.ts';
-import type { Job } from '../../protocol/job/job.ts';
-import type { Audit } from '../../protocol/receipt/job/audit.ts';
+import type { SubtaskResult } from '../../../protocol/algebra/result.ts';
+import { subtaskWorkStretches } from '../../../protocol/algebra/work.ts';
+import { mark } from '../../../protocol/assert.ts';
+import type { Job } from '../../../protocol/job/job.ts';
+import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import {
   type ReexecutedSubtask,
   type ReexecutionTask,
   sameResult,
-} from '../../protocol/receipt/job/reexecution.ts';
-import { readModule } from '../../protocol/wasm/sections.ts';
-import { runInSlices } from '../base/async.ts';
-import type { ItemSource, LocalSandbox } from '../base/interfaces.ts';
+} from '../../../protocol/receipt/job/reexecution.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
+import { runInSlices } from '../../base/async.ts';
+import type { ItemSource, LocalSandbox } from '../../base/interfaces.ts';
 
 /** The local result of each drawn subtask; null if this machine cannot run it. */
 export async function reexecute(

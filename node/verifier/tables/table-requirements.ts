@@ -1,10 +1,10 @@
 /** Checks that a verified file is about the table and the row that the reader requires. */
-import { hex } from '../../protocol/bytes.ts';
-import { entryOf } from '../../protocol/receipt/table/audit.ts';
-import { type CheckOutcome, cannotTell, holds } from '../../protocol/receipt/verdict.ts';
-import { bareDigits } from '../base/saved-text.ts';
-import { asciiText } from '../base/text.ts';
-import type { VerifyReport } from './any-report.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { entryOf } from '../../../protocol/receipt/table/audit.ts';
+import { type CheckOutcome, cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
+import { bareDigits } from '../../base/saved-text.ts';
+import { asciiText } from '../../base/text.ts';
+import type { VerifyReport } from '../any-report.ts';
 
 /** `address` is hexadecimal. `keys` are those of the rows that are proved, or proved to be absent. */
 type ProvedTable = {

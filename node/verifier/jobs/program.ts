@@ -1,18 +1,18 @@
 /** Finds the program that a job ran, and compares it with the reader's copy. */
 
-import { sameBytes } from '../../protocol/bytes.ts';
-import { blobCid } from '../../protocol/merkle/blob.ts';
-import type { Cid } from '../../protocol/merkle/cid.ts';
-import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
-import { compareProgram, type ProgramIdentity } from '../../protocol/receipt/job/question.ts';
-import { keptLike } from '../engines/outputs/link.ts';
-import { programRecipe, recipesDiffer } from '../engines/python/recipe.ts';
-import { linkedAgain } from '../engines/wasi/link.ts';
-import { programOrigin } from '../engines/wasi/origin.ts';
-import { programOutput } from '../program/output.ts';
-import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
-import type { FileContent, ProgramSource, VerifyHost, VerifyRequest } from './request.ts';
-import { programWords } from './text.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import type { Cid } from '../../../protocol/merkle/cid.ts';
+import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
+import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
+import { keptLike } from '../../engines/outputs/link.ts';
+import { programRecipe, recipesDiffer } from '../../engines/python/recipe.ts';
+import { linkedAgain } from '../../engines/wasi/link.ts';
+import { programOrigin } from '../../engines/wasi/origin.ts';
+import { programOutput } from '../../program/output.ts';
+import { type CopyComparison, type Dependency, notCompared } from '../evidence.ts';
+import type { FileContent, ProgramSource, VerifyHost, VerifyRequest } from '../request.ts';
+import { programWords } from '../text.ts';
 
 /** A copy that is a built module. */
 export function moduleSource({ name, bytes }: FileContent): ProgramSource {

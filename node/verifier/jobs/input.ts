@@ -1,20 +1,20 @@
 /** Cuts the reader's copy of an input into items as the job's program does, and compares them. */
 
-import { hex } from '../../protocol/bytes.ts';
-import { tryDecode } from '../../protocol/codec/codec.ts';
-import { InputError } from '../../protocol/input/error.ts';
-import { blobCid } from '../../protocol/merkle/blob.ts';
-import { claimedJob, readBundle } from '../../protocol/receipt/job/bundle.ts';
-import { type InputCopy, isInputOf } from '../../protocol/receipt/job/question.ts';
-import { receiptCodec } from '../../protocol/receipt/job/receipt.ts';
-import { ProgramError } from '../../protocol/wasm/error.ts';
-import { SqlError } from '../base/sql-error.ts';
-import { counted } from '../base/text.ts';
-import { ClientError } from '../program/error.ts';
-import type { InputOf, JobInput } from '../program/input.ts';
-import type { CopyComparison } from './evidence.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import { InputError } from '../../../protocol/input/error.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { claimedJob, readBundle } from '../../../protocol/receipt/job/bundle.ts';
+import { type InputCopy, isInputOf } from '../../../protocol/receipt/job/question.ts';
+import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
+import { ProgramError } from '../../../protocol/wasm/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
+import { counted } from '../../base/text.ts';
+import { ClientError } from '../../program/error.ts';
+import type { InputOf, JobInput } from '../../program/input.ts';
+import type { CopyComparison } from '../evidence.ts';
+import { TableError } from '../tables/error.ts';
 import type { JobProgram } from './program.ts';
-import { TableError } from './tables/error.ts';
 
 /** What a receipt or bundle says that it ran, before any of that is proved. */
 export type ClaimedWork = InputOf & {

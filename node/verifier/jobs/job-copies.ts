@@ -1,12 +1,22 @@
 /** Compares the reader's input with what a receipt or bundle claims, before it is audited. */
 
-import { isNumberedForm, programForm } from '../../protocol/input/form.ts';
-import type { InputCopy } from '../../protocol/receipt/job/question.ts';
-import { cannotTell } from '../../protocol/receipt/verdict.ts';
-import { programInput } from '../engines/reader/program-input.ts';
-import type { InputFile, JobInput, ReadInput } from '../program/input.ts';
-import { takesFiles } from '../program/output.ts';
-import { type CopyComparison, notCompared, reportFinding } from './evidence.ts';
+import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
+import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
+import { cannotTell } from '../../../protocol/receipt/verdict.ts';
+import { programInput } from '../../engines/reader/program-input.ts';
+import type { InputFile, JobInput, ReadInput } from '../../program/input.ts';
+import { takesFiles } from '../../program/output.ts';
+import { type CopyComparison, notCompared, reportFinding } from '../evidence.ts';
+import type { VerifyRequest } from '../request.ts';
+import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
+import {
+  type NetworkTable,
+  noSideFile,
+  type SideFileEvidence,
+  sideFileCheck,
+  sideFileEvidence,
+} from '../tables/table-input.ts';
+import { namedPaths } from '../text.ts';
 import {
   type ClaimedWork,
   claimedWork,
@@ -18,16 +28,6 @@ import {
 } from './input.ts';
 import type { LinkedCopies } from './linked-files.ts';
 import type { JobProgram } from './program.ts';
-import type { VerifyRequest } from './request.ts';
-import {
-  type NetworkTable,
-  noSideFile,
-  type SideFileEvidence,
-  sideFileCheck,
-  sideFileEvidence,
-} from './table-input.ts';
-import { inputTableCountMax, isExportStart, pageFiles } from './tables/input.ts';
-import { namedPaths } from './text.ts';
 
 /** The reader's copies of a job's input. */
 export type InputCopies = {

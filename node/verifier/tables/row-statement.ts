@@ -1,18 +1,18 @@
 /** Reads a statement: one row of a table, which a quorum of the validators has signed. */
-import { hex } from '../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   auditStatement,
   type ProvedStatement,
   statementTerms,
-} from '../../protocol/receipt/table/statement-audit.ts';
-import { oneLine } from '../base/text.ts';
-import { type Fact, type FileEvidence, reportFinding } from './evidence.ts';
+} from '../../../protocol/receipt/table/statement-audit.ts';
+import { oneLine } from '../../base/text.ts';
+import { type Fact, type FileEvidence, reportFinding } from '../evidence.ts';
+import type { VerifyRequest } from '../request.ts';
+import { controlText } from './control-text.ts';
 import { checkRowOpening, type OpenedField, openedFact, readOpening } from './openings.ts';
-import type { VerifyRequest } from './request.ts';
 import { compareRowCopies } from './table.ts';
 import { idText } from './table-facts.ts';
 import { rowsOutcome } from './table-rows.ts';
-import { controlText } from './tables/control-text.ts';
 
 export type RowStatementFields = {
   readonly kind: 'statement';

@@ -1,17 +1,17 @@
 /** Reads the proof of several rows of one version of a table. */
-import { hex } from '../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   auditRowsProof,
   type ProvedRows,
   rowsTerms,
-} from '../../protocol/receipt/table/rows-proof.ts';
-import { oneLine } from '../base/text.ts';
-import type { FileEvidence, ProvedOutcome } from './evidence.ts';
-import type { VerifyRequest } from './request.ts';
-import { stateParts } from './state.ts';
+} from '../../../protocol/receipt/table/rows-proof.ts';
+import { oneLine } from '../../base/text.ts';
+import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
+import type { VerifyRequest } from '../request.ts';
+import { stateParts } from '../state.ts';
+import { dateText } from '../text.ts';
 import { compareRowCopies, holderOf } from './table.ts';
 import { controlFacts, idText } from './table-facts.ts';
-import { dateText } from './text.ts';
 
 export type TableRowsFields = { readonly kind: 'table-rows'; readonly proved: ProvedRows | null };
 

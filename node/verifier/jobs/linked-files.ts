@@ -1,14 +1,14 @@
 /** Compares the files that are linked into a command (`exec --file`) with the reader's copies. */
-import { hex } from '../../protocol/bytes.ts';
-import { sha256 } from '../../protocol/crypto/hash.ts';
-import { ProgramError } from '../../protocol/wasm/error.ts';
-import { oneLine, shellWord } from '../base/text.ts';
-import { type HashedFile, hashedFile } from '../engines/outputs/compare.ts';
-import { linkedFiles } from '../engines/wasi/link.ts';
-import { type CommandOrigin, programOrigin, type SideFile } from '../engines/wasi/origin.ts';
-import type { InputFile } from '../program/input.ts';
-import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
-import { fewNames } from './text.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { ProgramError } from '../../../protocol/wasm/error.ts';
+import { oneLine, shellWord } from '../../base/text.ts';
+import { type HashedFile, hashedFile } from '../../engines/outputs/compare.ts';
+import { linkedFiles } from '../../engines/wasi/link.ts';
+import { type CommandOrigin, programOrigin, type SideFile } from '../../engines/wasi/origin.ts';
+import type { InputFile } from '../../program/input.ts';
+import { type CopyComparison, type Dependency, notCompared } from '../evidence.ts';
+import { fewNames } from '../text.ts';
 
 export type LinkedCopies = {
   /** The files that the reader gave as copies of linked files. */

@@ -1,25 +1,25 @@
 /** The interface through which an engine says what a job was asked, and the description of any other job. */
 
-import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
-import type { Audit, FoldWork } from '../../protocol/receipt/job/audit.ts';
-import type { Question } from '../../protocol/receipt/job/question.ts';
-import type { Finding } from '../../protocol/receipt/verdict.ts';
-import { oneLine } from '../base/text.ts';
-import type { SqlResult } from '../engines/sql/result.ts';
-import { commandRows } from '../engines/wasi/rows.ts';
-import type { CopyComparison, Dependency, Fact } from './evidence.ts';
+import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
+import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
+import type { Question } from '../../../protocol/receipt/job/question.ts';
+import type { Finding } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
+import type { SqlResult } from '../../engines/sql/result.ts';
+import { commandRows } from '../../engines/wasi/rows.ts';
+import type { CopyComparison, Dependency, Fact } from '../evidence.ts';
+import type { CopyRole } from '../kinds.ts';
+import type { VerifyRequest } from '../request.ts';
+import { dateText } from '../text.ts';
 import {
   compareJobInput,
   type InputComparison,
   type InputOpener,
   type JobCopies,
 } from './job-copies.ts';
-import type { CopyRole } from './kinds.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { compareProgramCopy, type JobProgram, programDependency } from './program.ts';
 import { programCautions } from './program-cautions.ts';
-import type { VerifyRequest } from './request.ts';
-import { dateText } from './text.ts';
 
 /** A receipt or bundle that has not been audited yet. */
 export type UnauditedJob = {

@@ -1,11 +1,11 @@
 /** What a report says about a range of rows, and about the outcome of one transaction. */
-import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
-import { orderText, type ProvedOfTable } from '../../protocol/receipt/table/audit.ts';
-import type { FailureCause } from '../../protocol/table/transact/outcomes.ts';
-import { counted, oneLine } from '../base/text.ts';
-import type { ProvedOutcome } from './evidence.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
+import { orderText, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import type { FailureCause } from '../../../protocol/table/transact/outcomes.ts';
+import { counted, oneLine } from '../../base/text.ts';
+import type { ProvedOutcome } from '../evidence.ts';
+import { dateText } from '../text.ts';
 import { factsOf, headTexts } from './table-facts.ts';
-import { dateText } from './text.ts';
 
 type ProvedAs<Kind> = Extract<ProvedOfTable, { kind: Kind }>;
 

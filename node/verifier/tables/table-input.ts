@@ -1,24 +1,28 @@
 /** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
 
-import { hex, sameBytes } from '../../protocol/bytes.ts';
-import { auditStateProof } from '../../protocol/receipt/state/audit.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
   entryOf,
   headOfEntry,
   type TableAudit,
   tableTerms,
-} from '../../protocol/receipt/table/audit.ts';
-import { isTableProof } from '../../protocol/receipt/table/proof.ts';
-import { type CheckOutcome, cannotTell, fails, holds } from '../../protocol/receipt/verdict.ts';
-import { oneLine } from '../base/text.ts';
-import { tablesLike } from '../engines/sql/match-files.ts';
-import type { InputFile } from '../program/input.ts';
-import { type ErrorBound, type ReportFinding, reportFinding, type SignedPart } from './evidence.ts';
-import type { VerifyRequest } from './request.ts';
-import { stateParts } from './state.ts';
-import { idText } from './table-facts.ts';
-import { TableError } from './tables/error.ts';
+} from '../../../protocol/receipt/table/audit.ts';
+import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
+import { tablesLike } from '../../engines/sql/match-files.ts';
+import type { InputFile } from '../../program/input.ts';
+import {
+  type ErrorBound,
+  type ReportFinding,
+  reportFinding,
+  type SignedPart,
+} from '../evidence.ts';
+import type { VerifyRequest } from '../request.ts';
+import { stateParts } from '../state.ts';
+import { TableError } from './error.ts';
 import {
   type InputVersion,
   linesOfRows,
@@ -28,8 +32,9 @@ import {
   savedLayout,
   versionOfLines,
   versionText,
-} from './tables/input.ts';
-import { exportedRows } from './tables/json-file.ts';
+} from './input.ts';
+import { exportedRows } from './json-file.ts';
+import { idText } from './table-facts.ts';
 
 /** The check of the side file and of the exports. */
 export const sideFileCheck = 'table-input';

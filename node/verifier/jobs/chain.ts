@@ -1,20 +1,25 @@
 /** Compares the reader's files with the outputs of a job, and follows a chain of jobs. */
-import { mark } from '../../protocol/assert.ts';
-import { type CheckOutcome, cannotTell, holds, verdictOf } from '../../protocol/receipt/verdict.ts';
+import { mark } from '../../../protocol/assert.ts';
+import {
+  type CheckOutcome,
+  cannotTell,
+  holds,
+  verdictOf,
+} from '../../../protocol/receipt/verdict.ts';
 import {
   compareOutputs,
   isPassedOver,
   type OutputComparison,
   outputIndex,
-} from '../engines/outputs/compare.ts';
-import { digestOf, type OutputFile, outputFiles } from '../engines/outputs/files.ts';
-import { type InputFile, memoryFile } from '../program/input.ts';
-import { chainBound } from './bounds.ts';
-import { type FileEvidence, reportFinding } from './evidence.ts';
+} from '../../engines/outputs/compare.ts';
+import { digestOf, type OutputFile, outputFiles } from '../../engines/outputs/files.ts';
+import { type InputFile, memoryFile } from '../../program/input.ts';
+import { chainBound } from '../bounds.ts';
+import { type FileEvidence, reportFinding } from '../evidence.ts';
+import { type CommonReport, conclude } from '../report.ts';
+import type { FileContent, InputSource, SavedResult, VerifyRequest } from '../request.ts';
 import { type JobFields, resultEvidence } from './job.ts';
 import { inputsByStep, queryAfterQuery, resultAsInput, tableNames } from './query-chain.ts';
-import { type CommonReport, conclude } from './report.ts';
-import type { FileContent, InputSource, SavedResult, VerifyRequest } from './request.ts';
 import { isSavedResult, savedResults } from './saved-result.ts';
 
 export type JobReport = CommonReport & JobFields;

@@ -1,6 +1,6 @@
 /** Reads the history of a table, which `table audit` gathers. */
-import { hex } from '../../protocol/bytes.ts';
-import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   auditedRecords,
   auditedSpans,
@@ -10,24 +10,24 @@ import {
   type TableHistory,
   type TableHistoryAudit,
   versionRangeText,
-} from '../../protocol/receipt/table/history.ts';
-import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import { isConversion } from '../../protocol/table/change.ts';
-import { counted, oneLine } from '../base/text.ts';
+} from '../../../protocol/receipt/table/history.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
+import { counted, oneLine } from '../../base/text.ts';
 import {
   type CopyComparison,
   type Dependency,
   type FileEvidence,
   notCompared,
   type ProvedOutcome,
-} from './evidence.ts';
-import type { BuiltProgram, VerifyRequest } from './request.ts';
-import { stateParts } from './state.ts';
-import { accountText } from './submitters.ts';
+} from '../evidence.ts';
+import type { BuiltProgram, VerifyRequest } from '../request.ts';
+import { stateParts } from '../state.ts';
+import { accountText } from '../submitters.ts';
+import { dateText } from '../text.ts';
+import type { ControlView } from './control-text.ts';
 import { compareBlob } from './table.ts';
 import { controlFacts, idText } from './table-facts.ts';
-import type { ControlView } from './tables/control-text.ts';
-import { dateText } from './text.ts';
 
 /** A program or a writer, with the number of audited versions that it made. */
 type VersionMaker = { readonly id: string; readonly versions: number };

@@ -1,13 +1,13 @@
 /** The files that `sql --out` can write for a result. A verifier writes them again to recognize them. */
-import { utf8 } from '../../protocol/bytes.ts';
-import { hashedFile, type OutputCopy } from '../engines/outputs/compare.ts';
-import { digestOf } from '../engines/outputs/files.ts';
-import { formatResult, type ResultFormat } from '../engines/sql/format.ts';
-import type { SqlResult } from '../engines/sql/result.ts';
-import { unpacked } from '../program/decompress.ts';
-import { type InputFile, memoryFile } from '../program/input.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { hashedFile, type OutputCopy } from '../../engines/outputs/compare.ts';
+import { digestOf } from '../../engines/outputs/files.ts';
+import { formatResult, type ResultFormat } from '../../engines/sql/format.ts';
+import type { SqlResult } from '../../engines/sql/result.ts';
+import { unpacked } from '../../program/decompress.ts';
+import { type InputFile, memoryFile } from '../../program/input.ts';
+import type { SavedResult, VerifyHost } from '../request.ts';
 import { isUnreadable } from './input.ts';
-import type { SavedResult, VerifyHost } from './request.ts';
 
 /**
  * The result in each format, most common first. Compressed files are not listed, because inputs are

@@ -1,22 +1,22 @@
 /** Checks the reader's openings against the private fields of a proved row. */
-import { hex } from '../../protocol/bytes.ts';
-import { parseJson } from '../../protocol/json.ts';
-import type { ProvedStatement } from '../../protocol/receipt/table/statement-audit.ts';
-import { type CheckOutcome, fails, holds } from '../../protocol/receipt/verdict.ts';
-import { InvalidRow, parseJsonText, valueText } from '../../protocol/table/row.ts';
-import { savedText } from '../base/saved-text.ts';
-import { asciiText, oneLine } from '../base/text.ts';
-import { VerifyError } from './error.ts';
-import type { Fact } from './evidence.ts';
-import type { FileContent } from './request.ts';
-import { TableError } from './tables/error.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import type { ProvedStatement } from '../../../protocol/receipt/table/statement-audit.ts';
+import { type CheckOutcome, fails, holds } from '../../../protocol/receipt/verdict.ts';
+import { InvalidRow, parseJsonText, valueText } from '../../../protocol/table/row.ts';
+import { savedText } from '../../base/saved-text.ts';
+import { asciiText, oneLine } from '../../base/text.ts';
+import { VerifyError } from '../error.ts';
+import type { Fact } from '../evidence.ts';
+import type { FileContent } from '../request.ts';
+import { TableError } from './error.ts';
 import {
   checkOpening,
   type FieldOpening,
   isJsonObject,
   isPrivateField,
   parseOpening,
-} from './tables/opening.ts';
+} from './opening.ts';
 
 /** A private field that an opening has disclosed. `value` is the canonical JSON that was hashed. */
 export type OpenedField = { readonly field: string; readonly value: string };

@@ -1,14 +1,14 @@
 /** Links a job to the query before it in a chain. */
-import { mark } from '../../protocol/assert.ts';
-import { cannotTell, holds } from '../../protocol/receipt/verdict.ts';
-import { oneLine } from '../base/text.ts';
-import { filesOfTable, resembles } from '../engines/sql/match-files.ts';
-import type { InputFile } from '../program/input.ts';
-import { type FileEvidence, reportFinding } from './evidence.ts';
+import { mark } from '../../../protocol/assert.ts';
+import { cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
+import { filesOfTable, resembles } from '../../engines/sql/match-files.ts';
+import type { InputFile } from '../../program/input.ts';
+import { type FileEvidence, reportFinding } from '../evidence.ts';
+import type { InputSource, SavedResult, VerifyRequest } from '../request.ts';
+import { fewNames, namedPaths } from '../text.ts';
 import { describeJob, type JobFields, resultEvidence } from './job.ts';
-import type { InputSource, SavedResult, VerifyRequest } from './request.ts';
 import { findSaved, type SavedCopy } from './saved-result.ts';
-import { fewNames, namedPaths } from './text.ts';
 
 /** The names of the tables that a job read; empty unless it is a query. */
 export function tableNames({ sql, staged }: JobFields): readonly string[] {

@@ -1,15 +1,15 @@
 /** Cautions about the way in which the items of a verified job were made. */
 
-import { sameBytes } from '../../protocol/bytes.ts';
-import { isTableForm, programForm } from '../../protocol/input/form.ts';
-import type { Audit, FoldWork } from '../../protocol/receipt/job/audit.ts';
-import { readModule } from '../../protocol/wasm/sections.ts';
-import { counted, oneLine, utf8Text } from '../base/text.ts';
-import { ClientError } from '../program/error.ts';
-import { checkParameters } from '../program/input.ts';
-import { countItems } from '../program/measure.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { isTableForm, programForm } from '../../../protocol/input/form.ts';
+import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
+import { counted, oneLine, utf8Text } from '../../base/text.ts';
+import { ClientError } from '../../program/error.ts';
+import { checkParameters } from '../../program/input.ts';
+import { countItems } from '../../program/measure.ts';
+import type { VerifyHost } from '../request.ts';
 import type { InputComparison } from './job-copies.ts';
-import type { VerifyHost } from './request.ts';
 
 /** The parameters that select the rows and values which a program gets from a table. */
 const readingNames = ['read', 'headerLine', 'keepTotals'];

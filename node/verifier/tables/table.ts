@@ -1,21 +1,21 @@
 /** Reads the proof of a table's row, a range or an outcome, or the receipt of a transition or an order. */
 
-import { sameBytes } from '../../protocol/bytes.ts';
-import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
-import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
-import { blobCid } from '../../protocol/merkle/blob.ts';
-import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
   entryOf,
   orderText,
   type ProvedOfTable,
   tableTerms,
-} from '../../protocol/receipt/table/audit.ts';
-import { holds } from '../../protocol/receipt/verdict.ts';
-import { isConversion } from '../../protocol/table/change.ts';
-import { counted } from '../base/text.ts';
-import { VerifyError } from './error.ts';
+} from '../../../protocol/receipt/table/audit.ts';
+import { holds } from '../../../protocol/receipt/verdict.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
+import { counted } from '../../base/text.ts';
+import { VerifyError } from '../error.ts';
 import {
   type CopyComparison,
   type Dependency,
@@ -25,14 +25,14 @@ import {
   type ProvedOutcome,
   type ReportFinding,
   reportFinding,
-} from './evidence.ts';
-import type { BuiltProgram, FileContent, InputSource, VerifyRequest } from './request.ts';
-import { stateParts } from './state.ts';
+} from '../evidence.ts';
+import type { BuiltProgram, FileContent, InputSource, VerifyRequest } from '../request.ts';
+import { stateParts } from '../state.ts';
+import { sentence } from '../text.ts';
+import { oneBatch } from './batch.ts';
+import { messagesIn } from './json-file.ts';
 import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
 import { messageOutcome, rangeOutcome } from './table-parts.ts';
-import { oneBatch } from './tables/batch.ts';
-import { messagesIn } from './tables/json-file.ts';
-import { sentence } from './text.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';
@@ -197,7 +197,7 @@ async function readBatch(
   if (file === undefined || other !== undefined)
     throw new VerifyError('input', 'a transition has one batch, so the input must be one file');
   const note = (text: string): void => void notes.push(text);
-  const { batchIn } = await import('./tables/rows-file.ts');
+  const { batchIn } = await import('./rows-file.ts');
   // A stream can be read only once, which is enough for JSON alone.
   const read = file.bytes === null ? messagesIn : batchIn;
   const messages = await read(file, isEdit ? 'value' : 'message', { key: input.key, note, signal });

@@ -1,22 +1,22 @@
 /** The rows of a report about a table's row or transition. */
-import { hex } from '../../protocol/bytes.ts';
-import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
-import type { TableHead, TransitionRecord } from '../../protocol/ledger/tables/store.ts';
-import { formatCid, isCid } from '../../protocol/merkle/cid.ts';
-import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   entryOf,
   orderText,
   type ProvedOfTable,
   type ProvedOrder,
-} from '../../protocol/receipt/table/audit.ts';
-import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import { isConversion } from '../../protocol/table/change.ts';
-import { counted, oneLine } from '../base/text.ts';
-import type { Fact, PartAccount } from './evidence.ts';
-import { accountText } from './submitters.ts';
-import { controlText } from './tables/control-text.ts';
-import { dateText } from './text.ts';
+} from '../../../protocol/receipt/table/audit.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { isConversion } from '../../../protocol/table/change.ts';
+import { counted, oneLine } from '../../base/text.ts';
+import type { Fact, PartAccount } from '../evidence.ts';
+import { accountText } from '../submitters.ts';
+import { dateText } from '../text.ts';
+import { controlText } from './control-text.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));

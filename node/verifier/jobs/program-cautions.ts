@@ -1,13 +1,13 @@
 /** Repeats the submitter's checks of a program. Without the laws, the grouping of items decides the result. */
 
-import type { FoldWork } from '../../protocol/receipt/job/audit.ts';
-import { identify } from '../../protocol/receipt/job/question.ts';
-import { programInput } from '../engines/reader/program-input.ts';
-import { programOutput } from '../program/output.ts';
+import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
+import { identify } from '../../../protocol/receipt/job/question.ts';
+import { programInput } from '../../engines/reader/program-input.ts';
+import { programOutput } from '../../program/output.ts';
+import type { VerifyRequest } from '../request.ts';
+import { pageFiles } from '../tables/input.ts';
 import { inputCautions, parameterCautions } from './input-cautions.ts';
 import type { InputComparison, JobCopies } from './job-copies.ts';
-import type { VerifyRequest } from './request.ts';
-import { pageFiles } from './tables/input.ts';
 
 const notChecked =
   'It was not checked here whether the result depends on how the items were grouped.';

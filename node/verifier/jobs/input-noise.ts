@@ -1,7 +1,7 @@
 /** Says whether the validators masked the input of a job before they mapped it. */
-import type { Audit } from '../../protocol/receipt/job/audit.ts';
-import { noiseExports } from '../../protocol/wasm/abi.ts';
-import { readModule } from '../../protocol/wasm/sections.ts';
+import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import { noiseExports } from '../../../protocol/wasm/abi.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
 
 /** The job must have a verified result, so that its program is known to be a valid module. */
 export function inputNoiseText({ job, receipt }: Audit): string {

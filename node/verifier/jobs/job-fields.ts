@@ -1,10 +1,10 @@
 /** The parts of a job's report that do not depend on its engine. */
-import { hex } from '../../protocol/bytes.ts';
-import type { Audit, JobFailure } from '../../protocol/receipt/job/audit.ts';
-import type { SqlResult } from '../engines/sql/result.ts';
-import type { SignedPart } from './evidence.ts';
-import { idText } from './table-facts.ts';
-import type { SideFileEvidence } from './table-input.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import type { Audit, JobFailure } from '../../../protocol/receipt/job/audit.ts';
+import type { SqlResult } from '../../engines/sql/result.ts';
+import type { SignedPart } from '../evidence.ts';
+import { idText } from '../tables/table-facts.ts';
+import type { SideFileEvidence } from '../tables/table-input.ts';
 
 /** How one of the reader's folders or files compares with the outputs of a job. */
 export type ComparedOutput = {
