@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { hasWasiC } from '../../bench/real-commands.ts';
+import { hasWasiC } from '../../bench/jobs/real-commands.ts';
 import { type ExecOptions, exec } from '../../node/client/engines/exec/library.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { anwansi, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';

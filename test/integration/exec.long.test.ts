@@ -6,7 +6,13 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { buildCmark, buildTally, hasCmark, hasWasiC, markdown } from '../../bench/real-commands.ts';
+import {
+  buildCmark,
+  buildTally,
+  hasCmark,
+  hasWasiC,
+  markdown,
+} from '../../bench/jobs/real-commands.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildShim } from '../../programs/runtime/wasi/build.ts';
 import {

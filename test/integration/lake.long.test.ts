@@ -6,7 +6,7 @@ import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { checkSame, queryOf, writeTable } from '../../bench/sql-job.ts';
+import { checkSame, queryOf, writeTable } from '../../bench/jobs/sql-job.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { anwansi, documentOf, newPlace, startAnwansi } from '../support/cli/anwansi-process.ts';

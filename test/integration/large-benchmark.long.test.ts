@@ -2,8 +2,8 @@
 // Method: its simulated seats take a real node through every role once; they throw if the node does not
 // vote, collect or settle. The model is compared with sums of round figures.
 import { expect, test } from 'vitest';
-import { breakEvenMs, networkMs, replicasMs } from '../../bench/large/model.ts';
-import { measureOneNode } from '../../bench/large/one-node.ts';
+import { breakEvenMs, networkMs, replicasMs } from '../../bench/network/large/model.ts';
+import { measureOneNode } from '../../bench/network/large/one-node.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 
 test('a real node collects votes and settles jobs among 39 simulated seats', async () => {

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { hasWasiC } from '../../bench/real-commands.ts';
+import { hasWasiC } from '../../bench/jobs/real-commands.ts';
 import type { Network } from '../../node/base/interfaces.ts';
 import { execOn } from '../../node/cli/job/exec.ts';
 import { runOn } from '../../node/cli/job/run.ts';

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { buildCmark, hasCmark, markdown } from '../../bench/real-commands.ts';
+import { buildCmark, hasCmark, markdown } from '../../bench/jobs/real-commands.ts';
 import {
   anwansi,
   documentOf,

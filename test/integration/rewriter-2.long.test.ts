@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { countAgreed } from '../../bench/noise.ts';
+import { countAgreed } from '../../bench/jobs/noise.ts';
 import { openModule } from '../../node/program/linker/module.ts';
 import { sectionReader } from '../../node/program/linker/sections.ts';
 import { verifierText } from '../../packaging/bundle.ts';

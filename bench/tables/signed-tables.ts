@@ -1,0 +1,279 @@
+/** Measures transfers that users sign, against unsigned ones and the checkout in `BENCH_RELEASED`. */
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { nativeKeys } from '../../node/base/crypto.ts';
+import {
+  createSigner,
+  type KeySigner,
+  type TableMessage,
+  type TableRow,
+} from '../../node/client/index.ts';
+import { handledRequestOf } from '../../node/client/requests/reply.ts';
+import {
+  markerPrefix,
+  type RequestScope,
+  signRequest,
+} from '../../node/client/requests/request.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
+import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
+import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
+import { memoryTable } from '../../test/support/tables/memory-table.ts';
+import { buildTableProgram } from '../../test/support/tables/transactions.ts';
+import { rateOf } from '../network/load.ts';
+import type { Benchmark, Row } from '../support/benchmark.ts';
+import { startValidators } from '../support/checkout.ts';
+import { importFrom } from '../support/import-from.ts';
+import { formatNumber } from '../support/markdown-table.ts';
+import { spread } from '../support/measure.ts';
+import { alternate, flight } from './large-tables.ts';
+import { withCleanup } from './mirror.ts';
+import {
+  openAccounts,
+  openBenchTable,
+  openingCents,
+  type WriterAccounts,
+} from './writer-tables.ts';
+
+const userCount = 1_000;
+const fuelKeyCount = 20;
+const lifetimeMs = 3_600_000;
+const warmUpShare = 1 / 4;
+/** Transfers in one run. In the release's example, a user can have only one in flight. */
+const counts = {
+  signed: Math.ceil(flight / 2),
+  unsigned: flight,
+  released: Math.min(userCount, Math.ceil(flight / 64)),
+};
+
+const signedSource = `import { isSigned, runSigned } from 'anwansi:requests';
+export function transact(message, db, context) {
+  // The benchmark needs this time to sign requests.
+  if (!isSigned(message)) return context.createdMs;
+  return runSigned(message, db, context, ({ body, signer }) => {
+    const { to, cents } = body ?? {};
+    const payer = db.get(signer);
+    const payee = typeof to === 'string' && /^[0-9a-f]{64}$/.test(to) && to !== signer ? db.get(to) : null;
+    if (payer === null || payee === null) return context.refuse('expected two accounts');
+    if (!Number.isInteger(cents) || cents < 1 || cents > payer.cents) return context.refuse('wrong amount');
+    db.set(signer, { cents: payer.cents - cents });
+    db.set(to, { cents: payee.cents + cents });
+    return { left: payer.cents - cents };
+  });
+}`;
+
+const checkSource = `import { hexToBytes, verifyEd25519, verifyP256 } from 'anwansi:crypto';
+export function transact({ kind, parts }) {
+  const bytes = parts.map(hexToBytes);
+  return { ed25519: verifyEd25519, p256: verifyP256, none: () => true }[kind](...bytes);
+}`;
+
+/** A table that can send a number of transfers at once, and returns their rate. */
+type RatedTable = {
+  readonly rate: (count: number) => Promise<number>;
+  readonly check: () => Promise<void>;
+};
+
+const createSigners = (kind: 'ed25519' | 'p256', length: number): Promise<KeySigner[]> =>
+  Promise.all(Array.from({ length }, () => createSigner(kind)));
+
+/** The users pay in turn. `round` counts the payer's earlier transfers. */
+function paymentsOf(users: readonly KeySigner[], keyOf: (user: KeySigner) => string) {
+  const balances = new Map(users.map((user) => [keyOf(user), openingCents]));
+  let serial = 0;
+  const next = () => {
+    const payer = users[serial % users.length]!;
+    const key = keyOf(payer);
+    const to = keyOf(users[(7 * serial + 1) % users.length]!);
+    const cents = 1 + (serial % 11);
+    balances.set(key, balances.get(key)! - cents).set(to, balances.get(to)! + cents);
+    return { payer, key, to, cents, round: Math.floor(serial++ / users.length) };
+  };
+  return {
+    keys: [...balances.keys()],
+    next: (length: number) => Array.from({ length }, next),
+    /** Also expects one new marker for each transfer, if the table has markers, and fewer expired ones. */
+    check: async (rows: Iterable<TableRow> | AsyncIterable<TableRow>, hasMarkers: boolean) => {
+      let count = 0;
+      let expiredCount = 0;
+      for await (const { key, value } of rows) {
+        if (!key.startsWith(markerPrefix) && Object(value).cents !== balances.get(key))
+          throw new Error(`the balance of ${key} is wrong`);
+        if (key.startsWith(`${markerPrefix}00000000`)) expiredCount++;
+        else count++;
+      }
+      if (expiredCount > serial) throw new Error(`${expiredCount} expired markers are left`);
+      const expected = users.length + (hasMarkers ? serial : 0);
+      if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
+    },
+  };
+}
+
+/** The accounts, two expired markers for each request to come, and a function that signs requests. */
+function signedWorkload(users: readonly KeySigner[], requestCount: number) {
+  const { keys, next, check } = paymentsOf(users, ({ id }) => id);
+  const markers = Array.from({ length: 2 * requestCount }, (_, at) => {
+    const signer = keys[at % keys.length]!;
+    const key = `${markerPrefix}${`${at}`.padStart(16, '0')}-${signer}`;
+    return { key, value: { reply: { left: openingCents }, signer } };
+  });
+  return {
+    rows: [...keys.map((key) => ({ key, value: { cents: openingCents } })), ...markers],
+    sign: (count: number, scope: RequestScope, timeMs: number) =>
+      Promise.all(
+        next(count).map(({ payer, to, cents }, at) => {
+          const deadlineMs = timeMs + lifetimeMs + at;
+          return signRequest(payer, scope, { key: 'pay', body: { to, cents }, deadlineMs });
+        }),
+      ),
+    check,
+  };
+}
+
+function expectPaid(reply: unknown): void {
+  const handled = handledRequestOf(reply);
+  if (handled?.outcome.cause !== null || handled.isRepeat)
+    throw new Error(`a transfer was not made: ${JSON.stringify(reply)}`);
+}
+
+async function openSigned(
+  { owner }: WriterAccounts,
+  program: Uint8Array,
+  users: readonly KeySigner[],
+  requestCount: number,
+): Promise<RatedTable> {
+  const { rows, sign, check } = signedWorkload(users, requestCount);
+  const { address } = await owner.create('signed', { program, rows, separator: '/' });
+  const writer = owner.writer(address);
+  const createdMs = (await writer.send({ key: 'time', message: {} })).reply as number;
+  return {
+    rate: async (count) => {
+      const requests = await sign(count, { table: address, createdMs }, Date.now());
+      return rateOf(count, 0, async (turn) =>
+        expectPaid((await writer.send(requests[turn]!)).reply),
+      );
+    },
+    check: async () => check(await owner.rows(address), true),
+  };
+}
+
+/** Builds the signed example of a checkout's manual, with that checkout's tools and packages. */
+async function releasedProgram(root: string, folder: string): Promise<Uint8Array> {
+  const page = readFileSync(join(root, 'docs/reference/tables.md'), 'utf8');
+  writeFileSync(join(folder, 'program.ts'), /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  const { buildProgram } = await importFrom(root, 'node/authoring/build.ts');
+  const manifest = { language: 'ts', name: 'signed', version: '1', cut: { kind: 'lines' } };
+  return buildProgram({ ...manifest, sources: [folder], entry: 'program.ts', isTable: true });
+}
+
+/** Its rate is the better of one bulk batch and of concurrent orders. */
+async function openReleased(
+  { owner }: WriterAccounts,
+  program: Uint8Array,
+  users: readonly KeySigner[],
+): Promise<RatedTable> {
+  const { keys, next, check } = paymentsOf(users, ({ publicKey }) => hex(publicKey));
+  const rows = keys.map((key) => ({ key, value: { cents: openingCents, orders: 0 } }));
+  const { address } = await owner.create('signed', { program, rows });
+  const rateInBatches = async (batchCount: number, length: number): Promise<number> => {
+    const lines: TableMessage[] = [];
+    for (const { payer, key, to, cents, round } of next(batchCount * length)) {
+      const { signature } = await payer.sign(utf8(JSON.stringify([address, round, to, cents])));
+      lines.push({ key, message: { to, cents, signature: hex(signature) } });
+    }
+    const batchRate = await rateOf(batchCount, 0, async () => {
+      const { refused } = await owner.apply(address, { messages: lines.splice(0, length) });
+      if (refused > 0) throw new Error(`the release has refused ${refused} transfers`);
+    });
+    console.error(`the release, ${batchCount} × ${length}: ${formatNumber(length * batchRate)} /s`);
+    return length * batchRate;
+  };
+  return {
+    rate: async (count) =>
+      Math.max(await rateInBatches(1, count), await rateInBatches(Math.ceil(count / 4), 1)),
+    check: async () => check(await owner.rows(address), false),
+  };
+}
+
+async function fuelRows(signedProgram: Uint8Array): Promise<Row[]> {
+  const checker = await memoryTable(await buildTableProgram(checkSource));
+  const text = new Uint8Array(256).fill(1);
+  const found: Row[] = [];
+  for (const [kind, name] of [
+    ['ed25519', 'Ed25519'],
+    ['p256', 'P-256'],
+  ] as const) {
+    const users = await createSigners(kind, fuelKeyCount);
+    const checks: number[] = [];
+    for (const { sign, publicKey } of users) {
+      const parts = [(await sign(text)).signature, text, publicKey].map(hex);
+      const lines = [kind, 'none'].map((one) => ({ key: 'a', message: { kind: one, parts } }));
+      const [checked, unchecked] = await checker.run(lines);
+      if (checked!.outcome[1] !== true) throw new Error('a valid signature was rejected');
+      checks.push(Number(checked!.fuel - unchecked!.fuel));
+    }
+    const { rows, sign } = signedWorkload(users, users.length);
+    const table = await memoryTable(
+      signedProgram,
+      new Map(rows.map(({ key, value }) => [key, value])),
+    );
+    const transfers = await table.run(await sign(users.length, table.scope, table.timeMs));
+    for (const { outcome } of transfers) expectPaid(outcome[1]);
+    const wholes = transfers.map(({ fuel }) => Number(fuel));
+    found.push(
+      { what: `${name}: one check`, unit: 'fuel', figure: spread(checks) },
+      { what: `${name}: a signed transfer`, unit: 'fuel', figure: spread(wholes) },
+    );
+  }
+  return found;
+}
+
+export const writersSigned: Benchmark = {
+  name: 'writersSigned',
+  question: 'How many transfers does a table complete if each user signs their own?',
+  run: (effort) =>
+    withCleanup(async (cleanup, { directory }) => {
+      const runs = effort.runs(5);
+      const users = await createSigners('ed25519', userCount);
+      const program = await buildTableProgram(signedSource);
+      const fuel = await fuelRows(program);
+      const tables: (RatedTable & { name: string; count: number; site: WriterAccounts })[] = [];
+      const add = async (
+        name: string,
+        count: number,
+        root: string,
+        open: (site: WriterAccounts) => Promise<RatedTable>,
+      ) => {
+        const { urls, stop } = await startValidators(root, root === packageRoot ? 6 : undefined);
+        cleanup.push(stop);
+        const site = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
+        const table = await open(site);
+        await table.rate(Math.ceil(warmUpShare * count));
+        await site.synchronized();
+        tables.push({ ...table, name, count, site });
+      };
+      const requestCount = runs * counts.signed + Math.ceil(warmUpShare * counts.signed);
+      await add('signed', counts.signed, packageRoot, (site) =>
+        openSigned(site, program, users, requestCount),
+      );
+      await add('`ledger`, unsigned', counts.unsigned, packageRoot, async (site) => {
+        const shape = { name: 'ledger', rowCount: userCount } as const;
+        const { send, check } = await openBenchTable(site, shape, { tableFormat: 2 });
+        return { rate: (count) => rateOf(count, 0, send), check };
+      });
+      if (process.env.BENCH_RELEASED) {
+        const root = resolve(process.env.BENCH_RELEASED);
+        const example = await releasedProgram(root, directory);
+        await add('the release, signed', counts.released, root, (site) =>
+          openReleased(site, example, users),
+        );
+      }
+      const contenders = tables.map(({ name, rate, count, site }) => ({
+        name,
+        measure: () => rate(count).finally(site.synchronized),
+      }));
+      const rates = await alternate('1 000 users: signed transfers', '/s', runs, contenders);
+      for (const { check } of tables) await check();
+      return [...rates, ...fuel];
+    }),
+};
