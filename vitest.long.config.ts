@@ -6,7 +6,7 @@ import { networkWorkers, shared } from './vitest.config.ts';
 const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
 const campaigns = inRoot('test/simulation/{campaign,mixed,peers}.long.test.ts');
 const stages = 'test/node/engines/sql/stages/generated.long.test.ts';
-const havoc = 'test/integration/havoc.long.test.ts';
+const havoc = 'test/integration/operating/havoc.long.test.ts';
 
 /** A file belongs to the first part that matches it, so the last part takes all the others. */
 const patterns = {

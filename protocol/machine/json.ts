@@ -6,7 +6,7 @@ import { parseJson } from '../json.ts';
 
 /**
  * Thrown for JSON of the wrong shape. `detail` becomes part of a failure in the state, so
- * its wording is sealed, including the names that callers pass (test/sealed-strings.test.ts).
+ * its wording is sealed, including the names that callers pass (test/compatibility/sealed-strings.test.ts).
  */
 export class Unexpected extends Error {
   readonly detail: string;

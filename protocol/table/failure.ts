@@ -11,7 +11,7 @@ export type TableFailure = {
   readonly line: number | null;
 };
 
-/** @param detail - Stored in the state, so its wording is sealed (test/sealed-strings.test.ts). */
+/** @param detail - Stored in the state, so its wording is sealed (test/compatibility/sealed-strings.test.ts). */
 export function tableFailure(code: string, detail = ''): TableFailure {
   return { code, detail, key: null, line: null };
 }

@@ -23,7 +23,7 @@ export const lineCountMax = 2 ** 21;
 
 /**
  * Thrown for a key or value that is not allowed in a table. `detail` can become part of a
- * failure in the state, so its wording is sealed (test/sealed-strings.test.ts).
+ * failure in the state, so its wording is sealed (test/compatibility/sealed-strings.test.ts).
  */
 export class InvalidRow extends Error {
   readonly detail: string;

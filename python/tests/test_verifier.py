@@ -1,6 +1,6 @@
 """Goal: `verify` proves only what is verified, and the command ends cleanly on any input.
 
-Method: use released files. test/python-verifier.whole.test.ts compares the two verifiers.
+Method: use released files. test/integration/python/python-verifier.whole.test.ts compares the two verifiers.
 """
 
 import os
@@ -17,7 +17,7 @@ from anwansi import AnwansiError, ProvedEntry, Trust, Verdict, verify
 from anwansi.checker.values import decode, encode
 
 ROOT = Path(__file__).parents[2]
-RELEASED = ROOT / "test/fixtures/released"
+RELEASED = ROOT / "test/fixtures/release-0.1"
 PROOF, RECEIPT, TRUST = (RELEASED / name for name in ("job.proof", "primes.receipt", "trust.json"))
 
 

@@ -65,7 +65,7 @@ export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): voi
   else toLegacyInbox(ledger, target, batch, evicts);
 }
 
-/** @param detail - Stored in the state, so its wording is sealed (test/sealed-strings.test.ts). */
+/** @param detail - Stored in the state, so its wording is sealed (test/compatibility/sealed-strings.test.ts). */
 export function failureOf(code: string, detail = '', at = 0): BatchFailure {
   return { code, detail, at };
 }

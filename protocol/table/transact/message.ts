@@ -30,7 +30,7 @@ export const keyBytes = 64;
 /** Every node keeps an outcome in its journal, so its bytes cost about as much as those of an order. */
 const outcomeByteFuel = 512n;
 
-/** The reasons of an invalid outcome. They are part of consensus (test/sealed-strings.test.ts). */
+/** The reasons of an invalid outcome. They are part of consensus (test/compatibility/sealed-strings.test.ts). */
 const invalidReasons = {
   request: 'a read asks for neither a key nor an allowed range',
   keys: `a message reads and writes at most ${transactLimits.keys} keys`,

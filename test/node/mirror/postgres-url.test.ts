@@ -1,6 +1,6 @@
 // Goal: URLs, variables and password files mean what they mean to psql, an explicit sslmode verifies the
 // server, and no refusal quotes a password.
-// Method: examples, without a connection. `test/integration/postgres.long.test.ts` uses real servers.
+// Method: examples, without a connection. `test/integration/tables/postgres.long.test.ts` uses real servers.
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

@@ -1,6 +1,6 @@
 // Goal: a connection does without TLS only where its sslmode allows that, and gives up on a silent server.
 // Method: a server on loopback that knows just enough of PostgreSQL's protocol to accept a client.
-// `test/integration/postgres.long.test.ts` uses real servers and certificates.
+// `test/integration/tables/postgres.long.test.ts` uses real servers and certificates.
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { resolve } from 'node:path';

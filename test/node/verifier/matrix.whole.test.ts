@@ -36,7 +36,7 @@ import {
 import { devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { pagesOfList } from '../../../protocol/table/paged/page.ts';
-import { unpackRelease } from '../../fixtures/released-3/unpack.ts';
+import { unpackRelease } from '../../fixtures/release-0.2-second/unpack.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { devWorld } from '../../support/ledger/world.ts';
 import { plannedQuery, runPlanned, stagedReceipt } from '../../support/receipt/staged-scene.ts';

@@ -49,7 +49,7 @@ reachEveryLine('replication', {
     ]),
   ),
   P33: 'test/protocol/collections/rules.test.ts',
-  P21: 'test/integration/collections-proved.whole.test.ts',
+  P21: 'test/integration/extras/collections-proved.whole.test.ts',
 });
 
 /** A literal implementation of P10. */

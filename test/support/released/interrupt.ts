@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import type { CommandLine } from '../../fixtures/released-2/checkout.ts';
 import { until } from '../until.ts';
+import type { CommandLine } from './command-line.ts';
 import { online, words } from './recording.ts';
 
 /**

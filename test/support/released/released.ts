@@ -1,5 +1,5 @@
 /**
- * Opens the fixtures that commit 5f2916b wrote to test/fixtures/released, and runs current commands on them.
+ * Opens the fixtures that commit 5f2916b wrote to test/fixtures/release-0.1, and runs current commands on them.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
@@ -53,7 +53,7 @@ export type Document = {
   readonly data?: unknown;
 };
 
-export const fixtures = fileURLToPath(new URL('../../fixtures/released', import.meta.url));
+export const fixtures = fileURLToPath(new URL('../../fixtures/release-0.1', import.meta.url));
 
 /** Reads a JSON file from the fixtures. */
 export const recorded = (name: string) => JSON.parse(readFileSync(join(fixtures, name), 'utf8'));

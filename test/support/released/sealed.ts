@@ -7,9 +7,9 @@ import { expect, onTestFinished } from 'vitest';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { createClient } from '../../../node/client/http/http.ts';
 import { freePort } from '../../../node/validator/operator/dev-network.ts';
-import { commandLine } from '../../fixtures/released-2/checkout.ts';
 import { newPlace, packageRoot } from '../cli/anwansi-process.ts';
 import { until } from '../until.ts';
+import { commandLine } from './command-line.ts';
 import { type Answer, askInProcess, broken, type Reopened } from './released.ts';
 
 const fixtures = join(import.meta.dirname, '../../fixtures');

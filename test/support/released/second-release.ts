@@ -24,7 +24,7 @@ export function releasedPlace() {
   const bytesOf = (...path: string[]) => new Uint8Array(readFileSync(join(directory, ...path)));
 
   beforeAll(() => {
-    const archive = readFileSync(join(packageRoot, 'test/fixtures/released-2/files.tar.br'));
+    const archive = readFileSync(join(packageRoot, 'test/fixtures/release-0.2-first/files.tar.br'));
     execFileSync('tar', ['-x'], { cwd: directory, input: brotliDecompressSync(archive) });
   });
   afterAll(place.remove);

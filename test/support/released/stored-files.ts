@@ -41,10 +41,10 @@ function storedFiles(fixture: string) {
 }
 
 /** The `make.ts` of each fixture says what its files are. */
-export const released3 = storedFiles('released-3');
-export const released4 = storedFiles('released-4');
-export const released5 = storedFiles('released-5');
-export const released6 = storedFiles('released-6');
+export const released3 = storedFiles('release-0.2-second');
+export const released4 = storedFiles('release-0.3');
+export const released5 = storedFiles('release-0.4');
+export const released6 = storedFiles('release-0.5');
 
 export const textFile = (name: string, content: string) => ({ name, data: utf8(content) });
 

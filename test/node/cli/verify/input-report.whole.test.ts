@@ -8,7 +8,7 @@ import { verify } from '../../../../node/cli/verify/verify.ts';
 import type { ReadItem } from '../../../../node/program/input.ts';
 import { compareInput } from '../../../../node/verifier/jobs/input.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
+import { unpackRelease } from '../../../fixtures/release-0.2-second/unpack.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 

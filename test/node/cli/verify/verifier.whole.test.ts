@@ -9,7 +9,7 @@ import { afterAll, expect, test } from 'vitest';
 import { verify } from '../../../../node/cli/verify/verify.ts';
 import { committedField, createOpening } from '../../../../node/client/tables/private-fields.ts';
 import { verifierText } from '../../../../packaging/bundle.ts';
-import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
+import { unpackRelease } from '../../../fixtures/release-0.2-second/unpack.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { fixtures } from '../../../support/released/released.ts';

@@ -1,7 +1,7 @@
 // Goal: a node keeps the proofs of the seats of later epochs, even if an epoch's last block had no votes
 // of its own, and whether the node was online or caught up later.
 // Method: a bare ledger whose closing blocks become final either through later blocks or directly. Nodes
-// with real disks do the same in test/integration/epochs.whole.test.ts.
+// with real disks do the same in test/integration/operating/epochs.whole.test.ts.
 import { expect, test } from 'vitest';
 import {
   handoverChanges,

@@ -21,7 +21,7 @@ import {
 import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
+import { unpackRelease } from '../../../fixtures/release-0.2-second/unpack.ts';
 import { chance } from '../../../simulation/random.ts';
 
 const root = fs.mkdtempSync(join(tmpdir(), 'anwansi-pages-'));

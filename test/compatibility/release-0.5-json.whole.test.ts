@@ -1,0 +1,47 @@
+// Goal: no field that the manual's commands printed with `--json` in release 0.5.0 (commit ee227384)
+// disappears or changes its type, and their exit codes and error codes stay.
+// Method: run the recorded commands in this process, on a new network, and compare the documents.
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { allCommands } from '../../node/cli/commands.ts';
+import { followManual } from '../fixtures/release-0.5/manual.ts';
+import { releasedAnswers } from '../fixtures/release-0.5/unpack.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { type Answer, askInProcess, broken, startDev } from '../support/released/released.ts';
+
+const { directory, temporary, remove } = newPlace();
+const { manual: was } = releasedAnswers(directory);
+let is: readonly Answer[];
+beforeAll(async () => {
+  // Commands keep their tickets and the names of jobs in the user's folders.
+  const environment = { HOME: temporary, XDG_DATA_HOME: temporary, XDG_STATE_HOME: temporary };
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  const { ready, ended, stop } = startDev(directory);
+  try {
+    const api = await ready;
+    if (api === null) throw new Error((await ended).err);
+    const ask = askInProcess(await allCommands(), api, { directory, environment });
+    is = await followManual(directory, ask);
+  } finally {
+    stop();
+    await ended;
+    vi.unstubAllEnvs();
+  }
+});
+afterAll(remove);
+
+test('each command has the fields, types and codes of the release', () => {
+  expect(is.map(({ words }) => words)).toEqual(was.map(({ words }) => words));
+  expect(was.flatMap((released, at) => broken(released, is[at]!))).toEqual([]);
+});
+
+test('a missing field and a changed type are reported', () => {
+  const at = was.findIndex(({ words }) => words.includes('day1.receipt'));
+  const [document] = is[at]!.documents;
+  const { root: _, ...rest } = document!.data as Record<string, unknown>;
+  const documents = [{ ...document, data: { ...rest, version: '2' } }];
+  const command = was[at]!.words.join(' ');
+  expect(broken(was[at]!, { ...is[at]!, documents })).toEqual([
+    `${command}: it[0].data.version was number, is string`,
+    `${command}: it[0].data.root is gone`,
+  ]);
+});

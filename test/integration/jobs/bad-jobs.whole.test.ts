@@ -1,0 +1,238 @@
+// Goal: for any bad submission, the command line says what is wrong, why, and what to do. It exits with
+// the right code and no stack trace, and the network still runs the next job.
+// Method: submit hostile programs, inputs and options concurrently to one network of four real hosts,
+// then a good job. Verify the receipts of the failed jobs.
+import { mkdirSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { runOn } from '../../../node/cli/job/run.ts';
+import { verify } from '../../../node/cli/verify/verify.ts';
+import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { itemBytesMax } from '../../../protocol/params.ts';
+import { harmlessProgram, programs } from '../../fixtures/programs/hostile.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+
+/** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
+const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
+
+const place = newPlace();
+const file = (name: string): string => join(place.directory, name);
+let shared: Embedded;
+
+beforeAll(async () => {
+  const nonce = sha256(utf8('bad-jobs.test'));
+  const common = { faulty: 0, fault: null, readable: [], parameters };
+  shared = await startEmbedded({ seats: 4, nonce, ...common });
+  for (const [name, bytes] of Object.entries(programs)) writeFileSync(file(`${name}.wasm`), bytes);
+  writeFileSync(file('harmless.wasm'), harmlessProgram);
+  writeFileSync(file('empty'), '');
+  mkdirSync(file('hollow'));
+  writeFileSync(file('text'), 'one two three');
+  writeFileSync(file('one-word'), Buffer.alloc(itemBytesMax + 1, 'a'));
+  writeFileSync(file('huge.wasm'), '');
+  truncateSync(file('huge.wasm'), 64 * 1024 * 1024);
+  for (const [at, row] of rows.entries()) outcomes[at] = here(['run', ...row[1], '--json']);
+});
+
+afterAll(async () => {
+  await shared?.stop();
+  place.remove();
+});
+
+/** Runs a command line in the test directory. `run` uses the shared network. */
+function here(words: string[]) {
+  return runWords([runOn(async () => shared), verify], words, { directory: place.directory });
+}
+
+type Row = readonly [what: string, words: string[], code: string, exitCode: number, says: string];
+
+/** The arguments that submit a job even though it would fail the preflight checks. */
+const unasked = (name: string, ...more: string[]) => [`./${name}.wasm`, ...more, '--unchecked'];
+const primes = ['primes', '--params', '{"from":0,"to":1000000}'];
+
+const rows: readonly Row[] = [
+  ['no WebAssembly', ['./not-wasm.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_NOT_WASM'],
+  ['a cut program', ['./truncated.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_MALFORMED'],
+  ['no bytes at all', ['./empty.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_NOT_WASM'],
+  ['64 MiB', ['./huge.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_TOO_LARGE'],
+  ['a missing export', ['./no-map.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_MISSING_EXPORT'],
+  ['an import', ['./imports.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_IMPORTS'],
+  ['1 GiB of memory', ['./gigabyte-memory.wasm'], 'PROGRAM_REJECTED', 8, 'PROGRAM_MEMORY'],
+  ['no such program', ['nothing'], 'PROGRAM_NOT_FOUND', 3, 'there is no program nothing'],
+  ['no such file', ['./nothing.wasm'], 'PROGRAM_NOT_FOUND', 3, './nothing.wasm'],
+  ['a directory', ['.'], 'PROGRAM_NOT_FOUND', 3, 'there is no program'],
+  ['a trap', ['./trap.wasm'], 'ITEM_FAILED', 8, 'trap (anw_map trapped: unreachable in anw_map)'],
+  ['garbage', ['./garbage.wasm'], 'ITEM_FAILED', 8, 'item 0 failed here: bad-value'],
+  ['a value of 1 GB', ['./gigabyte-value.wasm'], 'ITEM_FAILED', 8, 'a result of 1000000000 bytes'],
+  ['a trap in combine', ['./trap-combine.wasm'], 'COMBINE_FAILED', 8, 'value of item 1'],
+  ['a trap in render', ['./trap-render.wasm'], 'RENDER_FAILED', 8, 'anw_render trapped'],
+  ['an endless item', ['./endless.wasm', '--fuel', '64M'], 'ITEM_FAILED', 8, 'used up 64M units'],
+  [
+    'an endless combine',
+    ['./endless-combine.wasm', '--fuel-combine', '64M'],
+    'COMBINE_FAILED',
+    8,
+    'used up 64M units of fuel here, which is all that the job would give a combine',
+  ],
+  ['too deep', ['./deep-recursion.wasm'], 'ITEM_FAILED', 8, 'too-deep'],
+  ['parameters', ['mean', '--params', '{}', '--input', 'text'], 'ITEM_FAILED', 8, 'from line 1'],
+  [
+    'a trap',
+    unasked('trap'),
+    'JOB_ITEM_FAILED',
+    8,
+    'trap in item 0 of the job, counted from 0, in subtask 0',
+  ],
+  ['garbage', unasked('garbage'), 'JOB_ITEM_FAILED', 8, 'bad-value in item 0'],
+  ['a value of 1 GB', unasked('gigabyte-value'), 'JOB_ITEM_FAILED', 8, 'bad-value in item 0'],
+  ['a trap in combine', unasked('trap-combine'), 'COMBINE_FAILED', 8, 'combine-failed'],
+  ['a trap in render', unasked('trap-render'), 'RESULT_UNRENDERABLE', 8, 'cannot fold or render'],
+  [
+    'an endless item',
+    unasked('endless', '--fuel', '64M'),
+    'JOB_ITEM_FAILED',
+    8,
+    'out-of-fuel in item 0 of the job, counted from 0, in subtask 0: it used up its limit of 64M units',
+  ],
+  ['an endless count', ['./endless-count.wasm'], 'COUNT_FAILED', 8, 'used up its fuel'],
+  ['endless recursion', unasked('deep-recursion'), 'JOB_ITEM_FAILED', 8, 'too-deep in item 0'],
+  ['no fuel', [...primes, '--fuel', '0'], 'FUEL_OUT_OF_RANGE', 2, '--fuel is 0 units'],
+  ['too much fuel', [...primes, '--fuel', '69G'], 'FUEL_OUT_OF_RANGE', 2, '1 to 68.7G'],
+  ['fuel in words', [...primes, '--fuel', '1e6'], 'USAGE', 2, '--fuel 1e6'],
+  ['no items', ['./no-items.wasm'], 'COUNT_OUT_OF_RANGE', 2, 'expected 1 to'],
+  ['2^40 items', ['./too-many-items.wasm'], 'COUNT_OUT_OF_RANGE', 2, '1099511627776 items'],
+  ['no input', ['wordcount'], 'INPUT_MISSING', 2, 'none was given'],
+  ['no such input', ['wordcount', '--input', 'none'], 'INPUT_NOT_FOUND', 3, 'none'],
+  ['an empty input', ['wordcount', '--input', 'empty'], 'INPUT_EMPTY', 2, 'is empty'],
+  ['an empty device', ['wordcount', '--input', '/dev/null'], 'INPUT_EMPTY', 2, 'is empty'],
+  [
+    'a directory without files',
+    ['wordcount', '--input', 'hollow'],
+    'INPUT_IS_DIRECTORY',
+    2,
+    'is a directory',
+  ],
+  ['one endless word', ['wordcount', '--input', 'one-word'], 'INPUT_UNSPLITTABLE', 2, 'to cut'],
+  ['a needless input', ['primes', '--input', 'text'], 'INPUT_NEEDLESS', 2, 'takes no input'],
+  ['no JSON', ['primes', '--params', '{"from":'], 'PARAMETERS_NOT_JSON', 2, 'is not JSON'],
+  ['other JSON', ['primes', '--params', '[]'], 'PARAMETERS_REFUSED', 2, 'refused these'],
+  [
+    'long parameters',
+    ['primes', '--params', `"${'a'.repeat(40_000)}"`],
+    'PARAMETERS_TOO_LONG',
+    2,
+    '40002 bytes',
+  ],
+  ['loss 0', [...primes, '--loss', '0'], 'USAGE', 2, '--loss 0'],
+  ['loss 2', [...primes, '--loss', '2'], 'USAGE', 2, '--loss 2'],
+  ['loss abc', [...primes, '--loss', 'abc'], 'USAGE', 2, '--loss abc'],
+  ['adversary 1', [...primes, '--adversary', '1'], 'USAGE', 2, '--adversary 1'],
+  ['more subtasks', [...primes, '--subtasks', '65537'], 'USAGE', 2, '65536'],
+  ['3 nodes', [...primes, '--nodes', '3'], 'USAGE', 2, 'from 4 to 31'],
+  ['faulty, but not how', [...primes, '--faulty', '1'], 'USAGE', 2, 'needs --fault'],
+  [
+    'too many that equivocate',
+    [...primes, '--faulty', '3', '--fault', 'equivocate'],
+    'USAGE',
+    2,
+    'break consensus',
+  ],
+  ['only faulty', [...primes, '--faulty', '7', '--fault', 'silent'], 'USAGE', 2, 'no honest'],
+  ['no such place', [...primes, '--out', 'no/where'], 'OUTPUT_UNWRITABLE', 2, 'cannot be written'],
+  ['a folder for one result', [...primes, '--out', 'new/'], 'OUTPUT_UNWRITABLE', 2, 'a folder'],
+  ['a place taken', [...primes, '--receipt', '.'], 'OUTPUT_UNWRITABLE', 2, 'is a directory'],
+];
+const outcomes: ReturnType<typeof here>[] = [];
+
+const ended = (what: string, code: string) =>
+  outcomes[rows.findIndex((row) => row[0] === what && row[2] === code)]!;
+
+describe('a bad job is refused or fails with a specific error code', () => {
+  test.each(rows.map(([what, , code, exitCode, says], at) => ({ what, code, exitCode, says, at })))(
+    '$what ($at): $code, exit $exitCode',
+    async ({ code, exitCode, says, at }) => {
+      const ended = await outcomes[at]!;
+      const [error] = ended.document.errors as { code: string; message: string; hint: string }[];
+      expect(error, ended.err).toMatchObject({ code });
+      expect(ended.exitCode).toBe(exitCode);
+      expect(error!.message).toContain(says);
+      expect(error!.hint, 'what to do').toMatch(/^[A-Z].*\.|^See: anwansi/);
+      expect(ended.err).toContain(`error ${code} `);
+      expect(ended.err).not.toMatch(/\n +at |UNEXPECTED|undefined|\[object/);
+      expect(ended.document).toMatchObject({ success: false, schema_version: 1 });
+    },
+  );
+});
+
+test('a failed job has a receipt, which verifies as failed', async () => {
+  const { document } = await ended('a trap', 'JOB_ITEM_FAILED');
+  expect(document.data).toMatchObject({ state: 'failed', result: null });
+  const { exitCode, out } = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
+  expect({ exitCode, last: out.trimEnd().split('\n').at(-1) }).toEqual({
+    exitCode: 0,
+    last: `VERIFIED: failed job ${document.data.job}`,
+  });
+  expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
+});
+
+test('an endless job and an unrenderable job each report why they have no result', async () => {
+  const [endless, unrenderable] = await Promise.all(
+    [
+      ['an endless item', 'JOB_ITEM_FAILED'] as const,
+      ['a trap in render', 'RESULT_UNRENDERABLE'] as const,
+    ].map(([what, code]) => ended(what, code)),
+  );
+  const failure = { class: 'out-of-fuel', subtask: 0, item: 0 };
+  expect(endless!.document.data).toMatchObject({ state: 'failed', result: null, failure });
+  expect(unrenderable!.document.data).toMatchObject({ state: 'settled', result: null });
+  const receipt = unrenderable!.document.data.receipt.file;
+  const { exitCode, out } = await here(['verify', receipt, '--trust', 'dev']);
+  expect(exitCode).toBe(0);
+  expect(out).toContain('render step failed on the lane values: trap');
+});
+
+test('a job that fails the preflight checks is not submitted, has no receipt and costs nothing', async () => {
+  await Promise.all(outcomes);
+  const refused = rows.flatMap(([, words, code], at) =>
+    /^(ITEM|COMBINE|RENDER)_/.test(code) && !words.includes('--unchecked') ? [at] : [],
+  );
+  expect(refused.length).toBeGreaterThan(6);
+  const named = new Set<string>();
+  for (const at of refused) {
+    const { document } = await outcomes[at]!;
+    const { failure } = document.data;
+    expect(document.data).toMatchObject({ job: null, state: 'refused', result: null });
+    expect(failure).toMatchObject({ class: expect.any(String), said: expect.any(String) });
+    named.add(failure.what);
+    expect(document.errors[0].hint).toMatch(/^Nothing was submitted or paid\.$/m);
+    expect(document.errors[0].hint).toContain('--unchecked');
+  }
+  expect([...named].sort()).toEqual(['combine', 'item', 'render']);
+  // Exactly the submitted jobs have a receipt.
+  const submitted = rows.filter(([, words]) => words.includes('--unchecked')).length;
+  const found = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
+  expect(found.filter((name) => !/^(harmless|primes)-/.test(name))).toHaveLength(submitted);
+  const { ids } = await shared.nodes[0]!.jobs(null, 100);
+  expect(ids.length).toBeGreaterThanOrEqual(submitted);
+  expect(ids.length).toBeLessThan(rows.length);
+});
+
+test('the network still runs jobs after all the bad ones', async () => {
+  await Promise.all(outcomes);
+  const before = shared.nodes.map((node) => node.state().final.header.height);
+  const { exitCode, document, err } = await here(['run', ...primes, '--json']);
+  expect(exitCode, err).toBe(0);
+  expect(document.data.result).toEqual({ bytes: 5, file: null, text: '78498' });
+  const { exitCode: mine, out } = await here(['run', './harmless.wasm']);
+  expect({ mine, out }).toEqual({ mine: 0, out: '\0' });
+  await expect
+    .poll(() => shared.nodes.every((node, at) => node.state().final.header.height > before[at]!), {
+      timeout: 60_000,
+    })
+    .toBe(true);
+  const receipts = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
+  expect(receipts.sort().join()).toMatch(/harmless-.*primes-[0-9a-f]{8}\.receipt/);
+});

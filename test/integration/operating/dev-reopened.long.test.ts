@@ -1,0 +1,52 @@
+// Goal: a development network that is reopened after a month works at once.
+// Method: it first runs with a clock that is 30 days behind.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { anwansi, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { until } from '../../support/until.ts';
+import { wrongClock } from '../../support/wrong-clock.ts';
+
+test.each([5, 6])('under rules %i, every kind of command works after the pause', async (rules) => {
+  const place = newPlace();
+  onTestFinished(place.remove);
+  writeFileSync(join(place.directory, 'accounts.csv'), 'id,cents\nann,100\nbob,0\n');
+  const payment = '{"key":"ann","message":{"to":"bob","cents":1}}\n';
+  writeFileSync(join(place.directory, 'pay.jsonl'), payment);
+  const session = async (nodeOptions: string[], lines: string[]) => {
+    const words = `dev --nodes 4 --rules ${rules} --api-port 0 --data-dir net`.split(' ');
+    const network = startAnwansi(words, { place, nodeOptions });
+    onTestFinished(() => void network.child.kill('SIGKILL'));
+    const api = () => /http:\/\/127.0.0.1:\d+/.exec(network.out())?.[0];
+    await until(
+      'the network is ready',
+      () => api() !== undefined || network.child.exitCode !== null,
+    );
+    const outputs: string[] = [];
+    for (const line of lines) {
+      const ended = await anwansi([...line.split(' '), '--api', api()!], { place, nodeOptions });
+      expect.soft(ended.exitCode, `${line}\n${ended.err}`).toBe(0);
+      outputs.push(Buffer.from(ended.out).toString());
+    }
+    network.child.kill();
+    await network.ended;
+    return outputs;
+  };
+  await session(wrongClock(-30 * 86_400_000), ['table create bank --from accounts.csv --key id']);
+  const outputs = await session(
+    [],
+    [
+      'table audit bank --since 1',
+      'node status',
+      'table apply bank pay.jsonl --id first',
+      'table get bank bob --statement bob.statement',
+      'table mirror bank bank.db --once',
+      'table configure bank --writers dev1',
+      'run wordcount --input accounts.csv --receipt job.receipt',
+      'job forget job.receipt',
+      'account send --to dev1 --tokens 1',
+    ],
+  );
+  // Under rules 5, the audit has run while chain time was still catching up.
+  expect(/^time .*behind/m.test(outputs[1]!)).toBe(rules === 5);
+});

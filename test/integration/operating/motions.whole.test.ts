@@ -1,0 +1,88 @@
+// Goal: owners require admission and expel a validator from the command line, and see the votes.
+// Method: the real commands on one embedded network of four seats, over its API.
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { nativeKeys } from '../../../node/base/crypto.ts';
+import { commandsFor } from '../../../node/cli/commands.ts';
+import { startApi } from '../../../node/validator/api/server.ts';
+import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { testApi } from '../../support/nodes/api.ts';
+
+async function startOwners(version: number) {
+  const directory = mkdtempSync(join(tmpdir(), 'anwansi-motions-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version });
+  const accounts = dev.seats.map(({ publicKey }) => ({ key: publicKey, tokens: 10_000n }));
+  const network = await startEmbedded({
+    seats: 4,
+    faulty: 0,
+    fault: null,
+    nonce: dev.nonce,
+    readable: [],
+    kept: {
+      genesis: { ...dev, accounts, epochMs: 3_600_000, leastBond: 100n },
+      directory: mkdtempSync(join(directory, 'network-')),
+    },
+  });
+  onTestFinished(() => network.stop());
+  const { executor, scratch } = network;
+  const node = network.nodes[3]!;
+  const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
+  const api = await startApi({
+    app,
+    host: '127.0.0.1',
+    port: 0,
+    allowRemote: false,
+    log: parts.log,
+  });
+  onTestFinished(() => api.stop());
+  for (const seat of dev.seats.keys())
+    writeFileSync(join(directory, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
+  const prints = async (line: string, text: RegExp) => {
+    const words = `node ${line} --api ${api.address}`.split(' ');
+    const { out, err } = await runWords(await commandsFor(words), words, { directory });
+    expect(out + err).toMatch(text);
+  };
+  return { prints, key: hex(dev.seats[3]!.publicKey) };
+}
+
+test('with rules 6, three of four owners expel an admitted key', async () => {
+  const { prints } = await startOwners(6);
+  const key = hex(nativeKeys(devSeatSeed(9)).publicKey);
+  for (const owner of [0, 1, 2])
+    await prints(`require-admission --key-file ${owner}.key`, /admission/);
+  await prints(`admit ${key} --key-file 3.key`, /1 of/);
+  await prints(`expel ${key.slice(0, 8)} --key-file 0.key`, /1 of the 3 votes/);
+  await prints(`expel ${key} --key-file 1.key --json`, /"passed": ?false,\s*"refused": ?false/);
+  await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
+  await prints(`expel ${key} --key-file 2.key`, /is expelled: it has lost its admissions/);
+  await prints(`expel ${key} --key-file 3.key`, /SEAT_UNKNOWN/);
+});
+
+test('three of four owners require admission, and expel the fourth', async () => {
+  const { prints, key } = await startOwners(5);
+  await prints('expel 3 --key-file 0.key', /must run: anwansi node require-admission/);
+  await prints('require-admission --key-file 0.key', /1 of the 3 votes/);
+  await prints('require-admission --key-file 1.key --json', /"passed": ?false/);
+  await prints('status', /2 of 3 for `anwansi node require-admission`/);
+  await prints('require-admission --key-file 2.key', /new validators need admission/);
+  await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN/);
+  // These rules have no vote on an admitted key, so each node has to refuse it.
+  const newcomer = hex(nativeKeys(devSeatSeed(9)).publicKey);
+  await prints(`admit ${newcomer} --key-file 3.key`, /1 of/);
+  await prints(`expel ${newcomer} --key-file 0.key`, /no vote on it.*computer of each node/s);
+  await prints('expel 3 --key-file 0.key', /1 of the 3 votes/);
+  await prints(`expel ${key.slice(0, 8)} --key-file 1.key`, /2 of the 3 votes/);
+  await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
+  await prints(`expel ${key} --key-file 2.key`, /is expelled, and ends once another seat joins/);
+  await prints('status', /expelled; ends once another seat joins/);
+  await prints('doctor', /WARN +seat: this node was expelled/);
+  await prints('expel 0 --key-file 3.key', /owns no seat that can vote/);
+  await prints('leave --seat 3 --key-file 3.key', /SEAT_EXPELLED/);
+});

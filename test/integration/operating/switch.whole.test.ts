@@ -1,0 +1,83 @@
+// Goal: operators can change the rules with `dev --upgrade` and `node rules`, and mistakes are
+// reported.
+// Method: run the command line as separate processes.
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { createClient } from '../../../node/client/http/http.ts';
+import { startNetwork } from '../../../node/embedded/embedded.ts';
+import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
+import { anwansi } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+
+import { commands, releasedPlace, words } from '../../support/released/second-release.ts';
+import { until } from '../../support/until.ts';
+
+const { place, directory, bytesOf, command, startDev } = releasedPlace();
+
+test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', async () => {
+  const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
+  const client = createClient({ url: first.api });
+  await until('the rules change', async () => (await client.status()).rules === 6);
+  expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
+    version: 6,
+    latest: 6,
+    ready: [],
+  });
+  expect((await runWords(commands, words(`node rules --api ${first.api}`))).out).toContain(
+    'the node supports 1 to 6\n',
+  );
+  expect((await first.stop()).exitCode).toBe(0);
+
+  const seat = join(directory, 'small', 'node-0');
+  const rules = async (flags: string) => {
+    const { exitCode, document } = await runWords(
+      commands,
+      words(`node rules ${flags} --data-dir ${seat} --json`),
+      { directory },
+    );
+    return exitCode === 0 ? document.data : document.errors[0].code;
+  };
+  const genesis = genesisCodec.decode(bytesOf('small', 'genesis.cbor'));
+  expect([await rules('--ready none'), existsSync(join(seat, 'ready-rules'))]).toEqual([
+    { own: null },
+    false,
+  ]);
+  const printed = async (version: number) =>
+    (
+      await runWords(commands, words(`node rules --ready ${version} --data-dir ${seat}`), {
+        directory,
+      })
+    ).err;
+  expect(await printed(7)).toContain('can change to rules 4 or 5 or 6, not to 7');
+  expect(await rules('--ready 4')).toEqual({ own: 4 });
+  for (const version of [2, 3, 7])
+    expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
+  expect(await rules('--ready four')).toBe('USAGE');
+  expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
+  writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode({ ...genesis, epochMs: 0 }));
+  expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
+  rmSync(join(seat, 'genesis.cbor'));
+  expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
+});
+
+test('unknown rules are refused in commands, in the library and in a genesis file', async () => {
+  const real = async (line: string) => {
+    const { exitCode, out } = await anwansi(words(`${line} --json`), { place });
+    return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
+  };
+  const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
+  writeFileSync(join(directory, 'seven.cbor'), genesisCodec.encode({ ...genesis, version: 7 }));
+  const refusals = {
+    'dev --rules 7': 'USAGE',
+    'run primes --rules 7': 'USAGE',
+    'genesis new --rules 7': 'USAGE',
+    'node start --observer --data-dir seven --genesis seven.cbor': 'GENESIS_VERSION',
+  };
+  for (const [line, code] of Object.entries(refusals))
+    expect(await real(line), line).toEqual([2, code]);
+  await expect(async () => startNetwork({ rules: 7 })).rejects.toThrow(
+    'rules: expected 1 to 6, not 7',
+  );
+});

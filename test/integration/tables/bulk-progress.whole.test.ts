@@ -1,0 +1,97 @@
+// Goal: a bulk batch shows how far its round has come, and why more validators were drawn.
+// Method: embedded networks whose program calls are intercepted. The status is read at each call and
+// at each final block, so no observation depends on timing. The display then gets what was read.
+import { randomBytes } from 'node:crypto';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { RoundProgress, TableView } from '../../../node/api-schema/table-views.ts';
+import { buildExample } from '../../../node/authoring/load-program.ts';
+import { openOutput } from '../../../node/cli/frame/output.ts';
+import { batchProgress } from '../../../node/cli/table/progress.ts';
+import { openTables } from '../../../node/client/tables/tables.ts';
+import { localNode } from '../../../node/embedded/local-node.ts';
+import { workView } from '../../../node/validator/api/table-work-view.ts';
+import {
+  type EmbeddedOptions,
+  startEmbedded,
+} from '../../../node/validator/runtime/dev-network.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+
+const rows = Array.from({ length: 2_400 }, (_, at) => ({ key: `k${at}`, value: { cents: 1 } }));
+type Round = NonNullable<TableView['run']> & { progress: RoundProgress };
+const isRound = (run: TableView['run']): run is Round => run?.stage === 'step' && !!run.progress;
+const isRedrawn = (run: TableView['run']) => isRound(run) && run.progress.redraws > 0;
+
+/** The views of a round over all rows. If `isSlow`, no program runs until more seats are drawn. */
+async function observeRound(
+  isSlow: boolean,
+  options: Pick<EmbeddedOptions, 'faulty' | 'fault' | 'parameters'>,
+) {
+  const nonce = randomBytes(32);
+  const network = await startEmbedded({
+    seats: 4,
+    nonce,
+    readable: [],
+    inMemory: true,
+    ...options,
+  });
+  onTestFinished(network.stop);
+  const tables = await openTables(localNode(network));
+  await tables.create('t', { program: await buildExample('bank'), rows });
+
+  const runs: TableView['run'][] = [];
+  const redrawn = Promise.withResolvers<void>();
+  network.nodes[0]!.watch((event) => {
+    if (event.kind !== 'final') return;
+    const { run } = workView(new StateCursor(event.chain.map), tables.address('t'), () => null);
+    runs.push(run);
+    if (isRedrawn(run)) redrawn.resolve();
+  });
+  const { render } = network.executor;
+  vi.spyOn(network.executor, 'render').mockImplementation(async (...call) => {
+    if (isSlow) await redrawn.promise;
+    runs.push((await tables.status('t')).run);
+    return render(...call);
+  });
+  await tables.apply('t', { each: { kind: 'interest' } });
+  return runs.filter(isRound);
+}
+
+/** What a log gets if the views arrive ten minutes apart. */
+function logOf(runs: readonly Round[]): string {
+  let log = '';
+  const stream = { write: (text: string | Uint8Array) => (log += text) };
+  const options = { environment: {}, json: false, quiet: false, verbosity: 0, color: false };
+  const output = openOutput({ ...options, stdout: stream, stderr: stream });
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  const display = batchProgress({ output, onExit: () => {} }, 'applying the batch');
+  for (const run of runs) {
+    display.report(run);
+    nowMs += 600_000;
+  }
+  display.end();
+  clock.mockRestore();
+  return log;
+}
+
+test('slow validators are named as late, and the node counts the parts that it has run', async () => {
+  const runs = await observeRound(true, { faulty: 0, fault: null });
+  expect(runs[0]!.progress).toMatchObject({ acceptedParts: 0, redraws: 0, late: [] });
+  expect(runs.find(isRedrawn)!.progress.late.length).toBeGreaterThanOrEqual(2);
+  const own = runs.flatMap(({ progress }) => progress.ownParts ?? []);
+  expect(own.some(({ done }) => done === 0)).toBe(true);
+  expect(own.some(({ done, total }) => done > 0 && done < total)).toBe(true);
+
+  const log = logOf(runs);
+  expect(log).toMatch(/^round 1: validators [\d, ]+ missed a deadline, so more were drawn$/m);
+  expect(log).toMatch(/running 4 parts, \d accepted; this node has run [1-9] of its \d$/m);
+});
+
+test('a wrong result causes another draw without a missed deadline', async () => {
+  const parameters = { commitWindowMs: 600_000, revealWindowMs: 600_000 };
+  const runs = await observeRound(false, { faulty: 1, fault: 'wrong-result', parameters });
+  expect(runs.flatMap(({ progress }) => progress.late)).toEqual([]);
+
+  const notes = logOf(runs).match(/^round 1: .*$/gm);
+  expect(notes).toEqual(['round 1: too few validators gave the same result, so more were drawn']);
+});

@@ -1,0 +1,203 @@
+// Goal: the commands that read a table work on format 2, and on both sides of a conversion.
+// Method: run them against `dev` under rules 6, with a twin in format 1. The last test has no network.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildExample } from '../../../node/authoring/load-program.ts';
+import { attest } from '../../../node/cli/attest/attest.ts';
+import { run } from '../../../node/cli/job/run.ts';
+import { sql } from '../../../node/cli/job/sql.ts';
+import { tableCommands } from '../../../node/cli/table/table.ts';
+import { verify } from '../../../node/cli/verify/verify.ts';
+import { createClient } from '../../../node/client/http/http.ts';
+import { reexecuteTransition } from '../../../node/client/tables/local/reexecute.ts';
+import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
+import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
+import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
+import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { until } from '../../support/until.ts';
+
+const place = newPlace();
+const { directory } = place;
+const path = (name: string): string => join(directory, name);
+const rowCount = 1_100;
+const rows = Array.from({ length: rowCount }, (_, at) => ({
+  key: `p${at % 9}/${at}`,
+  value: { cents: 10 },
+}));
+const payment = { key: 'p1/1', message: { to: 'new/1', cents: 4 } };
+const edit = [
+  { key: 'p2/2', message: null },
+  { key: 'p3/3', message: { cents: 10 } },
+  { key: 'p4/4', message: { cents: 20 } },
+];
+let dev: Started;
+let api: string;
+let tables: TableAccount;
+
+async function anwansi(line: string, query?: string) {
+  const [verb, ...words] = line.split(' ');
+  return runWords(
+    [attest, run, sql, verify, ...tableCommands],
+    [verb!, ...(query === undefined ? [] : [query]), ...words, '--api', api],
+    { directory, environment: { HOME: directory, XDG_DATA_HOME: directory } },
+  );
+}
+
+async function done(line: string, query?: string) {
+  const ended = await anwansi(line, query);
+  expect(ended.exitCode, `${line}: ${ended.out}${ended.err}`).toBe(0);
+  return ended;
+}
+
+/** What `verify` prints about a file, on one line. */
+async function verified(bytes: Uint8Array, options = ''): Promise<string> {
+  writeFileSync(path('file'), bytes);
+  return (await done(`verify file --trust dev${options}`)).out.replace(/\s+/g, ' ');
+}
+
+async function stop(): Promise<void> {
+  dev.child.kill();
+  await dev.ended;
+}
+
+// `bank` has format 2. In `old`, version 2 is a payment, 3 the conversion, and 4 another payment.
+beforeAll(async () => {
+  dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
+  const program = await buildExample('bank');
+  await until('it starts', () => dev.out().includes('"ready"'));
+  api = JSON.parse(dev.out()).api;
+  tables = await openTables({ node: createClient({ url: api }) });
+  const bank = async () => {
+    await tables.create('bank', { program, rows, separator: '/' });
+    await tables.apply('bank', { messages: [payment] });
+    await tables.apply('bank', { isEdit: true, messages: edit });
+    await tables.apply('bank', { each: { kind: 'work', turns: 1 } });
+  };
+  const old = async () => {
+    await tables.create('old', { program, rows: rows.slice(0, 20) });
+    await tables.apply('old', { messages: [payment] });
+    await tables.convert('old');
+    await tables.apply('old', { messages: [payment] });
+  };
+  await Promise.all([bank(), old(), tables.create('empty', { tableFormat: 2 })]);
+});
+afterAll(async () => {
+  await stop();
+  place.remove();
+});
+
+test('rows of earlier versions are proved, in the format of their time', async () => {
+  const many = await tables.getMany('bank', ['p1/1', 'new/1', 'none'], { at: 2 });
+  expect(many.rows).toMatchObject([
+    { value: { cents: 6 } },
+    { value: { cents: 4 } },
+    { value: null },
+  ]);
+  expect(await verified(many.proof)).toContain('3 rows in version 2');
+  for (const [at, cents] of [10, 6, 6, 2].entries()) {
+    const row = { version: at + 1, value: { cents } };
+    expect(await tables.getAt('old', 'p1/1', at + 1)).toMatchObject(row);
+    expect(await tables.get('old', 'p1/1', { at: at + 1 })).toMatchObject(row);
+  }
+});
+
+test('a dry run shows the changed rows', async () => {
+  const { changed } = await tables.dryRun('bank', { messages: [payment] });
+  expect(changed.rows.toSorted((a, b) => a.key.localeCompare(b.key))).toMatchObject([
+    { key: 'new/1', before: { cents: 4 }, after: { cents: 8 } },
+    { key: 'p1/1', before: { cents: 6 }, after: { cents: 2 } },
+  ]);
+  const all = await tables.dryRun('bank', { each: { kind: 'work', turns: 1 } });
+  expect([all.changed.rows.length, all.changed.truncated]).toEqual([1_000, true]);
+  const same = await tables.dryRun('bank', { isEdit: true, messages: edit.slice(0, 1) });
+  expect(same.changed).toEqual({ rows: [], truncated: false });
+});
+
+test('every kind of transition is run again', async () => {
+  const writer = tables.writer('old');
+  const message = { kind: 'work', turns: 1 };
+  const orders = await Promise.all(['a', 'b'].map((key) => writer.send({ key, message })));
+  await writer.close();
+  expect(await verified(orders[0]!.receipt, ' --reexecute 1')).toMatch(
+    /The whole \w+ was run again/,
+  );
+  const executor = threadExecutor();
+  const node = createClient({ url: api });
+  const rerun = { node, executor, files: executor.files, signal: new AbortController().signal };
+  for (const table of ['bank', 'old'])
+    for (const number of [0, 1, 2, 3]) {
+      const { receipt } = await tables.receipt(table, number);
+      const { proved } = auditTableProof(receipt, devTrust, { nowMs: Date.now() });
+      const { record } = proved as Extract<typeof proved, { kind: 'transition' }>;
+      const again = (changes = {}) =>
+        reexecuteTransition(tables.address(table), { ...record, ...changes }, rerun);
+      expect((await again()).because).toContain('with the same outcome');
+      const outcome = { ...record.outcome, root: record.root };
+      expect((await again({ outcome })).code).toBe('AUDIT_REEXECUTION');
+      // The node then sends the rows of another root.
+      expect((await again({ version: record.version + 1 })).code).toBe('TABLE_NOT_RUN');
+    }
+});
+
+test('an audit shows the rows of an edit, and accepts a conversion', async () => {
+  const { report, edits } = await tables.audit('bank', { since: 1 });
+  expect(report.code).toBe('AUDIT_TABLE_EDITED');
+  expect(edits.map(({ version }) => version)).toEqual([3]);
+  expect(edits[0]!.changed!.rows.toSorted((a, b) => a.key.localeCompare(b.key))).toEqual([
+    { key: 'p2/2', before: { cents: 10 }, after: null },
+    { key: 'p4/4', before: { cents: 10 }, after: { cents: 20 } },
+  ]);
+  const { version } = await tables.status('old');
+  for (const since of [1, 2, 3]) {
+    const audit = await tables.audit('old', { since });
+    const { converted, programs } = audit.report.proved!;
+    expect([converted, audit.edits]).toEqual([since < 3 ? 3 : undefined, []]);
+    expect(programs).toMatchObject([{ versions: version - since - Number(since < 3) }]);
+    expect((await verified(audit.evidence)).includes('version 3 converted')).toBe(since < 3);
+  }
+});
+
+test('statements show a row, an absence or all rows, and tell a conversion from an edit', async () => {
+  const said = async (table: string, key: string, at?: number) =>
+    verified((await tables.statement(table, key, { at })).statement);
+  expect(await said('bank', 'p4/4')).toContain('"cents":20,"noise":32');
+  expect(await said('bank', 'p2/2', 3)).toMatch(/the owner edited.*absence of a row/);
+  expect(await said('old', 'p1/1', 3)).toContain('the table was converted');
+  expect(await said('old', 'p1/1', 1)).toContain('the owner edited');
+  await done('table statements bank all');
+  const names = readdirSync(path('all'));
+  expect(names).toHaveLength(rowCount);
+  expect(await verified(readFileSync(path(`all/${names[0]}`)))).toContain('row in version 4');
+});
+
+test('queries and programs read both formats, and are attested', async () => {
+  const query = `select count(*) n, sum(b.cents) s, count(o.key) o, count(e.key) e from bank b
+    left join old o using (key) left join empty e using (key)`;
+  const { out } = await done('sql --table bank --table old@2 --table empty --receipt all3', query);
+  expect(out).toBe(`n,s,o,e\n${rowCount},${10 * rowCount},20,0\n`);
+  await done('verify all3 --trust dev --table all3.table');
+  await done('sql --table bank --receipt one', 'select count(*) n from bank');
+  await done('attest one --abi uint64');
+  await done('run wordcount --table bank --receipt words --out counts');
+  expect(readFileSync(path('counts'), 'utf8')).toMatch(new RegExp(`cents\\D+${rowCount}`));
+  await done('table export bank --out bank.jsonl');
+  await done('table export bank --at 3 --out earlier.jsonl');
+  await done('table export old --at 2 --out old.jsonl');
+  await done('table export empty --out empty.jsonl');
+});
+
+test('exports verify these jobs offline, and other rows or a changed outline do not', async () => {
+  await stop();
+  const copies = '--rows bank.jsonl --rows old.jsonl --rows empty.jsonl';
+  await done(`verify all3 --trust dev --table all3.table ${copies}`);
+  await done('verify words --trust dev --table words.table --rows bank.jsonl');
+  const other = await anwansi('verify words --trust dev --table words.table --rows earlier.jsonl');
+  expect(other.out).toContain('AUDIT_OTHER_INPUT');
+  const saved = readFileSync(path('words.table'));
+  writeFileSync(path('changed.table'), saved.with(-2, saved.at(-2)! ^ 1));
+  const changed = await anwansi('verify words --trust dev --table changed.table --rows bank.jsonl');
+  expect(changed.out).toContain('TABLE_PROOF_MALFORMED');
+});

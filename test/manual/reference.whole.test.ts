@@ -1,0 +1,74 @@
+// Goal: the generated reference pages match the code, and cover the whole public interface.
+// Method: generate the pages, compare them with the files, and look up commands, flags and exports.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { libraryPage } from '../../packaging/reference/library.ts';
+import { prose, table } from '../../packaging/reference/markdown.ts';
+import { generatePages, stalePages } from '../../packaging/reference/pages.ts';
+import { brokenLinks, libraryReference } from '../support/links.ts';
+import { commandsOf } from '../support/released/surface.ts';
+
+const root = join(import.meta.dirname, '../..');
+const pages = await generatePages();
+
+/** The text between a heading and the next one. */
+const sectionOf = (page: string, heading: string): string | undefined =>
+  pages[page]!.split(/^##+ /m).find((section) => section.startsWith(`${heading}\n`));
+
+test('the reference pages are up to date', () => {
+  const { 'library.md': _, ...committed } = pages;
+  expect(stalePages(committed), 'Pages in docs/reference/ are stale. Run `npm run docs`.').toEqual(
+    [],
+  );
+});
+
+test('the links of the library reference lead to files and anchors that exist', () => {
+  expect(brokenLinks(libraryReference, pages['library.md']!)).toEqual([]);
+});
+
+test('a changed or missing page is stale', () => {
+  const changed = { 'http.md': `${pages['http.md']}A new route.\n`, 'missing.md': '' };
+  expect(stalePages(changed)).toEqual(['http.md', 'missing.md']);
+});
+
+test('the section of each command names all of its flags', async () => {
+  const flags = (await commandsOf(root)).filter(([name]) => name.startsWith('flag '));
+  expect(flags.length).toBeGreaterThan(100);
+  for (const [name] of flags) {
+    const [, command, flag] = /^flag (.*) (\S+)$/.exec(name)!;
+    const text = sectionOf('commands.md', command!)! + sectionOf('commands.md', 'Global options');
+    expect(text, name).toMatch(new RegExp(`${flag}[ \`]`));
+  }
+});
+
+test('the index of each entry point links to everything that it exports at run time', async () => {
+  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  for (const [entry, file] of Object.entries<string>(exports)) {
+    // A pattern is not a module, and importing a worker would start it.
+    if (/\*|worker/.test(entry)) continue;
+    const index = sectionOf('library.md', `anwansi${entry.slice(1)}`);
+    for (const name of Object.keys(await import(join(root, file))))
+      expect(index, entry).toContain(`[\`${name}\`](#`);
+  }
+});
+
+test('the pages do not contain the path of the checkout', () => {
+  expect(Object.keys(pages).filter((name) => pages[name]!.includes(`${root}/`))).toEqual([]);
+});
+
+test('an export without a doc comment is an error', () => {
+  const bare = { id: '1', name: 'Bare', kind: 'type', signature: '', comment: '' } as const;
+  const entries = [{ name: 'anwansi', summary: '', exports: [bare] }];
+  expect(() => libraryPage({ entries, supporting: [] })).toThrow('Add a doc comment to: Bare');
+});
+
+test('help text is escaped in tables, and empty columns are left out', () => {
+  expect(table(['A', 'B'], [[prose('<a> *.csv `<b>|c` --out'), '']])).toBe(
+    '| A |\n| --- |\n| \\<a> \\*.csv `<b>\\|c` `--out` |',
+  );
+});
+
+test('the HTTP page describes nested fields with their comments', () => {
+  expect(pages['http.md']).toMatch(/`provisional\.lanes\[\]\.votes` \| integer \| Votes for/);
+});
