@@ -9,7 +9,7 @@ import { type LaneRules, type LaneState, lastWave, type Slot, type Wave } from '
 import { commitsSuffice, distinctSeats, isSealed, leadingVotes, ripeNames } from './votes.ts';
 
 /** The number of waves for which the commit window doubles. */
-const growingWaves = 3;
+export const growingWaves = 3;
 
 /** Distinct leaders that a phase must see before it may leave a seat out, except in the last wave. */
 const leadersMin = 3;

@@ -6,8 +6,9 @@ import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { growingWaves } from '../../../protocol/lane/phases.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { recordCodec } from '../../../protocol/ledger/job-record.ts';
+import { recordCodec, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
@@ -33,6 +34,7 @@ import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { tokensShape, total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { mapEntries } from '../../../protocol/merkle/map.ts';
+import { waveCountMin } from '../../../protocol/params.ts';
 import {
   type TableChange,
   type TableChangeOf,
@@ -50,12 +52,20 @@ import { linesOf, TableHost } from './model.ts';
 
 export const smallPages: PageLimits = { rows: 4, bytes: 200 };
 export const bankId = blobCid(utf8('the bank'));
-/** Enough for one job to expire. */
-export const settleBlocksMax = 600;
+/** After this many empty blocks, `settle` is waiting for a deadline, and takes the longest steps. */
+const idleBlockCount = 4;
 const accountCount = 3;
 const funds = 10n ** 9n;
 
 export type RequestChanges = Partial<Omit<TableChangeOf<'apply'>, 'kind' | 'table'>>;
+
+/** The life of a lane whose seats are silent. A wave has its window, a block to end, and one to be drawn. */
+function expiryMs(commitWindowMs: number, stepMs: number): number {
+  let totalMs = 0;
+  for (let wave = 0; wave < waveCountMin; wave++)
+    totalMs += commitWindowMs * 2 ** Math.min(wave, growingWaves) + 2 * stepMs;
+  return totalMs;
+}
 
 export class TableWorld extends LedgerWorld {
   readonly host = new TableHost();
@@ -250,12 +260,33 @@ export class TableWorld extends LedgerWorld {
     return entry?.kind === 'ended' ? entry : null;
   }
 
-  /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
-  settle(table: Uint8Array, stage: 'storing' | null = null, blocksMax = settleBlocksMax): void {
-    for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
-      if (blocks > blocksMax) throw new Error('a transition does not end');
+  /**
+   * Builds blocks until the table reaches a stage, or by default until it has no running transition.
+   * Throws if that takes longer than `expiries` of its jobs would take to expire.
+   */
+  settle(table: Uint8Array, stage: 'storing' | null = null, expiries = 1): void {
+    const { stepMs } = this;
+    const { stepMaxMs, commitWindowMs } = this.genesis.parameters;
+    const beganMs = this.tip.header.timeMs;
+    let windowMs = commitWindowMs;
+    let idleBlocks = 0;
+    while ((this.store.run(table).get()?.stage.kind ?? null) !== stage) {
+      windowMs = Math.max(windowMs, ...this.#commitWindowsMs());
+      if (this.tip.header.timeMs - beganMs > expiries * expiryMs(windowMs, stepMaxMs))
+        throw new Error('a transition does not end');
+      this.stepMs = idleBlocks < idleBlockCount ? stepMs : stepMaxMs;
       this.step();
+      idleBlocks = this.bodies.at(-1)!.length === 0 ? idleBlocks + 1 : 0;
     }
+    this.stepMs = stepMs;
+  }
+
+  #commitWindowsMs(): number[] {
+    const cursor = new StateCursor(this.tip.map);
+    return cursor.open().flatMap((id) => {
+      const record = cursor.job(id)!;
+      return record.plan ? rulesOfLane(id, record, this.genesis.parameters, 0).commitWindowMs : [];
+    });
   }
 
   /** Applies a batch as account 0. Returns `done`, or the code of its refusal or failure. */
@@ -269,10 +300,13 @@ export class TableWorld extends LedgerWorld {
   surplus(): bigint {
     const cursor = new StateCursor(this.tip.map);
     const { head, run, queue } = this.store;
-    const values = (front: string) =>
-      [...mapEntries(this.tip.map)].flatMap(({ key, value }) =>
-        sameBytes(key.subarray(0, front.length), utf8(front)) ? [value] : [],
-      );
+    const entries = [...mapEntries(this.tip.map)];
+    const values = (front: string) => {
+      const prefix = utf8(front);
+      return entries
+        .filter(({ key }) => prefix.every((byte, at) => key[at] === byte))
+        .map(({ value }) => value);
+    };
     return total([
       ...values('account/').map(codec('tokens', 16, tokensShape).decode),
       ...values('order/')

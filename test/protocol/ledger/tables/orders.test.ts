@@ -20,10 +20,11 @@ import { groupWriter, orderStore } from '../../../../protocol/ledger/tables/orde
 import { changeTable } from '../../../../protocol/ledger/tables/tables.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import type { TableChangeOf } from '../../../../protocol/table/change.ts';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { centsOf } from '../../../support/tables/model.ts';
-import { bankId, endOf, settleBlocksMax, TableWorld } from '../../../support/tables/world.ts';
+import { bankId, endOf, TableWorld } from '../../../support/tables/world.ts';
 
 reachEveryLine(
   'table',
@@ -176,7 +177,7 @@ test('groups and bulk batches alternate', () => {
   );
 });
 
-test.each([1, 2, 3, 4, 5, 6])(
+test.each(seedsUpTo(rounds(6)))(
   "a writer's orders and bulk batches run in chain order (seed %i)",
   (seed) => {
     const draw = (...at: (string | number)[]) => hash('dev', seed, ...at)[0]!;
@@ -270,12 +271,18 @@ test('a liar changes nothing, and a captured lane takes no more than the budget'
   expect(world.outcome(...sent)!.cost.work).toBe(sent[1].budget);
 });
 
+test('twin: three expiring jobs do not settle in the time that two take', () => {
+  for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
+  world.step(order(1), order(2));
+  expect(() => world.settle(table, null, 2)).toThrow('does not end');
+});
+
 test('orders without a result pay for no work', () => {
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
   const sent = [order(1), order(2)];
   expect(world.step(...sent)).toEqual([null, null]);
   // Three jobs expire: that of the group, and then one for each half.
-  world.settle(table, null, 3 * settleBlocksMax);
+  world.settle(table, null, 3);
   expect(ends(...sent)).toEqual(['TABLE_JOB_FAILED', 'TABLE_JOB_FAILED']);
   expect(sent.map((one) => world.outcome(...one)!.cost.work)).toEqual([0n, 0n]);
 });
