@@ -27,6 +27,7 @@ import {
   vrfVerify,
 } from '../../../protocol/crypto/vrf.ts';
 import { recent } from '../../../protocol/lru.ts';
+import { rounds } from '../../support/effort.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 // The other tests use the host's hash. Web pages use this one.
@@ -166,7 +167,7 @@ describe('signatures', () => {
         );
         expect(verifySignature(flipped(publicKey, bit >> 1), message, signature)).toBe(false);
       }),
-      { numRuns: 30 },
+      { numRuns: rounds(30) },
     );
   });
 
@@ -255,7 +256,7 @@ describe('VRF', () => {
         expect(vrfVerify(vrfPublicKey, concatBytes(alpha, bytes('00')), proof)).toBeNull();
         expect(vrfVerify(flipped(vrfPublicKey, bit % 256), alpha, proof)).toBeNull();
       }),
-      { numRuns: 20 },
+      { numRuns: rounds(20) },
     );
   });
 

@@ -303,7 +303,7 @@ describe('both suites, on random triples', () => {
       fc.property(seed32, body, signature, (key, message, random) => {
         expect(verdict(key, message, random)).toBe(false);
       }),
-      { numRuns: 50 },
+      { numRuns: rounds(50) },
     );
   });
 
@@ -315,7 +315,7 @@ describe('both suites, on random triples', () => {
         const point = Curve.BASE.multiply(r).add(torsion[b]!).toBytes();
         expect(verdict(...signedWith(key, point, text, r))).toBe(a === 0 && b === 0);
       }),
-      { numRuns: 50 },
+      { numRuns: rounds(50) },
     );
   });
 });
@@ -332,7 +332,7 @@ describe('native keys and hashes', () => {
         expect(native.vrfProve(message)).toEqual(portable.vrfProve(message));
         expect(nativeSha256(message)).toEqual(sha256(message));
       }),
-      { numRuns: 30 },
+      { numRuns: rounds(30) },
     );
   });
 

@@ -9,10 +9,12 @@ import { quorum } from '../../../protocol/consensus/seats.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
 import type { AdversaryName, Job } from '../../../protocol/job/job.ts';
 import { laneTable } from '../../../protocol/lane/common.ts';
+import { quickParameters } from '../../../protocol/ledger/genesis.ts';
 import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { faultyMax } from '../../../protocol/params.ts';
+import { rounds } from '../../support/effort.ts';
 import { changingGenesis } from '../../support/ledger/changing-world.ts';
 import { closeEpoch, switchItem } from '../../support/ledger/rules-switch.ts';
 import { fakeWorld, type SeatRole, smallProgram } from '../../support/ledger/world.ts';
@@ -28,7 +30,7 @@ describe('a job', () => {
   const truth = blobCid(uint64(1_240));
 
   function run(seats: number, faulty: readonly number[], role: SeatRole, job: Partial<Job> = {}) {
-    const world = fakeWorld(seats, 1, { version: 6 });
+    const world = fakeWorld(seats, 1, { version: 6, parameters: quickParameters });
     for (const seat of faulty) world.roles.set(seat, role);
     const [id] = world.run([world.job(smallProgram, { adversary: 'quorum', ...job })]);
     const record = world.record(id!)!;
@@ -83,7 +85,7 @@ describe('a job', () => {
         expect(waves.length).toBeLessThanOrEqual(2);
         expect(new Set(payments.map(({ seat }) => seat)).size).toBe(quorum(seats));
       }),
-      { numRuns: 30 },
+      { numRuns: rounds(30, 12) },
     );
   });
 

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { secondOf } from '../../../protocol/ledger/accounts/nonces.ts';
+import { devParameters } from '../../../protocol/ledger/genesis.ts';
 import {
   firstTimerSecond,
   indexEarlierTimers,
@@ -21,6 +22,7 @@ import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts
 import { timeMsMax } from '../../../protocol/params.ts';
 import { loadTwin } from '../../simulation/mutant.ts';
 import { type Chance, chance } from '../../simulation/random.ts';
+import { rounds, seedsUpTo } from '../../support/effort.ts';
 import { acts, changing, join, keyOf, order } from '../../support/ledger/changing-world.ts';
 import { closeEpoch, switchItem } from '../../support/ledger/rules-switch.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
@@ -35,7 +37,7 @@ reachEveryLine('ledger', linesElsewhere('ledger', [[63, 69]]));
 const yearMs = 365 * 86_400_000;
 const stepMinMs = 250;
 const stepMaxMs = 4_000;
-const seeds = [1, 2, 3];
+const seeds = seedsUpTo(rounds(3));
 
 const cursorOf = ({ tip }: LedgerWorld): StateCursor => new StateCursor(tip.map);
 const kindsIn = ({ tip }: LedgerWorld) =>
@@ -103,7 +105,8 @@ describe('a jump', () => {
 describe('lanes', () => {
   /** Runs a job with three silent seats of four. Returns the heights of its waves and of its end. */
   function historyOf(seed: number, stepOf: () => number, transition?: LedgerWorld['transition']) {
-    const world = fakeWorld(4, seed, { version: 6 });
+    const parameters = { ...devParameters, commitWindowMs: 500 };
+    const world = fakeWorld(4, seed, { version: 6, parameters });
     if (transition) world.transition = transition;
     for (const seat of [0, 1, 2]) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
@@ -147,7 +150,9 @@ describe('lanes', () => {
   });
 
   test('end although every block is a jump', () => {
-    expect(historyOf(1, () => stepMaxMs + 1)).toEqual(historyOf(1, () => stepMinMs));
+    const jumping = historyOf(1, () => stepMaxMs + 1);
+    expect(jumping.state).toBe('expired');
+    expect(jumping).toEqual(historyOf(1, () => stepMinMs));
   });
 });
 

@@ -17,6 +17,7 @@ import {
   proveKey,
   verifyMapProof,
 } from '../../../protocol/merkle/proof.ts';
+import { rounds } from '../../support/effort.ts';
 
 type Model = ReadonlyMap<string, Uint8Array>;
 type Placed = { readonly path: string; readonly valueHash: Buffer };
@@ -126,7 +127,7 @@ describe('content', () => {
           expect(paths).toEqual(paths.toSorted());
         }
       }),
-      { numRuns: 60 },
+      { numRuns: rounds(60, 20) },
     );
   });
 
@@ -141,7 +142,7 @@ describe('content', () => {
         expect(map.mapChanges(right, right)).toEqual([]);
         expect(map.mapChanges(map.emptyMap, right)).toHaveLength(map.mapSize(right));
       }),
-      { numRuns: 200 },
+      { numRuns: rounds(200) },
     );
   });
 

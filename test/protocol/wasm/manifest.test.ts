@@ -18,6 +18,7 @@ import {
   programManifest,
 } from '../../../protocol/wasm/manifest.ts';
 import { custom, program } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 
 const real = { validate: validateModule };
 
@@ -93,12 +94,12 @@ describe('manifest', () => {
         }
         agree(Uint8Array.from(content));
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(3_000) },
     );
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), agree), { numRuns: 3_000 });
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), agree), { numRuns: rounds(3_000) });
     const plain = [...oracle.encode(defaultManifest)];
     for (let at = 0; at < plain.length; at++)
       for (let byte = 0; byte < 256; byte++) agree(Uint8Array.from(plain.with(at, byte)));
-    expect(Math.min(seen.read, seen.refused)).toBeGreaterThan(1_000);
+    expect(Math.min(seen.read, seen.refused)).toBeGreaterThan(rounds(1_000));
   });
 });

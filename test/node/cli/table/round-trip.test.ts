@@ -202,7 +202,7 @@ test.each([
       );
     },
   );
-  await fc.assert(law, { numRuns: 25, examples: [[[], name]] });
+  await fc.assert(law, { numRuns: rounds(25, 8), examples: [[[], name]] });
 });
 
 async function restorable(rows: readonly TableRow[], file: InputFile): Promise<boolean> {
@@ -273,7 +273,7 @@ test.each(['t.csv', 't.tsv.gz', 't.parquet'])('%s keeps plain columns', async (n
     expect(await restorable(rows, file)).toBe(true);
     expect((await imported(file)).rows).toEqual(byKey(rows));
   });
-  await fc.assert(law, { numRuns: 25, examples: [[[]]] });
+  await fc.assert(law, { numRuns: rounds(25, 8), examples: [[[]]] });
 });
 
 test.each(['t.csv', 't.parquet'])(

@@ -63,7 +63,7 @@ test('records have the cells that were written, for any chunk size', () => {
       expect(records).toEqual(splitRows(open(null).push(bytes, true)));
     },
   );
-  fc.assert(law, { numRuns: 500 });
+  fc.assert(law, { numRuns: rounds(500) });
 });
 
 test('counting by shapes finds the evidence that examining every cell finds', () => {

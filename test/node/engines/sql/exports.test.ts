@@ -10,6 +10,7 @@ import type { SqlResult } from '../../../../node/engines/sql/result.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { openDuckdb } from './dialect/duckdb.ts';
 import { differenceOf, loadQuery, resultOf } from './duckdb/run.ts';
 import { drawing } from './generated.ts';
@@ -67,7 +68,7 @@ function tableOf(draw: (count: number) => number): string {
   return [['id', ...columns.map(([name]) => name)], ...rows].join('\n');
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])('seed %i survives each format', async (seed) => {
+test.each(seedsUpTo(rounds(8)))('seed %i survives each format', async (seed) => {
   const draw = drawing(seed);
   const files = { 'a.csv': tableOf(draw) };
   // Without its first row, a column no longer shows its notation. Seed 8 leaves no row.

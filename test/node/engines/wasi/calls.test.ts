@@ -9,6 +9,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { engine } from '../../../../node/sandbox/executor/engine.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
+import { rounds } from '../../../support/effort.ts';
 import {
   callsGuest,
   far,
@@ -247,7 +248,7 @@ function onDisk(module: Uint8Array): Uint8Array {
 // Other operating systems return different errors.
 test.runIf(process.platform === 'linux')('file calls behave as they do on Linux', async () => {
   const calls = fc.array(anyCall, { minLength: 80, maxLength: 80 });
-  for (const some of fc.sample(calls, { seed: 25, numRuns: 12 })) {
+  for (const some of fc.sample(calls, { seed: 25, numRuns: rounds(12, 4) })) {
     const all = [opens('a', create), opens('b', create), ...some];
     const told = (slots: readonly Buffer[]) =>
       slots.map((slot, at) => {

@@ -12,6 +12,7 @@ import { commandRows } from '../../../../node/engines/wasi/rows.ts';
 import { readShims } from '../../../../node/program/linked-modules.ts';
 import { listedFiles } from '../../../../node/program/output.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
+import { rounds } from '../../../support/effort.ts';
 import { f64, i32, i64 } from '../../../support/execution/modules.ts';
 import {
   callsGuest,
@@ -104,7 +105,7 @@ describe('combiners', async () => {
     linked(catGuest, { combine: 'sum' }),
     linked(catGuest, { combine: 'json' }),
   ]);
-  const runs = { seed: 25, numRuns: 15 };
+  const runs = { seed: 25, numRuns: rounds(15, 5) };
   const picks = fc.infiniteStream(fc.nat()).map((all) => ({
     pick: (count: number) => all.next().value % count,
   }));

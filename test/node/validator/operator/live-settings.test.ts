@@ -63,9 +63,10 @@ test('a change of any other setting is reported', async () => {
   const origins = '["https://a.example"]';
   for (const { key } of settings.filter((one) => !/^network\.(guests|refuse)$/.test(one.key))) {
     const causes: string[] = [];
+    const cause = `a change of ${key} needs a restart`;
     for (const value of [...samples, ...special, origins])
-      causes.push(...(await write(`${key} = ${value}`)));
-    expect(causes).toContain(`a change of ${key} needs a restart`);
+      if (!causes.includes(cause)) causes.push(...(await write(`${key} = ${value}`)));
+    expect(causes).toContain(cause);
   }
 });
 

@@ -21,6 +21,7 @@ import { acceptableClaims, isReopened } from '../../../../protocol/lane/legacy/v
 import { compare, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
 import { drawBudget } from '../../../../protocol/sampling/plan.ts';
 import { divide } from '../../../support/divide.ts';
+import { rounds } from '../../../support/effort.ts';
 import { sceneRules } from '../../../support/lane/legacy-scene.ts';
 
 const [truth, lie] = [0, 1];
@@ -169,7 +170,7 @@ describe('theorem 3, through the waves of a lane', () => {
         // Then the lie is also accepted when all liars speak at once and all honest seats are silent.
         expect(course(rules, perLane, (seat) => (order[seat] ? lie : null))).toBe(lie);
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(2_000) },
     );
     expect(lies).toBeGreaterThan(0);
   });
@@ -263,7 +264,7 @@ describe('the acceptance walk', () => {
         expect(acceptableClaims(lane, rules)).toEqual(byDefinition);
         some += byDefinition.length;
       }),
-      { numRuns: 300 },
+      { numRuns: rounds(300) },
     );
     expect(some).toBeGreaterThan(20);
   });
@@ -318,6 +319,6 @@ test('a lane always ends, regardless of its seats and leaders', () => {
       expect(lane.outcome).toBe('expired');
       expect(lane.waves.length).toBe(waves);
     }),
-    { numRuns: 40 },
+    { numRuns: rounds(40) },
   );
 });

@@ -20,6 +20,7 @@ import { openJobCountMax, spareCountMax } from '../../../../protocol/params.ts';
 import { startDuties } from '../../../../protocol/replica/duty.ts';
 import type { Effect } from '../../../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../../../protocol/replica/state.ts';
+import { rounds } from '../../../support/effort.ts';
 import {
   hiddenWorld,
   type LedgerWorld,
@@ -197,7 +198,13 @@ test('an ended record is removed from the state after its retention period, not 
   const world = hiddenWorld(4, 7);
   const [id] = world.run([world.job(smallProgram)]);
   const ended = world.record(id!)!.ended!;
-  while (world.tip.header.height < ended + recordStayBlocks - 1) world.block([], { stepMs: 250 });
+  const cursor = new StateCursor(world.tip.map);
+  expect(cursor.leaving(ended + recordStayBlocks)).toEqual([id]);
+  // Only the full run builds every block up to that height. Otherwise the date is moved forward.
+  const leaves = ended + rounds(recordStayBlocks, 10);
+  cursor.setLeaving(leaves, [id!]);
+  world.chains[world.tip.header.height] = { ...world.tip, map: cursor.finish() };
+  while (world.tip.header.height < leaves - 1) world.block([], { stepMs: 250 });
   expect(world.record(id!)).not.toBe(null);
   world.block();
   expect(world.record(id!)).toBe(null);

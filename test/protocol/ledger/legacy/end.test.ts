@@ -30,6 +30,7 @@ import { listRoot } from '../../../../protocol/merkle/list.ts';
 import { mapEntries } from '../../../../protocol/merkle/map.ts';
 import { drawPlan } from '../../../../protocol/sampling/plan.ts';
 import { simulatedFuel } from '../../../simulation/lane.ts';
+import { rounds } from '../../../support/effort.ts';
 import { finished, nextBlock } from '../../../support/ledger/steps.ts';
 import {
   fakeWorld,
@@ -277,7 +278,7 @@ describe('tokens', () => {
         for (const chain of made.chains) expect(tokensOf(chain)).toBe(total);
         for (const id of ids) ends.add(made.record(id)!.state);
       }),
-      { numRuns: 6, examples },
+      { numRuns: rounds(6, 3), examples },
     );
     for (const end of ['settled', 'voided']) expect(ends).toContain(end);
   });

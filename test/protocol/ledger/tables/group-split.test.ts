@@ -11,6 +11,7 @@ import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import type { TableChangeOf } from '../../../../protocol/table/change.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import { pageFinder } from '../../../../protocol/table/paged/page.ts';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { fakeKeys } from '../../../support/ledger/world.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -95,6 +96,8 @@ class LossyWorld extends TableWorld {
   }
 }
 
+/** Odd seeds use format 1, and even ones format 2. */
+const seeds = seedsUpTo(rounds(4, 2));
 const rowCount = 24;
 const formats = { 1: {}, 2: { separator: null } } as const;
 let world: LossyWorld;
@@ -282,7 +285,7 @@ test('the halves of a deleted table end, and a bulk batch still waits for the or
   expect([apply(), sent.map(endOfOrder)]).toEqual([[], Array(2).fill('TABLE_DELETED')]);
 });
 
-test.each([[5, 1, false] as const, ...[1, 2, 3, 4].map((seed) => [6, seed, true] as const)])(
+test.each([[5, 1, false] as const, ...seeds.map((seed) => [6, seed, true] as const)])(
   'with rules %i and seed %i, only the bad orders fail: %s',
   (version, seed, isExact) => {
     begin({ version }, formats[seed % 2 === 0 ? 2 : 1]);
@@ -340,7 +343,7 @@ function underAttack(version: number, seed: number) {
 }
 
 describe('a writer that keeps reading a lost page delays each order of another by a few jobs', () => {
-  test.each([1, 2, 3, 4])('seed %i', (seed) => {
+  test.each(seeds)('seed %i', (seed) => {
     const { ends, delay, count } = underAttack(6, seed);
     expect([ends, world.deposited()]).toEqual([new Set(['done']), count]);
     // The running job, two splits of three writers, and a turn of the hostile writer after each split.

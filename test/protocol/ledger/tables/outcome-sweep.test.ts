@@ -25,6 +25,7 @@ import {
   type StateMap,
 } from '../../../../protocol/merkle/map.ts';
 import type { TableChangeOf } from '../../../../protocol/table/change.ts';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
@@ -173,9 +174,12 @@ function violationsOf(seed: number, alter = (map: StateMap): StateMap => map): r
   return [...found];
 }
 
-test.each([1, 2, 3])('a removed outcome is old, and never looks unsent (seed %i)', (seed) => {
-  expect(violationsOf(seed)).toEqual([]);
-});
+test.each(seedsUpTo(rounds(3)))(
+  'a removed outcome is old, and never looks unsent (seed %i)',
+  (seed) => {
+    expect(violationsOf(seed)).toEqual([]);
+  },
+);
 
 test.each([
   ['outcomes', 'looks unsent'],

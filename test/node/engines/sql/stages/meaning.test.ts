@@ -1,6 +1,7 @@
 // Goal: queries whose meaning is easily lost between stages. Each runs under several random plans.
 // Method: compare with node:sqlite, or with the documented result.
 import { expect, test } from 'vitest';
+import { rounds } from '../../../../support/effort.ts';
 import { drawing } from '../generated.ts';
 import { sqliteAnswer } from '../oracle.ts';
 import { table } from '../run-query.ts';
@@ -32,7 +33,7 @@ const tables = [
 ];
 
 async function expectUnderAllPlans(text: string, rows: unknown) {
-  for (let seed = 0; seed < 6; seed++) {
+  for (let seed = 0; seed < rounds(6); seed++) {
     const draw = drawing(seed);
     expect(
       (
