@@ -4,6 +4,7 @@ import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/common.ts';
 import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import { defaultRules } from '../../protocol/versions.ts';
+import { someOf } from '../support/effort.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';
 import { simulatedJob } from './network.ts';
@@ -159,7 +160,7 @@ export function nameOf({
   crashes,
   version = defaultRules,
 }: Case): string {
-  const file = crashes === true ? 'crash' : `n${seats}`;
+  const file = crashes === true ? 'crash.whole' : seats === 4 ? 'n4' : 'n7.whole';
   return `SEED=${seed}${version === defaultRules ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
 }
 
@@ -172,15 +173,16 @@ export function casesOf(
   const asked = process.env.SEED;
   const seeds = asked === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(asked)];
   const groups = new Map<string, Case[]>();
-  for (const seed of seeds) {
-    const one = {
-      ...caseOf(seed, seats),
-      crashes,
-      version: Number(process.env.RULES ?? defaultRules),
-    };
-    const title = `${one.role === 'none' ? 'nobody faulty' : `f ${one.role}`}, ${one.weather}`;
-    groups.set(title, [...(groups.get(title) ?? []), one]);
-  }
+  // Outside test:long, each of the earlier rules gets one seed.
+  const allVersions = [defaultRules, 5, 4, 2, 1];
+  const versions = process.env.RULES === undefined ? allVersions : [Number(process.env.RULES)];
+  for (const [at, version] of versions.entries())
+    for (const seed of at === 0 ? seeds : someOf(seeds)) {
+      const one = { ...caseOf(seed, seats), crashes, version };
+      const faults = one.role === 'none' ? 'nobody faulty' : `f ${one.role}`;
+      const title = `${faults}, ${one.weather}, rules ${version}`;
+      groups.set(title, [...(groups.get(title) ?? []), one]);
+    }
   return [...groups];
 }
 

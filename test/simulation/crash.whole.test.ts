@@ -4,16 +4,17 @@
 // Method: seeded worlds with crashes, isolation, and clocks that are skewed and reset. Half of the
 // hosts persist a step atomically, and half effect by effect. SEED=… runs a single seed.
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { caseOf, casesOf, faultsOf, runCase, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, 16, true))(
+test.each(casesOf(4, rounds(3_000, 16), true))(
   '4 seats keep all invariants through crashes: %s',
   (_title, cases) => {
     expect(faultsOf(cases)).toEqual([]);
   },
 );
 
-test.each(casesOf(7, 8, true))(
+test.each(casesOf(7, rounds(1_000, 8), true))(
   '7 seats keep all invariants through crashes: %s',
   (_title, cases) => {
     expect(faultsOf(cases)).toEqual([]);

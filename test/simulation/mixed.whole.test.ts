@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 
 test('mixed worlds have no violation', () => {
-  const worlds = rounds(40, 10);
+  const worlds = rounds(2_000, 10);
   const { violations, counts } = runMixedSeeds(0, worlds, build);
   expect(violations).toEqual([]);
   expect(counts).toMatchObject({ worlds, switches: worlds });

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { rounds } from '../support/effort.ts';
 import { caseOf, casesOf, faultsOf, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, rounds(30, 10)))('4 seats keep all invariants: %s', (_title, cases) => {
+test.each(casesOf(4, rounds(4_000, 10)))('4 seats keep all invariants: %s', (_title, cases) => {
   expect(faultsOf(cases)).toEqual([]);
 });
 

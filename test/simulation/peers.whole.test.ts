@@ -4,11 +4,13 @@
 // wiped and cloned disks, and a liar. Each planted bug must break its law.
 import { expect, test } from 'vitest';
 import { putDraft } from '../../protocol/collections/verbs.ts';
+import { rounds } from '../support/effort.ts';
 import { violationsOf } from './peer-laws.ts';
 import { coreWithout, type PeerCore, PeerWorld, realCore } from './peers.ts';
 
-test('36 seeded worlds break no law', () => {
-  for (let seed = 0; seed < 36; seed++) expect(violationsOf(seed), `seed ${seed}`).toEqual([]);
+test('seeded worlds break no law', () => {
+  for (let seed = 0; seed < rounds(20_000, 36); seed++)
+    expect(violationsOf(seed), `seed ${seed}`).toEqual([]);
 });
 
 test.each([

@@ -155,7 +155,10 @@ describe('a table with one fault', () => {
     ['no test file', row('`test/poetry.test.ts`')],
     ['has no test', row('`test/spec/spec.test.ts` "rhymes"')],
     ['has no test', row('`test/spec/spec.test.ts` "every spec line"')],
-    ['a template title', row('`test/simulation/campaign.long.test.ts` "rules $version"')],
+    [
+      'a template title',
+      row('`test/simulation/tolerance.whole.test.ts` "matches the prediction with $crashed"'),
+    ],
     ['a template title', row('`test/simulation/hostile.whole.test.ts` "leaders that are %s"')],
     ['no benchmark', row('`npm run bench -- poetry`')],
     ['a row without a test', row('obvious')],

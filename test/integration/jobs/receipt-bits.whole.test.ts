@@ -1,7 +1,7 @@
 // Goal: a receipt that has a flipped bit, is truncated or is extended never verifies.
-// Method: flip every 64th bit of a real network's receipt, for up to 20 s. receipt-bits.long.test.ts
-// flips every bit.
+// Method: flip every 128th bit of a real network's receipt. test:long flips every bit.
 import { beforeAll, expect, test } from 'vitest';
+import { isLong } from '../../support/effort.ts';
 import { smallReceipt, turnBits, verdictOf } from '../../support/receipt/bit-flips.ts';
 
 let receipt: Uint8Array;
@@ -11,9 +11,10 @@ beforeAll(async () => {
 
 test('flipping any sampled bit makes the receipt fail verification', () => {
   expect(verdictOf(receipt)).toBe('verified');
-  const { turned, free } = turnBits(receipt, 64, Date.now() + 20_000);
+  const step = isLong ? 1 : 128;
+  const { turned, free } = turnBits(receipt, step);
   expect(free).toEqual([]);
-  expect(turned).toBeGreaterThan(receipt.length / 64);
+  expect(turned).toBe(Math.floor((receipt.length * 8) / step));
   expect(verdictOf(receipt), 'the bits are turned back').toBe('verified');
 });
 

@@ -10,18 +10,17 @@ import * as engine from '../../../protocol/consensus/engine.ts';
 import { LogError } from '../../../protocol/consensus/error.ts';
 import { load, mutants } from '../../simulation/engine/mutants.ts';
 import { healedBlocks, type Plan, run } from '../../simulation/engine/run.ts';
-import { rounds } from '../../support/effort.ts';
-
-const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
+import { rounds, seedsUpTo } from '../../support/effort.ts';
 
 describe.each([
-  { seats: 4, fault: 'silent', count: rounds(40) },
-  { seats: 4, fault: 'equivocate', count: rounds(80) },
-  { seats: 7, fault: 'silent', count: rounds(15) },
-  { seats: 7, fault: 'equivocate', count: rounds(25) },
+  { seats: 4, fault: 'silent', count: rounds(10_000, 8) },
+  { seats: 4, fault: 'equivocate', count: rounds(20_000, 16) },
+  { seats: 7, fault: 'silent', count: rounds(1_000, 3) },
+  { seats: 7, fault: 'equivocate', count: rounds(4_000, 5) },
+  { seats: 10, fault: 'equivocate', count: rounds(500, 1) },
 ] as const)('$seats seats, f of them $fault', ({ seats, fault, count }) => {
   test(`agree and make progress, seeds 1 to ${count}`, () => {
-    for (const seed of seeds(count)) {
+    for (const seed of seedsUpTo(count)) {
       const { violations, progress } = run({ seed, seats, fault, engine });
       expect(violations, `seed ${seed}`).toEqual([]);
       expect(progress, `seed ${seed}`).toBeGreaterThanOrEqual(healedBlocks);
@@ -30,7 +29,7 @@ describe.each([
 });
 
 test('a run is a pure function of its plan', () => {
-  for (const seed of seeds(3)) {
+  for (const seed of seedsUpTo(3)) {
     const plan: Plan = { seed, seats: 4, fault: 'equivocate', engine };
     expect(run(plan)).toEqual(run(plan));
   }
@@ -43,7 +42,7 @@ describe('planted faults', () => {
 
   /** Returns the first seed that reports a violation matching `pattern`, or null. */
   const firstSeed = (plan: Omit<Plan, 'seed' | 'fault'>, pattern: RegExp): number | null => {
-    for (const seed of seeds(seedsMax)) {
+    for (const seed of seedsUpTo(seedsMax)) {
       try {
         const { violations } = run({ ...plan, seed, fault: 'equivocate' });
         if (violations.some((each) => pattern.test(each))) return seed;
@@ -87,7 +86,7 @@ describe('planted faults', () => {
 
   test('a network that never repeats its messages gets stuck', async () => {
     const twin = await load(mutants.withoutRepeats);
-    const stuck = seeds(rounds(20)).filter((seed) => {
+    const stuck = seedsUpTo(rounds(20)).filter((seed) => {
       const { violations, progress } = run({ seed, seats: 4, fault: 'silent', engine: twin });
       expect(violations).toEqual([]);
       return progress < healedBlocks;
@@ -96,7 +95,7 @@ describe('planted faults', () => {
   });
 
   test('losing certificates in a crash never breaks agreement but can stall progress', () => {
-    const stuck = seeds(rounds(40, 20)).filter((seed) => {
+    const stuck = seedsUpTo(rounds(40, 20)).filter((seed) => {
       const plan: Plan = { seed, seats: 4, fault: 'equivocate', engine, loses: 'certificates' };
       const { violations, progress } = run(plan);
       expect(violations, `seed ${seed}`).toEqual([]);

@@ -36,22 +36,18 @@ export function verdictOf(bytes: Uint8Array): string {
 export function turnBits(
   receipt: Uint8Array,
   step: number,
-  untilMs: number = Number.POSITIVE_INFINITY,
 ): { readonly turned: number; readonly free: readonly number[] } {
   const bytes = Uint8Array.from(receipt);
   const count = Math.floor((bytes.length * 8) / step);
-  const rounds = 16;
   const free: number[] = [];
   let turned = 0;
-  for (let round = 0; round < rounds; round++)
-    for (let at = round; at < count; at += rounds) {
-      if (Date.now() >= untilMs) return { turned, free };
-      // Vary the bit within the byte, so that all eight positions are tried.
-      const bit = Math.min(at * step + (at % step), bytes.length * 8 - 1);
-      bytes[bit >> 3]! ^= 1 << (bit & 7);
-      if (verdictOf(bytes) === 'verified') free.push(bit);
-      bytes[bit >> 3]! ^= 1 << (bit & 7);
-      turned += 1;
-    }
+  for (let at = 0; at < count; at++) {
+    // Vary the bit within the byte, so that all eight positions are tried.
+    const bit = Math.min(at * step + (at % step), bytes.length * 8 - 1);
+    bytes[bit >> 3]! ^= 1 << (bit & 7);
+    if (verdictOf(bytes) === 'verified') free.push(bit);
+    bytes[bit >> 3]! ^= 1 << (bit & 7);
+    turned += 1;
+  }
   return { turned, free };
 }

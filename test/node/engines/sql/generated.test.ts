@@ -3,6 +3,7 @@
 // Method: `node:sqlite` with exact sums is the oracle; a lost row and rounded sums must be detected.
 
 import { expect, test } from 'vitest';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { drawing, linkedTables, type Twin, tryQuery } from './generated.ts';
 import { openEngine } from './run-query.ts';
 
@@ -10,8 +11,12 @@ const linked = linkedTables(drawing(0));
 const program = await openEngine(linked);
 const seeds = Array.from({ length: 300 }, (_, seed) => seed);
 
-test('generated queries match SQLite', () => {
-  const trials = seeds.map((seed) => tryQuery(program, linked, seed));
+test.each(seedsUpTo(rounds(10, 1)))('generated queries match SQLite: tables %i', async (round) => {
+  const tables = linkedTables(drawing(round));
+  const engine = await openEngine(tables);
+  const trials = Array.from({ length: rounds(1_000) }, (_, at) =>
+    tryQuery(engine, tables, 1_000 * round + at),
+  );
   expect(trials.flatMap(({ fault }) => fault ?? []).slice(0, 2)).toEqual([]);
   for (const way of ['direct', 'groups', 'rows', 'whole'])
     expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);

@@ -4,12 +4,14 @@
 // of one node's writes, and that node is also stopped at some batches and restarted.
 import { expect, test } from 'vitest';
 import type { Bucket } from '../../../../node/base/interfaces.ts';
+import { isLong, rounds, seedsUpTo } from '../../../support/effort.ts';
 import { crashFaults, crashRun, cutEverywhere } from '../../../support/nodes/crash-run.ts';
 
 const plans = [
   { seed: 1, lossPercent: 0 },
   { seed: 2, lossPercent: 15 },
   { seed: 4, lossPercent: 40 },
+  ...seedsUpTo(rounds(12, 0)).map((seed) => ({ seed, lossPercent: (seed * 7) % 45 })),
 ];
 
 test.each(plans)(
@@ -64,16 +66,20 @@ test('the invariants detect a node that flushes only votes, only statements or n
   expect(await flushing(null)).toMatch(/proposals durable.*acknowledged/);
 });
 
-test('a node restarted at a batch never contradicts itself, and jobs end', async () => {
-  const plan = plans[1]!;
-  const { world } = await crashRun(plan);
-  const batches = world.hosts[0]!.witness.written.length;
-  for (let batch = 0; batch < batches; batch += 24)
-    for (const when of ['before', 'after'] as const) {
-      const cut = { batch, when, power: (batch + when.length) % 2 === 0 };
-      expect(await crashFaults({ ...plan, cut }), JSON.stringify(cut)).toEqual([]);
-    }
-});
+const restarted = isLong ? plans : [plans[1]!];
+
+test.each(restarted)(
+  'a node restarted at a batch never contradicts itself, and jobs end',
+  async (plan) => {
+    const { world } = await crashRun(plan);
+    const batches = world.hosts[0]!.witness.written.length;
+    for (let batch = 0; batch < batches; batch += isLong ? 1 : 24)
+      for (const when of ['before', 'after'] as const) {
+        const cut = { batch, when, power: (batch + when.length) % 2 === 0 };
+        expect(await crashFaults({ ...plan, cut }), JSON.stringify(cut)).toEqual([]);
+      }
+  },
+);
 
 test.each([-3_600_000, 3_600_000])(
   'a clock that is off by %i ms after a restart costs only views',

@@ -11,6 +11,7 @@ import { readRound } from '../../../../protocol/table/messages.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
+import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { smallPages } from '../../../support/tables/world.ts';
@@ -67,7 +68,7 @@ vi.mock('../../../../protocol/ledger/tasks/task.ts', async (original) => {
 });
 
 test('all laws hold through failures and seat changes', () => {
-  const lives = [1, 2, 3, 4, 5, 6].map((seed) => liveTable(seed, 5));
+  const lives = seedsUpTo(rounds(96, 6)).map((seed) => liveTable(seed, rounds(10, 5)));
   expect(lives.flatMap(({ broken }) => broken)).toEqual([]);
   const ends = lives.flatMap((life) => life.ends);
   expect(ends.filter((end) => end === 'done').length).toBeGreaterThan(10);

@@ -1,20 +1,22 @@
 // Goal: queries in DuckDB's dialect give DuckDB's answers, and the same bits for every division of the rows.
 // Method: generated and listed queries over one seeded table. The twins are documented differences.
 
-import { afterAll, expect, test } from 'vitest';
-import { rounds } from '../../../../support/effort.ts';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { rounds, seedsUpTo } from '../../../../support/effort.ts';
 import { openComparison } from './duckdb.ts';
 
-const { faults, difference, run, close } = await openComparison(1);
+const { difference, run, close } = await openComparison(1);
 afterAll(close);
 
-test('generated queries equal DuckDB', async () => {
-  expect(await faults(0, rounds(200))).toEqual([]);
-}, 60_000);
-
-test('generated queries equal DuckDB in random stages', async () => {
-  expect(await faults(200, rounds(20), true)).toEqual([]);
-}, 60_000);
+test.each(seedsUpTo(rounds(20, 1)))(
+  'generated queries over table %i equal DuckDB, also in random stages',
+  async (seed) => {
+    const { faults, close } = await openComparison(seed);
+    onTestFinished(close);
+    expect(await faults(1_000 * seed, rounds(1_000, 40))).toEqual([]);
+    expect(await faults(1_000 * seed, rounds(200, 4), true)).toEqual([]);
+  },
+);
 
 test.each([
   "select d + interval '1 day', date '2024-01-01', E'a\\tb', b is unknown from t order by id",

@@ -6,18 +6,15 @@ import { rounds } from '../../../../support/effort.ts';
 import { tryMany } from './generated.ts';
 
 test.each([
-  ['flat', rounds(100)],
-  ['nested', rounds(150)],
-  ['open', rounds(50)],
-] as const)(
-  '%s queries with random plans and shuffled pieces',
-  async (kind, count) => {
-    const { faults, withRows } = await tryMany(kind, 0, count);
-    expect(faults).toEqual([]);
-    expect(withRows).toBeGreaterThan(0.45 * count);
-  },
-  60_000,
-);
+  ['flat', rounds(9_000, 20)],
+  ['nested', rounds(13_500, 30)],
+  ['open', rounds(4_000, 10)],
+] as const)('%s queries with random plans and shuffled pieces', async (kind, count) => {
+  const { faults, withRows, compared } = await tryMany(kind, 0, count);
+  expect(faults).toEqual([]);
+  expect(withRows).toBeGreaterThan(0.45 * count);
+  expect(compared).toBeGreaterThanOrEqual(0.9 * count);
+});
 
 test.each(['flat', 'nested', 'open'] as const)(
   'the comparison of %s queries notices a lost row',

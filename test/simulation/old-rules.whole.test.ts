@@ -23,12 +23,13 @@ import { boot, nothingKept } from '../../protocol/replica/boot.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { loadCutFile } from '../support/cut-file.ts';
+import { rounds, someOf } from '../support/effort.ts';
 import { HiddenScene } from '../support/lane/scene.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger/world.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from './network.ts';
 import { chance } from './random.ts';
 
-const seeds = Array.from({ length: 12 }, (_, seed) => seed);
+const seeds = Array.from({ length: rounds(12, 1) }, (_, seed) => seed);
 const worldOf = (version: number, seats: number, seed: number): LedgerWorld =>
   fakeWorld(seats, seed, { version });
 
@@ -186,7 +187,7 @@ describe('a program with one item in each subtask', () => {
   );
 });
 
-test.each([0, 1])('ended jobs stay in the state of version 1 only: seed %i', (seed) => {
+test.each(someOf([0, 1]))('ended jobs stay in the state of version 1 only: seed %i', (seed) => {
   const [first, second] = [1, 2].map((version) => {
     const { below } = chance(seed, 'growth');
     const world = worldOf(version, 4 + below(4), seed);
