@@ -11,6 +11,7 @@ import { unhex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { jobCodec } from '../../protocol/job/job.ts';
 import { parseReceipt } from '../../protocol/receipt/job/receipt.ts';
+import { rounds } from '../support/effort.ts';
 import { all } from '../support/nodes/client-answers.ts';
 import { founders } from '../support/nodes/consortium.ts';
 import { hasCommit } from '../support/released/commit-sources.ts';
@@ -18,7 +19,7 @@ import { commit, startReleasedLedger } from '../support/released/ledger-of-relea
 import { type LedgerNetwork, table, timed } from '../support/tables/ledger-network.ts';
 import { until } from '../support/until.ts';
 
-const rowCount = Number(process.env.ROWS ?? 1_000_000);
+const rowCount = Number(process.env.ROWS ?? rounds(1_000_000, 20_000));
 const savers = { count: 200, cents: 10_000 };
 /** Bounds the loops of `repeat`. */
 const repeatCountMax = 10_000;

@@ -2,6 +2,7 @@
 // Method: simulate spec/model/consensus.qnt at random, as written and with one rule weakened at a time.
 // Replay fresh traces against the engine, and the stored traces against engines with a planted bug.
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { checkModel } from './check-model.ts';
 import { model } from './consensus.ts';
 import { bugs } from './consensus-bugs.ts';
@@ -13,7 +14,7 @@ checkModel(model);
 
 // Quint is installed separately.
 test.skipIf(!hasQuint)('the engine follows fresh traces of the consensus model', () => {
-  expect(replayAll(freshTraces<ConsensusTrace>(model, 100))).toBeNull();
+  expect(replayAll(freshTraces<ConsensusTrace>(model, rounds(100)))).toBeNull();
 });
 
 test.each(bugs)('the replay fails if $name', (bug) => {

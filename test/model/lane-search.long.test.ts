@@ -2,6 +2,7 @@
 // Method: exhaustive search within bounds. The same search must find planted bugs, and a lie by two validators.
 
 import { expect, test } from 'vitest';
+import { someOf } from '../support/effort.ts';
 import { bugs } from './lane.ts';
 import { type LaneBounds, searchLane } from './lane-search.ts';
 import { callWithBug } from './planted-bug.ts';
@@ -13,14 +14,17 @@ const spare: LaneBounds = { waves: 2, first: 3 };
 const sampled: LaneBounds = { waves: 2, first: 1, isSampled: true };
 
 // Seats 0 and 1 are interchangeable, because both are in wave 0 and any two votes are enough.
-test.each([spare, sampled, ...[0, 2, 3].map(plain)])('the invariants hold for %j', (bounds) => {
-  const before = process.cpuUsage();
-  const { violation, outcomes, states, transitions } = searchLane(bounds);
-  const { user, system } = process.cpuUsage(before);
-  console.log({ states, transitions, cpuSeconds: (user + system) / 1e6 });
-  expect(violation).toBeNull();
-  expect(outcomes).toEqual(expect.arrayContaining(['abstained', 'accepted', 'expired']));
-});
+test.each(someOf([sampled, spare, ...[0, 2, 3].map(plain)]))(
+  'the invariants hold for %j',
+  (bounds) => {
+    const before = process.cpuUsage();
+    const { violation, outcomes, states, transitions } = searchLane(bounds);
+    const { user, system } = process.cpuUsage(before);
+    console.log({ states, transitions, cpuSeconds: (user + system) / 1e6 });
+    expect(violation).toBeNull();
+    expect(outcomes).toEqual(expect.arrayContaining(['abstained', 'accepted', 'expired']));
+  },
+);
 
 test('two Byzantine validators can publish a lie', () => {
   const { violation } = searchLane({ ...plain(0), byzantine: [[0, 1]] }, 'correctResult');

@@ -2,6 +2,7 @@
 // Method: simulate the model with and without weakened rules, replay fresh traces, and plant bugs in the code.
 
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { checkModel } from './check-model.ts';
 import { bugs, model } from './lane.ts';
 import { laneMismatch } from './lane-replay.ts';
@@ -12,7 +13,7 @@ checkModel(model);
 
 // Quint is installed separately.
 test.skipIf(!hasQuint)('the lane logic follows fresh traces (needs Quint)', () => {
-  expect(laneMismatch(freshTraces(model, 300))).toBeNull();
+  expect(laneMismatch(freshTraces(model, rounds(300)))).toBeNull();
 });
 
 test.each(Object.values(bugs))('the replay of the stored traces fails if $name', (bug) => {

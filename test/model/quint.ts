@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { rounds } from '../support/effort.ts';
 
 /** Replaces a text that occurs exactly once. */
 export type Edit = {
@@ -102,7 +103,7 @@ export function simulate(
       '--out-itf={seq}.itf.json',
       `--invariant=${options.invariant ?? model.invariants.join(' and ')}`,
       `--max-steps=${model.steps}`,
-      `--max-samples=${options.samples ?? model.samples}`,
+      `--max-samples=${options.samples ?? rounds(model.samples)}`,
       `--n-traces=${options.traces ?? 1}`,
       `--seed=${options.seed ?? process.env.SEED ?? 1}`,
     ];

@@ -2,6 +2,7 @@
 // Method: simulate the model with and without weakened rules, replay fresh traces, and plant bugs in the code.
 
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { checkModel } from './check-model.ts';
 import { callWithBug } from './planted-bug.ts';
 import { freshTraces, hasQuint } from './quint.ts';
@@ -12,7 +13,7 @@ checkModel(model);
 
 // Quint is installed separately.
 test.skipIf(!hasQuint)('the table ledger follows fresh traces (needs Quint)', () => {
-  expect(tableMismatch(freshTraces(model, 80))).toBeNull();
+  expect(tableMismatch(freshTraces(model, rounds(80)))).toBeNull();
 });
 
 test.each(bugs)('the replay of the stored traces fails if $name', (bug) => {

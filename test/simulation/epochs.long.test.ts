@@ -1,7 +1,8 @@
 // Goal: the same as epochs.whole.test.ts, for 4 to 13 seats over 20 epochs. Every epoch rule is needed.
-// Method: the same worlds, starting at SEED: 20,000 of them, or as many as fit into MINUTES. Then each
+// Method: the same worlds, starting at SEED: WORLDS of them. Then each
 // rule is removed from the source, and some world must report a violation.
 import { expect, test } from 'vitest';
+import { isLong, rounds } from '../support/effort.ts';
 import {
   crashAtBoundary,
   type EpochCase,
@@ -12,26 +13,20 @@ import {
 } from './epochs.ts';
 import { type Cut, loadMachine } from './mutant.ts';
 
-const worldCount = 20_000;
-const msMax = Number(process.env.MINUTES ?? 10) * 60_000;
+const worldCount = Number(process.env.WORLDS ?? rounds(500, 2));
 const first = Number(process.env.SEED ?? 1_000);
 
-test(
-  'worlds of 4 to 13 seats keep all invariants over 20 epochs',
-  () => {
-    const until = performance.now() + msMax;
-    const sum = { worlds: 0, jobs: 0, changes: 0, convictions: 0 };
-    for (; sum.worlds < worldCount && performance.now() < until; sum.worlds++) {
-      const one = epochCaseOf(first + sum.worlds);
-      const outcome = runEpochs(one);
-      expect(outcome.violations, JSON.stringify(one)).toEqual([]);
-      for (const name of ['jobs', 'changes', 'convictions'] as const) sum[name] += outcome[name];
-    }
-    console.info(sum);
-    expect(sum.changes).toBeGreaterThan(sum.worlds);
-  },
-  msMax + 600_000,
-);
+test('worlds of 4 to 13 seats keep all invariants over 20 epochs', () => {
+  const sum = { worlds: 0, jobs: 0, changes: 0, convictions: 0 };
+  for (; sum.worlds < worldCount; sum.worlds++) {
+    const one = epochCaseOf(first + sum.worlds);
+    const outcome = runEpochs(one);
+    expect(outcome.violations, JSON.stringify(one)).toEqual([]);
+    for (const name of ['jobs', 'changes', 'convictions'] as const) sum[name] += outcome[name];
+  }
+  console.info(sum);
+  expect(sum.changes).toBeGreaterThan(sum.worlds);
+});
 
 test('the chain continues when 9 of 13 seats fail and are replaced one after another', () => {
   expect(replaceDying(13, 9)).toEqual([]);
@@ -41,7 +36,7 @@ test.each(['one', 'all'] as const)(
   'survives a crash of %s at each effect of an epoch change',
   (who) => {
     let effects = 0;
-    for (; effects < 2_000; effects++) {
+    for (; effects < 2_000; effects += isLong ? 1 : 10) {
       const violations = crashAtBoundary(effects, who);
       if (violations === null) break;
       expect(violations, `effect ${effects}`).toEqual([]);

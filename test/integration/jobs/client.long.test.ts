@@ -16,8 +16,9 @@ import {
   type Started,
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
+import { rounds } from '../../support/effort.ts';
 
-const inputBytes = 1_000_000_000;
+const inputBytes = rounds(1_000_000_000, 100_000_000);
 const memoryMbMax = 400;
 const fetchTimeoutMs = 3_000_000;
 

@@ -10,12 +10,13 @@ import { checkSame, queryOf, writeTable } from '../../../bench/jobs/sql-job.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { anwansi, documentOf, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { rounds } from '../../support/effort.ts';
 import { lacksNats, startNats } from '../../support/fleet/nats.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 import { lacksS3, startS3 } from '../../support/object-store/s3.ts';
 
 const fileCount = 10;
-const fileBytes = 500_000_000;
+const fileBytes = rounds(500_000_000, 50_000_000);
 
 // This test needs rclone and nats-server.
 test.skipIf(lacksS3 || lacksNats)(

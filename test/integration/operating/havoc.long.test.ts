@@ -2,19 +2,24 @@
 // acknowledged is lost, every receipt verifies, no seat signs twice and the chain does not fork.
 // Method: a longer version of havoc.whole.test.ts. ROUNDS and SEED change the schedule.
 import { expect, test } from 'vitest';
+import { rounds, someOf } from '../../support/effort.ts';
 import { inspect, startFleet } from '../../support/nodes/process-network.ts';
 import { endsOf, wreakHavoc } from '../../support/nodes/random-kills.ts';
 
-const rounds = Number(process.env.ROUNDS ?? 100);
+const roundCount = Number(process.env.ROUNDS ?? rounds(100, 4));
 const seed = Number(process.env.SEED ?? 1);
 
-// Each version of the rules has its own part of test:long.
-test.each([Number(process.env.RULES)])(
+test.each(someOf([6, 5, 4, 2, 1]))(
   'survives repeatedly killing and restarting two of seven nodes under rules %i',
   async (rules) => {
     const fleet = await startFleet(7, { rules });
     try {
-      const report = await wreakHavoc(fleet, { seed, rounds, victims: 2, everyMs: 1_000 });
+      const report = await wreakHavoc(fleet, {
+        seed,
+        rounds: roundCount,
+        victims: 2,
+        everyMs: 1_000,
+      });
       const ends = await endsOf(fleet, report, 600_000);
       // Then kill all seven at once while jobs are running.
       const last = await Promise.all([0, 2, 4].map((seat) => fleet.submit(seat, seat)));
@@ -35,8 +40,8 @@ test.each([Number(process.env.RULES)])(
         votes,
         heights,
       });
-      expect(report.kills).toBe(2 * rounds);
-      expect(report.acknowledged.size).toBeGreaterThan(rounds / 2);
+      expect(report.kills).toBe(2 * roundCount);
+      expect(report.acknowledged.size).toBeGreaterThan(roundCount / 2);
       expect(doubles).toEqual([]);
       expect(forks).toEqual([]);
       // Every node that was up at the end has caught up, except for the latest blocks.

@@ -25,6 +25,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
+import { rounds } from '../../support/effort.ts';
 import { attacks } from '../../support/network/hostile/attacks.ts';
 import {
   type AttackPlan,
@@ -45,7 +46,7 @@ import {
 import { until } from '../../support/until.ts';
 
 const seed = Number(process.env.SEED ?? 1);
-const durationMs = 1_000 * Number(process.env.HOSTILE_SECONDS ?? 300);
+const durationMs = 1_000 * Number(process.env.HOSTILE_SECONDS ?? rounds(300, 30));
 const only = process.env.HOSTILE_ONLY ?? '';
 /** The stores that are limited by age need this long to fill, and all attacks to have their turn. */
 const isFullLength = durationMs >= 300_000 && only === '';

@@ -12,6 +12,7 @@ import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import { genesisBeacon } from '../../../protocol/ledger/chain.ts';
 import { genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
+import { someOf } from '../../support/effort.ts';
 import {
   type Deployment,
   heightOf,
@@ -149,7 +150,7 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
         await expect.poll(missing, { timeout: 300_000, interval: 500 }).toEqual([]);
       };
       await progress(all);
-      for (const [name, cause] of Object.entries(faults)) {
+      for (const [name, cause] of someOf(Object.entries(faults), 2)) {
         console.log(`${new Date().toISOString()} ${name}`);
         await cause({ ...deployment, progress });
         await deployment.area.shape(mbitPerSecond);
@@ -186,7 +187,9 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
   });
 
   // A shallow clone lacks the releases.
-  test.skipIf(!Object.values(releases).every(hasCommit)).each(Object.entries(releases))(
+  test
+    .skipIf(!Object.values(releases).every(hasCommit))
+    .each(someOf(Object.entries(releases).reverse()))(
     'validators of %s share queries and tables',
     async (version, commit) => {
       const old = newPlace();

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { rounds } from '../../support/effort.ts';
 import { founders } from '../../support/nodes/consortium.ts';
 import { newLedgerNetwork, table, timed } from '../../support/tables/ledger-network.ts';
 import { newPayments } from '../../support/tables/payments.ts';
@@ -13,10 +14,10 @@ import { wrongClock } from '../../support/wrong-clock.ts';
 
 const minuteMs = 60_000;
 /** The ledger refuses a `createdMs` that is more than 24 hours ahead of chain time. */
-const outageMs = 25 * 60 * minuteMs;
+const outageMs = rounds(25 * 60, 90) * minuteMs;
 /** Three times the default, so that catching up takes 7,500 blocks. */
 const stepMaxMs = 12_000;
-const observers = Array.from({ length: 10 }, (_, at) => `observer${at}`);
+const observers = Array.from({ length: rounds(10) }, (_, at) => `observer${at}`);
 const signer = '--key-file jobs.key --trust trust.json';
 
 const network = newLedgerNetwork(2_000);
@@ -72,7 +73,7 @@ test('writes are held back until chain time has caught up, and then run once', a
   held.catch(() => undefined);
   await Promise.all(['c', 'd'].map((name) => start(name)));
   await advances(...founders);
-  expect((await status('a')).catchUp?.behindMs).toBeGreaterThan(24 * 60 * minuteMs);
+  expect((await status('a')).catchUp?.behindMs).toBeGreaterThan(outageMs - 60 * minuteMs);
   const other = await tablesAt('c');
   const outcomes = await timed('writes wait for chain time', async () => {
     const [repeat, ...later] = await Promise.all([
@@ -130,7 +131,7 @@ test('observers that fetch the whole chain and a large file stay within the peer
     for (const name of observers)
       await until(`${name} is current`, async () => (await network.height(name)) > height, 600_000);
   });
-  const bytes = randomBytes(200_000_000);
+  const bytes = randomBytes(rounds(200_000_000));
   writeFileSync(path('large'), bytes);
   const { cid } = await timed('200 MB are uploaded', () => json('a', 'data put large'));
   const readers = ['d', ...observers.slice(0, 2)];

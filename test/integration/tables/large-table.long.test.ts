@@ -5,6 +5,7 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Started } from '../../support/cli/anwansi-process.ts';
+import { rounds } from '../../support/effort.ts';
 import { founders } from '../../support/nodes/consortium.ts';
 import { newLedgerNetwork, table, timed } from '../../support/tables/ledger-network.ts';
 import { newPayments } from '../../support/tables/payments.ts';
@@ -12,7 +13,7 @@ import { lacksPostgres, startPostgres } from '../../support/tables/postgres.ts';
 import { until } from '../../support/until.ts';
 
 const periodCount = 6;
-const transfersPerPeriod = 1_000;
+const transfersPerPeriod = rounds(1_000, 100);
 /** The plan of docs/operating/deployment.md. Caches and leases are still filling when the test ends. */
 const liveBytesMax = 200e6 + 90e6;
 /** Sockets and database files come and go. A leak of one file for each version would be far larger. */
@@ -20,7 +21,7 @@ const addedFileCountMax = 64;
 
 // It needs Debian's package postgresql.
 describe.skipIf(lacksPostgres)('a ledger of 300,000 accounts', () => {
-  const network = newLedgerNetwork(300_000);
+  const network = newLedgerNetwork(rounds(300_000, 30_000));
   const { path, start, stop, metric, usage } = network;
   const payments = newPayments(network);
   let postgres: Awaited<ReturnType<typeof startPostgres>>;

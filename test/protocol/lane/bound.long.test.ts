@@ -9,6 +9,7 @@ import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
 import { acceptedRisk, planFor } from '../../../protocol/sampling/plan.ts';
 import { cast, type Habit, isLie, madeUp, play } from '../../simulation/habits.ts';
+import { someOf } from '../../support/effort.ts';
 
 describe('the bound', () => {
   const sizes = [16, 31, 64].flatMap((seats) => [1, 2].map((loss) => [seats, loss] as const));
@@ -20,7 +21,9 @@ describe('the bound', () => {
   ] as const;
   const runs = 3_000;
   test.each(
-    sizes.flatMap(([seats, loss]) => attacks.map((attack) => [seats, loss, ...attack] as const)),
+    someOf(sizes).flatMap(([seats, loss]) =>
+      attacks.map((attack) => [seats, loss, ...attack] as const),
+    ),
   )('for %i seats at a loss of 1e-%i holds when K seats %s', (seats, loss, _, mix, choices) => {
     const plan = planFor({
       ...{ seats, lossExponent: loss, skippedViews: 0 },

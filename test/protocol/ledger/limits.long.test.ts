@@ -7,12 +7,16 @@ import { jobId } from '../../../protocol/job/job.ts';
 import { tickMs } from '../../../protocol/ledger/jobs/agenda.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { blockJobCountMax, seatCountMax } from '../../../protocol/params.ts';
+import { rounds } from '../../support/effort.ts';
 import { runJobsAtLimits } from '../../support/ledger/job-limits.ts';
 import { playAtLimits } from '../../support/ledger/limits.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 
 test('jobs at their limits are drawn and reach every possible end state', () => {
-  const seeds = Array.from({ length: Number(process.env.WORLDS ?? 48) }, (_, seed) => seed);
+  const seeds = Array.from(
+    { length: Number(process.env.WORLDS ?? rounds(48, 24)) },
+    (_, seed) => seed,
+  );
   const states = seeds.flatMap((seed) => runJobsAtLimits(seed, 10));
   expect(states.length).toBeGreaterThan(3 * seeds.length);
   expect(new Set(states)).toEqual(new Set(['settled', 'failed', 'voided', 'expired']));
@@ -41,7 +45,10 @@ test.each([3, 4, 'switch'] as const)(
   'the chain survives all inputs at their limits, under rules %s',
   (rules) => {
     const seen = new Map<string, number>();
-    const [first, worlds] = [Number(process.env.SEED ?? 2), Number(process.env.WORLDS ?? 8)];
+    const [first, worlds] = [
+      Number(process.env.SEED ?? 2),
+      Number(process.env.WORLDS ?? rounds(8, 4)),
+    ];
     for (let seed = first; seed < first + worlds; seed++)
       try {
         playAtLimits(rules, seed, 50, seen);

@@ -7,6 +7,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { StateProof } from '../../../protocol/receipt/state/proof.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { isLong } from '../../support/effort.ts';
 import { auditOf, emptyWorld, proofOf } from '../../support/receipt/state-proof-scene.ts';
 
 const world = emptyWorld(4, 6);
@@ -28,7 +29,7 @@ test.each<[string, StateProof]>([
   const bytes = stateProofCodec.encode(proof);
   expect(auditOf(world, bytes).verdict).toBe('verified');
   const flipped = bytes.slice();
-  for (let bit = 0; bit < bytes.length * 8; bit++) {
+  for (let bit = 0; bit < bytes.length * 8; bit += isLong ? 1 : 13) {
     flipped[bit >> 3]! ^= 1 << (bit & 7);
     if (auditOf(world, flipped).verdict === 'verified') expect.fail(`bit ${bit} is free`);
     flipped[bit >> 3]! ^= 1 << (bit & 7);

@@ -2,6 +2,7 @@
 // each law.
 // Method: run the same worlds with random programs, for WORLDS seeds starting at SEED.
 import { expect, test } from 'vitest';
+import { rounds } from '../../../support/effort.ts';
 import {
   loadMachineTwin,
   plantedBugs,
@@ -12,7 +13,10 @@ import {
 } from '../../../support/machines/laws.ts';
 
 const first = Number(process.env.SEED ?? 1_000);
-const seeds = Array.from({ length: Number(process.env.WORLDS ?? 100) }, (_, at) => first + at);
+const seeds = Array.from(
+  { length: Number(process.env.WORLDS ?? rounds(100)) },
+  (_, at) => first + at,
+);
 
 test('the laws hold with random programs, users and faulty seats', () => {
   const worlds = seeds.map((seed) => {

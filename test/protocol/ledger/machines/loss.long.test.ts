@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { installHashes } from '../../../../node/validator/runtime/hashes.ts';
 import { faultyMax } from '../../../../protocol/params.ts';
 import { loadTwin } from '../../../simulation/mutant.ts';
+import { rounds, someOf } from '../../../support/effort.ts';
 import { idle, MachineWorld } from '../../../support/machines/world.ts';
 
 const loss = 0.1;
@@ -31,13 +32,16 @@ function wrongShare(seats: number, lives: number, twin?: MachineWorld['transitio
   return wrong / lives;
 }
 
-test.each([16, 31])('the loss holds with %i seats, a third of them lying', async (seats) => {
-  const cut = {
-    file: 'ledger/legacy/machines.ts',
-    text: 'turnLossExponent(machine, block.height)',
-    by: 'machine.lossExponent',
-  };
-  const twin = await loadTwin<MachineWorld['transition']>([cut], ['ledger/transition.ts']);
-  expect(wrongShare(seats, 30, twin)).toBeGreaterThan(loss);
-  expect(wrongShare(seats, 100)).toBeLessThan(loss);
-});
+test.each(someOf([16, 31]))(
+  'the loss holds with %i seats, a third of them lying',
+  async (seats) => {
+    const cut = {
+      file: 'ledger/legacy/machines.ts',
+      text: 'turnLossExponent(machine, block.height)',
+      by: 'machine.lossExponent',
+    };
+    const twin = await loadTwin<MachineWorld['transition']>([cut], ['ledger/transition.ts']);
+    expect(wrongShare(seats, rounds(30, 10), twin)).toBeGreaterThan(loss);
+    expect(wrongShare(seats, rounds(100))).toBeLessThan(loss);
+  },
+);
