@@ -31,6 +31,8 @@ const pauseMs = { first: 100, most: 1_000 } as const;
 const waitMsMax = 120_000;
 /** How often a transaction is signed again after it expired at an overloaded node: five minutes in all. */
 const renewalCountMax = 10;
+/** The same while chain time catches up, when a transaction can expire within a fraction of a second. */
+const catchUpRenewalCountMax = 100;
 /** Milliseconds before a bid is raised: longer than the wait at a node that is merely busy. */
 const rebidMs = 3_000;
 const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
@@ -154,8 +156,10 @@ export async function transactOn<Found = never>(
     const { isHeldUp, ...claim } = end;
     const outcome = await checkedOutcome(claim, bidder.first, { node, genesis, retrier });
     // While chain time catches up, a transaction's lifetime is only a few blocks.
-    const hadNoTime = isHeldUp || status.catchUp !== undefined;
-    if (!hadNoTime || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
+    const isCatchingUp = status.catchUp !== undefined;
+    const hadNoTime = isHeldUp || isCatchingUp;
+    const countMax = isCatchingUp ? catchUpRenewalCountMax : renewalCountMax;
+    if (!hadNoTime || outcome.reason !== lateCode || renewals >= countMax) return outcome;
     status = await node.status({ signal });
   }
 }

@@ -30,7 +30,7 @@ export function verdictOf(bytes: Uint8Array): string {
 }
 
 /**
- * Flips every `step`-th bit until `untilMs`, in an order that quickly covers the whole receipt.
+ * Flips every `step`-th bit.
  * @returns The number of bits flipped, and the bits whose change went undetected.
  */
 export function turnBits(

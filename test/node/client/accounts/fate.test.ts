@@ -1,7 +1,7 @@
 // Goal: whatever a node claims, a client pays once, and reports only a proved failure as final.
 // Method: a lying node in front of a chain of real blocks.
 import { expect, test } from 'vitest';
-import { transact } from '../../../../node/client/accounts/transaction.ts';
+import { transact, transactOn } from '../../../../node/client/accounts/transaction.ts';
 import { ApiError, type Client } from '../../../../node/client/http/http.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import { followBatch } from '../../../../node/client/tables/write/follow.ts';
@@ -76,19 +76,17 @@ test.each<[string, Script, string, number]>([
   expect(outcome.unproved?.reason).toBe(state === 'unknown' ? late.code : undefined);
 });
 
+const dayBehind = { behindMs: 86_400_000, remainingMs: null };
+
 test.each([
-  ['catches up', { behindMs: 86_400_000, remainingMs: null }, true, 'ordered', 2],
-  [
-    'catches up, and the node has no proof',
-    { behindMs: 86_400_000, remainingMs: null },
-    false,
-    'unknown',
-    1,
-  ],
-  ['is current', undefined, true, 'gone', 1],
+  ['catches up', dayBehind, true, 1, 'ordered', 2],
+  ['catches up, and so do 19 further ones', dayBehind, true, 20, 'ordered', 21],
+  ['catches up, and so do all further ones', dayBehind, true, Infinity, 'gone', 101],
+  ['catches up, and the node has no proof', dayBehind, false, 1, 'unknown', 1],
+  ['is current', undefined, true, 1, 'gone', 1],
 ])(
   'an accepted transfer expires while chain time %s',
-  async (_, catchUp, proves, state, signatures) => {
+  async (_, catchUp, proves, expiries, state, signatures) => {
     const chain = expiryChain(4);
     chain.grow(1_000);
     const nonces = new Set<bigint>();
@@ -97,7 +95,7 @@ test.each([
       status: async () => ({ final: chain.chains.at(-1)!.header, openJobs: 0, catchUp }),
       account: async () => ({ tokens: '1', seats: [] }),
       submitTransaction: async ({ transaction }: SignedTransaction) => ({
-        state: nonces.add(transaction.nonce).size > 1 ? 'ordered' : 'pending',
+        state: nonces.add(transaction.nonce).size > expiries ? 'ordered' : 'pending',
       }),
       transaction: async () => ({ state: 'gone', height: null, reason: { code: late.code } }),
       stateProof: async (key: Uint8Array) => chain.stateProof(key),
@@ -105,7 +103,11 @@ test.each([
         proves ? atDeadline(signed, chain) : noProofs.expiryProof(),
     } as unknown as Client;
     const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
-    expect([(await transact({ node, actions })).state, nonces.size]).toEqual([state, signatures]);
+    const options = { genesis: chain.genesis, status: await node.status(), firstPauseMs: 0 };
+    expect([(await transactOn({ node, actions }, options)).state, nonces.size]).toEqual([
+      state,
+      signatures,
+    ]);
   },
 );
 
