@@ -4,7 +4,6 @@ import { loadProgram } from '../../node/authoring/load-program.ts';
 import type { Network } from '../../node/base/interfaces.ts';
 import { type Embedded, startEmbedded } from '../../node/validator/runtime/dev-network.ts';
 import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
-import { until } from '../../test/support/nodes/in-process.ts';
 import {
   accountsBatch,
   applyAt,
@@ -12,6 +11,7 @@ import {
   type PlainBatch,
   tablesAt,
 } from '../../test/support/tables/owner.ts';
+import { until } from '../../test/support/until.ts';
 
 export const tableRows = Number(process.env.BENCH_ROWS ?? 1_000_000);
 /** Rows of one edit that fills a table: all seats hold theirs in one heap. */

@@ -9,7 +9,8 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { runWords } from '../support/cli/command-line.ts';
-import { createMachines, until } from '../support/nodes/in-process.ts';
+import { createMachines } from '../support/nodes/in-process.ts';
+import { until } from '../support/until.ts';
 
 const directory = join(import.meta.dirname, '../fixtures', 'rules-2');
 

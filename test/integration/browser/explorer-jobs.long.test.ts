@@ -3,7 +3,6 @@
 // Method: Chromium opens the page of a real node in a network of four. Responses are mocked when a test
 // needs a very large or dishonest job. Each check also runs on a case that must fail.
 
-import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, type TestContext, test } from 'vitest';
@@ -11,8 +10,6 @@ import type { JobView } from '../../../node/api-schema/schemas.ts';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';
 import { createClient, openTables, sql, verify } from '../../../node/client/index.ts';
 import type { App } from '../../../node/validator/api/app.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId, signedJobCodec } from '../../../protocol/job/job.ts';
@@ -20,32 +17,32 @@ import { devAccount, devSeatKeys } from '../../../protocol/receipt/trust/dev-key
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { flipped } from '../../fixtures/browser/mutants.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
-import { ask, testApi } from '../../support/nodes/api.ts';
+import { ask } from '../../support/nodes/api.ts';
 import { primesJob } from '../../support/nodes/in-process.ts';
+import {
+  type ServedApi,
+  startTestNetwork,
+  type TestNetwork,
+} from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const timeLimit = { timeout: 100_000 };
 const token = 't'.repeat(40);
 const html = { accept: 'text/html,*/*;q=0.8' };
 
-let network: Embedded;
+let network: TestNetwork;
 let browser: Browser | null = null;
 let open: App;
 let guarded: App;
 let watched: App;
-const listening: Listening[] = [];
+const listening: ServedApi[] = [];
 
 beforeAll(async () => {
-  network = await startEmbedded({
-    ...{ seats: 4, faulty: 0, fault: null, nonce: randomBytes(32), readable: [] },
-    parameters: { stepMinMs: 100, heartbeatMs: 1_000 },
-  });
-  const lent = { node: network.nodes[0]!, executor: network.executor, scratch: network.scratch };
-  open = testApi(lent, { stateProof: lent.node.stateProof }).app;
-  guarded = testApi(lent, { token }).app;
-  watched = testApi(lent, { token, openToRead: true }).app;
-  const place = { host: '127.0.0.1', port: 0, allowRemote: false, log: () => undefined };
-  for (const app of [open, guarded, watched]) listening.push(await startApi({ app, ...place }));
+  network = await startTestNetwork({ parameters: { stepMinMs: 100, heartbeatMs: 1_000 } });
+  const withToken = await network.serve({ token });
+  const readable = await network.serve({ token, openToRead: true });
+  listening.push(network, withToken, readable);
+  [open, guarded, watched] = [network.app, withToken.app, readable.app];
   // A checkout builds the page on its first request, which can time out on a busy machine.
   for (const app of [open, guarded, watched])
     await until('the page is built', async () => (await ask(app, '/', { headers: html })).ok);
@@ -53,7 +50,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await browser?.close();
-  for (const one of listening) await one.stop();
   await network.stop();
 });
 
@@ -106,7 +102,7 @@ async function openPage(
       complaints.push(line.text());
   });
   await prepare(page);
-  await page.goto(`${listening[at]!.address}/#${path}`);
+  await page.goto(`${listening[at]!.url}/#${path}`);
   return page;
 }
 
@@ -301,7 +297,7 @@ describe('the page', () => {
   });
 
   browse('queries a table, and saves the proof of its version', async () => {
-    const node = createClient({ url: listening[0]!.address });
+    const node = createClient({ url: listening[0]!.url });
     const rows = Array.from({ length: 12 }, (_, n) => ({ key: `<b>${n}`, value: { n } }));
     const writer = devAccount(1).publicKey;
     const page = await openPage();
@@ -337,7 +333,7 @@ describe('the page', () => {
   });
 
   browse('lists jobs, named by their query or command', async () => {
-    const node = createClient({ url: listening[0]!.address });
+    const node = createClient({ url: listening[0]!.url });
     await sql('select max(n)\n  from t', {
       node,
       trust: 'dev',
@@ -369,10 +365,7 @@ describe('the page', () => {
       history: { value: { ...real.history, start: () => start } },
       block: { value: async (at: number) => (at < start ? null : real.block(at)) },
     });
-    const { app } = testApi({ node, executor: network.executor, scratch: network.scratch });
-    listening.push(
-      await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: () => undefined }),
-    );
+    listening.push(await network.serve({ node }));
     const page = await openPage(`/blocks/from/${start + 1}`, listening.length - 1);
     await page.getByText('This node does not keep earlier blocks.').waitFor(timeLimit);
     await page.getByRole('link', { name: `${start}`, exact: true }).click();

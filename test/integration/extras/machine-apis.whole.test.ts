@@ -1,9 +1,3 @@
-// Goal: a machine's step and an account over HTTP support the same operations with the same results.
-// `send` with `mayAsk` answers reads without a turn, uses one turn for everything else, and never
-// returns an answer from before a write.
-// Method: run a network of four in this process, with its API on loopback. The same suite runs for an
-// account and for a machine that executes commands. The machine's revision counts its turns.
-import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';
@@ -11,8 +5,6 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { type MachineAccount, openAccount } from '../../../node/client/machines/machines.ts';
 import { verify } from '../../../node/client/verify.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
@@ -21,11 +13,10 @@ import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { buildMachine } from '../../support/machines/programs.ts';
-import { testApi } from '../../support/nodes/api.ts';
 import { primesProgram } from '../../support/nodes/in-process.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let counter: Uint8Array;
 let deputy: Uint8Array;
@@ -37,18 +28,10 @@ const uploaded = async (program: Uint8Array): Promise<string> =>
 beforeAll(async () => {
   counter = await buildMachine('programs/templates/machine/source');
   deputy = await buildMachine('test/fixtures/deputy');
-  const setting = { seats: 4, rules: 4, faulty: 0, fault: null, readable: [] };
-  network = await startEmbedded({ ...setting, nonce: randomBytes(32) });
-  const [first] = network.nodes;
-  const { app, parts } = testApi(
-    { node: first!, executor: network.executor, scratch: network.scratch },
-    { stateProof: first!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ rules: 4 });
+  node = createClient({ url: network.url });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
 });
 

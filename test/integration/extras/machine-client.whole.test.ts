@@ -15,8 +15,6 @@ import {
 import { verify } from '../../../node/client/verify.ts';
 import { draftUpdate, endpointOf } from '../../../node/program/machine.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue, plainMessage } from '../../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
@@ -29,38 +27,23 @@ import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { rendering } from '../../fixtures/programs/hostile.ts';
 import { buildMachine } from '../../support/machines/programs.ts';
-import { type Document, deviations, testApi } from '../../support/nodes/api.ts';
+import { type Document, deviations } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const slow = { timeout: 240_000 };
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let owner: MachineAccount;
 const accountOf = (index: number, signal?: AbortSignal) =>
   openAccount({ node, keys: nativeKeys(devAccountSeed(index)), signal });
 
 beforeAll(async () => {
-  network = await startEmbedded({
-    seats: 4,
-    rules: 3,
-    faulty: 0,
-    fault: null,
-    nonce: randomBytes(32),
-    readable: [],
-  });
-  const [first] = network.nodes;
-  const { executor, scratch } = network;
-  const { app, parts } = testApi(
-    { node: first!, executor, scratch },
-    { stateProof: first!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ rules: 3 });
+  node = createClient({ url: network.url });
   owner = await accountOf(0);
   await owner.create('counter', await buildMachine('programs/templates/machine/source'));
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
 });
 
@@ -223,13 +206,13 @@ test('the routes match their OpenAPI document, even during a turn', async () => 
   expect((await node.waiting(to.to)).data).toMatchObject([
     { from: hex(owner.address), methods: ['hello'], budget: '99' },
   ]);
-  const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
+  const document = (await (await fetch(`${network.url}/openapi.json`)).json()) as Document;
   const ofMachine = ['', '/inbox', '/turns', '/holders', '/changes'].map(
     (end) => `/v1/machines/${hex(to.to)}${end}`,
   );
   const ofAccount = ['entries', 'inbox'].map((end) => `/v1/accounts/${hex(owner.address)}/${end}`);
   for (const path of ['/v1/machines', ...ofMachine, ...ofAccount]) {
-    const response = await fetch(api.address + path);
+    const response = await fetch(network.url + path);
     expect([response.status, await deviations(document, 'GET', path, response)]).toEqual([200, []]);
   }
   const heights = (await node.turns(address)).data.map(({ height }) => height);
@@ -246,7 +229,7 @@ test('the explorer shows state, inbox, turns and holders, live and as text', asy
   // Mock a batch, because a real one may not wait long enough to be seen.
   const batch = { from: hex(owner.address), methods: ['<b>add'], budget: '1', running: true };
   await page.route('**/inbox?*', (route) => route.fulfill({ json: { data: [batch], next: null } }));
-  await page.goto(api.address);
+  await page.goto(network.url);
   const address = hex(await owner.locate('counter'));
   await page.getByLabel('Search').fill(address.slice(0, 8).toUpperCase());
   await page.keyboard.press('Enter');

@@ -7,25 +7,24 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { harmlessProgram, programs } from '../../fixtures/programs/hostile.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 
 const place = newPlace();
 const file = (name: string): string => join(place.directory, name);
-let shared: Embedded;
+let shared: TestNetwork;
 
 beforeAll(async () => {
   const nonce = sha256(utf8('bad-jobs.test'));
-  const common = { faulty: 0, fault: null, readable: [], parameters };
-  shared = await startEmbedded({ seats: 4, nonce, ...common });
+  shared = await startTestNetwork({ nonce, parameters });
   for (const [name, bytes] of Object.entries(programs)) writeFileSync(file(`${name}.wasm`), bytes);
   writeFileSync(file('harmless.wasm'), harmlessProgram);
   writeFileSync(file('empty'), '');

@@ -9,40 +9,31 @@ import { jobResult, jobShow, jobWatch } from '../../../node/cli/job/job.ts';
 import { quote } from '../../../node/cli/job/quote.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { endlessAbove, programs } from '../../fixtures/programs/hostile.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { writeOtherTrust } from '../../support/cli/other-trust.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
-const plain = { seats: 4, faulty: 0, fault: null, readable: [], parameters };
 const alike = ['montecarlo', '--params', '{"points":4194304,"seed":1}'];
 const place = newPlace();
-let shared: Embedded;
-let api: Listening;
+let shared: TestNetwork;
 
 type SeatWord = { readonly wave: number; readonly verdict: string };
 
 const commands = [runOn(async () => shared), quote, verify, jobShow, jobWatch, jobResult];
 const here = (words: string[]) => runWords(commands, words, { directory: place.directory });
-const there = (line: string) => here([...line.split(' '), '--api', api.address]);
+const there = (line: string) => here([...line.split(' '), '--api', shared.url]);
 const run = (...words: string[]) => here(['run', ...words, '--json']);
 
 beforeAll(async () => {
-  shared = await startEmbedded({ ...plain, nonce: sha256(utf8('fuel.test')) });
-  const { nodes, executor, scratch } = shared;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
-  const host = '127.0.0.1';
-  api = await startApi({ app, host, port: 0, allowRemote: false, log: parts.log });
+  shared = await startTestNetwork({ parameters, nonce: sha256(utf8('fuel.test')) });
 });
 afterAll(async () => {
-  await api?.stop();
   await shared?.stop();
   place.remove();
 });
@@ -121,7 +112,7 @@ test('through a node, a job that ran out of fuel is shown with its item and the 
   expect(data).toMatchObject({ fuelItem: '100000', mapFuel: '200000', state: 'failed' });
   expect(data.failure).toMatchObject({ class: 'out-of-fuel', subtask: 0, item: 0 });
   expect((await there(`job show ${good} --json`)).document.data.failure).toBeNull();
-  await writeOtherTrust(place.directory, api.address);
+  await writeOtherTrust(place.directory, shared.url);
   expect((await there(`job show ${failed} --trust other.json`)).err).toContain(
     'AUDIT_OTHER_NETWORK',
   );
@@ -134,7 +125,7 @@ test('through a node, a job that ran out of fuel is shown with its item and the 
 });
 
 test('under rules 2, an endless combine is reported promptly in a subtask, lane or final fold', async () => {
-  const old = await startEmbedded({ ...plain, nonce: sha256(utf8('rules 2')), rules: 2 });
+  const old = await startTestNetwork({ parameters, nonce: sha256(utf8('rules 2')), rules: 2 });
   onTestFinished(() => old.stop());
   // The fold's limit would last for minutes, so it is the combine limit that stops the job.
   const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '1.09T', '--unchecked'];

@@ -4,41 +4,26 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobResult, jobShow, jobWatch } from '../../../node/cli/job/job.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { AssertionError, observeMarks } from '../../../protocol/assert.ts';
 import { unhex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 /** Long windows avoid a second wave on a busy computer. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const place = newPlace();
-let shared: Embedded;
-let api: Listening;
+let shared: TestNetwork;
 const commands = [runOn(async () => shared), jobShow, jobWatch, jobResult];
 const here = (...words: string[]) => runWords(commands, words, { directory: place.directory });
 const run = () => here('run', 'primes', '--params', '{"from":0,"to":1000}', '--json');
 
 beforeAll(async () => {
   const nonce = sha256(utf8('job-fault.test'));
-  shared = await startEmbedded({
-    seats: 4,
-    nonce,
-    faulty: 0,
-    fault: null,
-    readable: [],
-    rules: 4,
-    parameters,
-  });
-  const { nodes, executor, scratch } = shared;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+  shared = await startTestNetwork({ nonce, rules: 4, parameters });
 });
 afterAll(async () => {
-  await api?.stop();
   await shared?.stop();
   place.remove();
 });
@@ -54,7 +39,7 @@ test.each([
   expect(document).toMatchObject({ data: { state: 'voided' }, errors: [{ code: 'JOB_FAULT' }] });
   const { job } = document!.data as { job: string };
   for (const command of ['show', 'watch', 'result']) {
-    const { out, err } = await here('job', command, job, '--api', api.address);
+    const { out, err } = await here('job', command, job, '--api', shared.url);
     expect(out + err).toContain('JOB_FAULT');
   }
   const { nodes } = shared;

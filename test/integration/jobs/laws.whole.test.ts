@@ -9,13 +9,14 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nameBlob } from '../../../node/base/name-blob.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { readLawReport } from '../../../node/client/preflight/laws/report.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
+import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 // A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
@@ -28,12 +29,11 @@ const files = {
   first: eightByteProgram('first'),
   'rare-fault': eightByteProgram('sum but for one'),
 } as const;
-let shared: Embedded;
+let shared: TestNetwork;
 
 beforeAll(async () => {
   const nonce = sha256(utf8('laws.test'));
-  const common = { faulty: 0, fault: null, readable: [] };
-  shared = await startEmbedded({ seats: 4, nonce, ...common, parameters });
+  shared = await startTestNetwork({ nonce, parameters });
   for (const [name, bytes] of Object.entries(files))
     writeFileSync(join(place.directory, `${name}.wasm`), bytes);
   // Each subtask has one item, so all seats fold identically and the job itself reveals no fault.
@@ -104,7 +104,6 @@ describe('a program that breaks the laws', () => {
 
   test('settles on single-item subtasks if both the submitter and the seats skip the checks', async () => {
     const nonce = sha256(utf8('laws.test, unchecked'));
-    const common = { faulty: 0, fault: null, readable: [] };
     const options = { seats: 4, nonce, ...common, parameters, unchecked: true };
     const network = await startEmbedded(options);
     try {

@@ -1,13 +1,10 @@
-// Goal: after one batch request is lost, a seat does not fall back to fetching all items one by one.
-// Method: run a network of four in this process, and fail the first batch request to each peer.
-import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { Network } from '../../../node/base/interfaces.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import { isBatchRequest } from '../../../node/validator/network/fetch/blob-batch.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 test('items are fetched in batches again after a lost request', async ({ onTestFinished }) => {
   let [lost, single] = [0, 0];
@@ -23,14 +20,7 @@ test('items are fetched in batches again after a lost request', async ({ onTestF
     };
     return { ...inner, request };
   };
-  const network = await startEmbedded({
-    seats: 4,
-    faulty: 0,
-    fault: null,
-    nonce: randomBytes(32),
-    readable: [],
-    wrap,
-  });
+  const network = await startTestNetwork({ wrap });
   onTestFinished(network.stop);
   const input = new Uint8Array(BigUint64Array.from({ length: 600 }, (_, at) => BigInt(at)).buffer);
   let last: unknown;

@@ -12,7 +12,6 @@ import { submitRenewing } from '../../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../../node/client/jobs/gateway.ts';
 import type { PreparedJob } from '../../../node/client/jobs/prepare.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { secondEndCountMax } from '../../../node/validator/runtime/expiry.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import {
@@ -23,12 +22,13 @@ import {
 } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { problem } from '../../support/nodes/client-answers.ts';
 import { signPrimes } from '../../support/nodes/in-process.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const nonce = new Uint8Array(32);
 const timeMs = Date.now() - 30 * 86_400_000;
 const directory = temporaryFolder('network');
 const { signal } = new AbortController();
-let network: Embedded;
+let network: TestNetwork;
 let node: Client;
 
 const until = (check: () => Promise<boolean>) =>
@@ -42,15 +42,7 @@ beforeAll(async () => {
   const keys = devSeatKeys(4);
   const genesis = { ...dev, accounts: [...dev.accounts, { key: keys.publicKey, tokens: 100n }] };
   const kept = { genesis, directory };
-  network = await startEmbedded({
-    seats: 5,
-    faulty: 0,
-    fault: null,
-    nonce,
-    readable: [],
-    inMemory: true,
-    kept,
-  });
+  network = await startTestNetwork({ seats: 5, nonce, inMemory: true, kept });
   ({ node } = localNode(network));
   await transact({ node, keys, actions: [{ kind: 'leave', key: keys.publicKey }] });
   await until(async () => (await node.status()).seats === 4);

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { foldPlan, noiseSeed } from '../../../protocol/algebra/execution-order.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
@@ -16,17 +15,17 @@ import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { openSandbox } from '../../support/execution/sandbox.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const place = newPlace();
 const itemCount = 64;
 const sandbox = openSandbox();
-let shared: Embedded;
+let shared: TestNetwork;
 
 beforeAll(async () => {
   const parameters = { commitWindowMs: 1_000, revealWindowMs: 500, openingWindowMs: 500 };
   const nonce = sha256(utf8('order.test'));
-  const common = { faulty: 0, fault: null, readable: [], unchecked: true };
-  shared = await startEmbedded({ seats: 4, nonce, ...common, parameters });
+  shared = await startTestNetwork({ nonce, unchecked: true, parameters });
   writeFileSync(join(place.directory, 'first.wasm'), eightByteProgram('first'));
   const numbers = Float64Array.from({ length: itemCount }, (_, index) => index + 1);
   writeFileSync(join(place.directory, 'numbers'), new Uint8Array(numbers.buffer));

@@ -15,11 +15,7 @@ import {
   blobRequestCodec,
   encodeBlobAnswer,
 } from '../../../node/validator/network/fetch/blob-codec.ts';
-import {
-  type Embedded,
-  seatDirectory,
-  startEmbedded,
-} from '../../../node/validator/runtime/dev-network.ts';
+import { seatDirectory } from '../../../node/validator/runtime/dev-network.ts';
 import { verifierText } from '../../../packaging/bundle.ts';
 import { buildKeeper } from '../../../programs/runtime/outputs/build.ts';
 import { unhex } from '../../../protocol/bytes.ts';
@@ -30,9 +26,10 @@ import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { anwansi, newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { catGuest } from '../../support/execution/wasi-guests.ts';
-import { until } from '../../support/nodes/in-process.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { lacksS3, startS3 } from '../../support/object-store/s3.ts';
 import { lacksChromium, pageReports } from '../../support/pages/audit-page.ts';
+import { until } from '../../support/until.ts';
 
 const timeout = 400_000;
 const place = newPlace();
@@ -82,7 +79,7 @@ type Spoil = (asked: {
 }) => Promise<Uint8Array>;
 const honest: Spoil = ({ answer }) => answer();
 let spoil = honest;
-let network: Embedded;
+let network: TestNetwork;
 
 async function start(): Promise<void> {
   const nonce = new Uint8Array(32);
@@ -99,15 +96,7 @@ async function start(): Promise<void> {
     },
   });
   const kept = { genesis, directory: at('net') };
-  network = await startEmbedded({
-    seats: 4,
-    faulty: 0,
-    fault: null,
-    nonce,
-    readable: [],
-    kept,
-    wrap,
-  });
+  network = await startTestNetwork({ nonce, kept, wrap });
 }
 afterAll(async () => {
   await network?.stop();

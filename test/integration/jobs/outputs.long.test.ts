@@ -13,7 +13,7 @@ import {
   type Started,
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
-import { until } from '../../support/nodes/in-process.ts';
+import { until } from '../../support/until.ts';
 
 const timeout = 1_200_000;
 const place = newPlace();

@@ -3,7 +3,6 @@
 // Method: the commands on a network of four. Each build takes seconds, so one program evaluates the
 // expressions in its parameters, and stands for many.
 
-import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -28,9 +27,9 @@ import { machineProgram } from '../../../node/program/admitted.ts';
 import { findFiles } from '../../../node/program/find-files.ts';
 import { tableProgram } from '../../../node/program/kind.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
 await enableMemo();
@@ -49,10 +48,9 @@ function put(name: string, text: string): string {
   return at(name);
 }
 
-let network: Embedded | undefined;
+let network: TestNetwork | undefined;
 const run = runOn(async () => {
-  const settings = { seats: 4, faulty: 0, fault: null, readable: [], unchecked: true };
-  network ??= await startEmbedded({ ...settings, nonce: randomBytes(32) });
+  network ??= await startTestNetwork({ unchecked: true });
   return { ...network, stop: async () => {} };
 });
 cleanUps.push(() => network?.stop());

@@ -1,22 +1,17 @@
-// Goal: users can choose the adversary quorum for jobs and tables, and require it when they read. A network
-// with earlier rules refuses it clearly.
-// Method: the library against four nodes in this process, of which one lies.
-import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { run, sql, verify } from '../../../node/client/index.ts';
 import { openTables } from '../../../node/client/tables/tables.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
-const networks: Embedded[] = [];
+const networks: TestNetwork[] = [];
 afterAll(() => Promise.all(networks.map((network) => network.stop())));
 
 async function started(rules: number) {
-  const faults = { faulty: 1, fault: 'wrong-result', readable: [] } as const;
-  const network = await startEmbedded({ ...faults, seats: 4, nonce: randomBytes(32), rules });
+  const network = await startTestNetwork({ faulty: 1, fault: 'wrong-result', rules });
   networks.push(network);
   const { node } = localNode(network);
   const trust = checkpointOf(await node.genesis(), { ...devPolicy, adversary: 'quorum' });

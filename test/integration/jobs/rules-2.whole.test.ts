@@ -7,19 +7,18 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { jobView } from '../../../node/validator/api/job-view.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const place = newPlace();
-let shared: Embedded;
+let shared: TestNetwork;
 
 beforeAll(async () => {
-  const common = { faulty: 0, fault: null, readable: [], nonce: sha256(utf8('rules 2')) };
-  shared = await startEmbedded({ seats: 4, rules: 2, ...common });
+  shared = await startTestNetwork({ rules: 2, nonce: sha256(utf8('rules 2')) });
 });
 
 afterAll(async () => {

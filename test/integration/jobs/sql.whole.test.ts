@@ -3,7 +3,6 @@
 // Method: run the commands on a network of four, and compare with node:sqlite over the same files read
 // by third-party parsers.
 
-import { randomBytes } from 'node:crypto';
 import {
   mkdirSync,
   mkdtempSync,
@@ -30,25 +29,18 @@ import { sqlJob } from '../../../node/engines/sql/job.ts';
 import { parseQuery } from '../../../node/engines/sql/planner/parse.ts';
 import { admittedProgram } from '../../../node/program/admitted.ts';
 import { memoryFile } from '../../../node/program/input.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
 import { isLong } from '../../support/effort.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { wordsOf } from '../../support/pages/commands.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-sql-'));
 const vega = (name: string): string => join(packageRoot, 'node_modules/vega-datasets/data', name);
-let network: Embedded;
+let network: TestNetwork;
 
 beforeAll(async () => {
-  network = await startEmbedded({
-    seats: 4,
-    nonce: randomBytes(32),
-    faulty: 0,
-    fault: null,
-    readable: [],
-    unchecked: true,
-  });
+  network = await startTestNetwork({ unchecked: true });
 });
 afterAll(async () => {
   await network?.stop();

@@ -17,8 +17,8 @@ import {
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { until } from '../../support/nodes/in-process.ts';
 import { wordsOf } from '../../support/pages/commands.ts';
+import { until } from '../../support/until.ts';
 
 const msMax = 240_000;
 const place = newPlace();

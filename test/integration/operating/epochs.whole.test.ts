@@ -13,8 +13,9 @@ import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { devAccount, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
-import { createMachines, type Machines, primesJob, until } from '../../support/nodes/in-process.ts';
+import { createMachines, type Machines, primesJob } from '../../support/nodes/in-process.ts';
 import { rendered } from '../../support/receipt/scene.ts';
+import { until } from '../../support/until.ts';
 
 let machines: Machines;
 afterAll(() => machines?.remove());

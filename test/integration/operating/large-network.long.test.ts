@@ -10,24 +10,21 @@ import { run } from '../../../node/client/index.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 import { defaultPolicy } from '../../../node/validator/operator/genesis.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { checkpointOf } from '../../../protocol/receipt/trust/trust.ts';
 import { primesProgram } from '../../support/nodes/in-process.ts';
 import { largeGenesis } from '../../support/nodes/large-genesis.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 test('64 nodes verify a short job in one lane, or in as many as requested', async () => {
   // This heartbeat is longer than the usual interval after which a node assumes a standstill.
   const { genesis } = await largeGenesis(64, { heartbeatMs: 5_000 });
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-large-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
-  const network = await startEmbedded({
+  const network = await startTestNetwork({
     seats: 64,
-    faulty: 0,
-    fault: null,
     nonce: genesis.nonce,
-    readable: [],
     inMemory: true,
     kept: { genesis, directory },
   });

@@ -7,45 +7,29 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { commandsFor } from '../../../node/cli/commands.ts';
-import { startApi } from '../../../node/validator/api/server.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 async function startOwners(version: number) {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-motions-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version });
   const accounts = dev.seats.map(({ publicKey }) => ({ key: publicKey, tokens: 10_000n }));
-  const network = await startEmbedded({
-    seats: 4,
-    faulty: 0,
-    fault: null,
-    nonce: dev.nonce,
-    readable: [],
+  const network = await startTestNetwork({
     kept: {
       genesis: { ...dev, accounts, epochMs: 3_600_000, leastBond: 100n },
       directory: mkdtempSync(join(directory, 'network-')),
     },
   });
   onTestFinished(() => network.stop());
-  const { executor, scratch } = network;
   const node = network.nodes[3]!;
-  const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
-  const api = await startApi({
-    app,
-    host: '127.0.0.1',
-    port: 0,
-    allowRemote: false,
-    log: parts.log,
-  });
-  onTestFinished(() => api.stop());
+  const { url } = await network.serve({ node });
   for (const seat of dev.seats.keys())
     writeFileSync(join(directory, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
   const prints = async (line: string, text: RegExp) => {
-    const words = `node ${line} --api ${api.address}`.split(' ');
+    const words = `node ${line} --api ${url}`.split(' ');
     const { out, err } = await runWords(await commandsFor(words), words, { directory });
     expect(out + err).toMatch(text);
   };

@@ -16,8 +16,6 @@ import { nodeInit, nodeStatus } from '../../../node/cli/node/node.ts';
 import { nodeAccuse, nodeAdmit, nodeJoin } from '../../../node/cli/node/seat.ts';
 import { stateGet } from '../../../node/cli/state/state.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
@@ -25,20 +23,19 @@ import { headerHash } from '../../../protocol/ledger/header.ts';
 import { parseStateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-paid-'));
 const seats = [0, 1, 2, 3];
 const keyOf = (seat: number): string => hex(nativeKeys(devSeatSeed(seat)).publicKey);
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 
 const commands = [
   ...[accountSend, accountShow, genesisNew, jobShow, nodeInit, nodeStatus, nodeAccuse, nodeAdmit],
   ...[nodeJoin, quote, runOn(async () => network), stateGet, verify],
 ];
 const here = (words: string) => runWords(commands, words.split(' '), { directory: folder });
-const there = (words: string) => here(`${words} --api ${api.address}`);
+const there = (words: string) => here(`${words} --api ${network.url}`);
 async function done(words: string, run = there) {
   const ended = await run(`${words} --json`);
   expect(ended.exitCode, ended.err + ended.out).toBe(0);
@@ -47,8 +44,7 @@ async function done(words: string, run = there) {
 
 beforeAll(async () => {
   const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 4 });
-  network = await startEmbedded({
-    ...{ seats: 4, faulty: 0, fault: null, nonce: dev.nonce, readable: [] },
+  network = await startTestNetwork({
     kept: {
       genesis: {
         ...{ ...dev, epochMs: 3_600_000, leastBond: 100n, admits: true, tableBytes: 2 ** 30 },
@@ -59,15 +55,10 @@ beforeAll(async () => {
       directory: mkdtempSync(join(folder, 'network-')),
     },
   });
-  const { executor, scratch } = network;
-  const node = network.nodes[0]!;
-  const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
   for (const seat of seats)
     writeFileSync(join(folder, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   rmSync(folder, { recursive: true, force: true });
 });

@@ -24,8 +24,9 @@ import { runWords } from '../../support/cli/command-line.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { createMemoryNetworks } from '../../support/network/memory-network.ts';
 import { testApi } from '../../support/nodes/api.ts';
-import { createMachines, type Machines, until } from '../../support/nodes/in-process.ts';
+import { createMachines, type Machines } from '../../support/nodes/in-process.ts';
 import { accountsBatch, recordAt, tableOwner } from '../../support/tables/owner.ts';
+import { until } from '../../support/until.ts';
 
 const timeoutMs = 240_000;
 const floodPrice = 20n;

@@ -18,14 +18,12 @@ import {
   verify,
 } from '../../../node/client/index.ts';
 import { attemptTag } from '../../../node/client/tables/write/ids.ts';
-import { startApi } from '../../../node/validator/api/server.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { pythonDriver, pythonPath } from '../../support/python-client.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
@@ -66,19 +64,10 @@ const stops: (() => Promise<unknown>)[] = [driver.stop, () => removeTemporaryFol
 const sites: Record<number, Awaited<ReturnType<typeof startSite>>> = {};
 
 async function startSite(rules: number) {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  const network = await startEmbedded({ ...plain, seats: 4, rules, nonce: randomBytes(32) });
+  const network = await startTestNetwork({ inMemory: true, rules });
   stops.unshift(network.stop);
-  const serve = async (token: string | null): Promise<string> => {
-    const { executor, scratch, nodes } = network;
-    const lent = { node: nodes[0]!, executor, scratch };
-    const { app, parts } = testApi(lent, { stateProof: lent.node.stateProof, token });
-    const { log } = parts;
-    const api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log });
-    stops.unshift(api.stop);
-    return api.address;
-  };
-  const url = await serve(null);
+  const serve = async (token: string) => (await network.serve({ token })).url;
+  const { url } = network;
   const node = createClient({ url });
   const tables = await openTables({ node });
   await tables.create('bank', { program: await buildExample('bank'), rows });

@@ -10,11 +10,9 @@ import { batchProgress } from '../../../node/cli/table/progress.ts';
 import { openTables } from '../../../node/client/tables/tables.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import { workView } from '../../../node/validator/api/table-work-view.ts';
-import {
-  type EmbeddedOptions,
-  startEmbedded,
-} from '../../../node/validator/runtime/dev-network.ts';
+import type { EmbeddedOptions } from '../../../node/validator/runtime/dev-network.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 const rows = Array.from({ length: 2_400 }, (_, at) => ({ key: `k${at}`, value: { cents: 1 } }));
 type Round = NonNullable<TableView['run']> & { progress: RoundProgress };
@@ -27,13 +25,7 @@ async function observeRound(
   options: Pick<EmbeddedOptions, 'faulty' | 'fault' | 'parameters'>,
 ) {
   const nonce = randomBytes(32);
-  const network = await startEmbedded({
-    seats: 4,
-    nonce,
-    readable: [],
-    inMemory: true,
-    ...options,
-  });
+  const network = await startTestNetwork({ nonce, inMemory: true, ...options });
   onTestFinished(network.stop);
   const tables = await openTables(localNode(network));
   await tables.create('t', { program: await buildExample('bank'), rows });

@@ -1,25 +1,18 @@
-// Goal: a write that is under way while chain time jumps is applied at most once, and is never reported as
-// having no effect if it had one, even if the jump is long enough for its outcome to be removed.
-// Method: four nodes in this process. The client is cut off at a chosen moment, and all clocks then move ahead.
-import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import { attemptTag } from '../../../node/client/tables/write/ids.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import { outcomeLifeMs } from '../../../protocol/ledger/tables/outcome-sweep.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const hourMs = 3_600_000;
 const unknown = { code: 'TABLE_FATE_UNKNOWN', mayBeApplied: true };
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let tables: TableAccount;
 let aheadMs = 0;
 
@@ -51,7 +44,7 @@ async function jump(lengthMs: number): Promise<void> {
 
 /** Starts a write whose first transaction is delayed, or whose answer is, until `resume` is called. */
 async function interrupt(write: ReturnType<typeof pay>, delayed: 'transaction' | 'answer') {
-  const node = createClient({ url: api.address });
+  const node = createClient({ url: network.url });
   const cut = Promise.withResolvers<void>();
   const gate = Promise.withResolvers<void>();
   const submitTransaction: Client['submitTransaction'] = async (signed, how) => {
@@ -73,19 +66,13 @@ async function interrupt(write: ReturnType<typeof pay>, delayed: 'transaction' |
 beforeAll(async () => {
   const { now } = Date;
   vi.spyOn(Date, 'now').mockImplementation(() => now() + aheadMs);
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true, rules: 6 };
   const parameters = { commitWindowMs: 600_000 };
-  network = await startEmbedded({ ...plain, seats: 4, parameters, nonce: randomBytes(32) });
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  tables = await openTables({ node: createClient({ url: api.address }) });
+  network = await startTestNetwork({ inMemory: true, rules: 6, parameters });
+  tables = await openTables({ node: createClient({ url: network.url }) });
   const rows = [{ key: 'rich', value: { cents: 1_000 } }];
   await tables.create('bank', { program: await buildExample('bank'), rows });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   vi.restoreAllMocks();
 });

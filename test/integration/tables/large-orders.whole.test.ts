@@ -17,16 +17,13 @@ import {
   writerParts,
 } from '../../../node/client/tables/tables.ts';
 import { openWriter, type TableWriter } from '../../../node/client/tables/writer/writer.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let session: TableSession;
 let tables: TableAccount;
@@ -50,13 +47,8 @@ async function throwingBank(): Promise<Uint8Array> {
 }
 
 beforeAll(async () => {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  network = await startEmbedded({ ...plain, seats: 4, nonce: randomBytes(32), rules: 6 });
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ inMemory: true, rules: 6 });
+  node = createClient({ url: network.url });
   const submitTransaction: Client['submitTransaction'] = (signed, how) => {
     for (const action of signed.transaction.actions)
       if (action.kind === 'table') changes.push(action.change);
@@ -76,7 +68,6 @@ beforeAll(async () => {
   await tables.create('bank2', { program, rows, tableFormat: 2 });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
 });
 

@@ -11,12 +11,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { allCommands } from '../../../node/cli/commands.ts';
-import { startApi } from '../../../node/validator/api/server.ts';
-import { seatDirectory, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
+import { seatDirectory } from '../../../node/validator/runtime/dev-network.ts';
 import { checkOpening } from '../../../node/verifier/tables/opening.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 const price = 918_273_645_546;
 const bid = 564_738_291_192;
@@ -71,21 +70,10 @@ beforeAll(async () => {
   const nonce = randomBytes(32);
   const genesis = devGenesis({ seats, nonce, timeMs: Date.now(), version: 6, keysOf: nativeKeys });
   const kept = { genesis, directory: networkFolder };
-  const network = await startEmbedded({ faulty: 0, fault: null, readable: [], seats, nonce, kept });
+  const network = await startTestNetwork({ seats, nonce, kept });
   stops.push(network.stop);
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  const api = await startApi({
-    app,
-    host: '127.0.0.1',
-    port: 0,
-    allowRemote: false,
-    log: parts.log,
-  });
-  stops.push(api.stop);
   const proxy = createServer((client) => {
-    const node = connect(Number(new URL(api.address).port), '127.0.0.1');
+    const node = connect(Number(new URL(network.url).port), '127.0.0.1');
     client.on('data', (chunk: Buffer) => requests.push(chunk));
     for (const socket of [client, node]) {
       socket.on('error', () => socket.destroy());

@@ -1,7 +1,7 @@
 // Goal: no file that users pass on reveals other rows without a warning. Statements are small, resume, and
 // name the validators that did not sign. A contract cannot be misled by an old row or by a key's spelling.
 // Method: run the commands against four nodes in this process, and search their files for marked cells.
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -17,16 +17,14 @@ import {
   type TableAccount,
   verify,
 } from '../../../node/client/index.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
 import { attestPlugin } from '../../../node/validator/attest/attester.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { attestationCodec } from '../../../protocol/attest/formats.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { devTrust } from '../../../protocol/verify.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { writeOtherTrust } from '../../support/cli/other-trust.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const directory = temporaryFolder('statements');
@@ -34,35 +32,25 @@ const others = Array.from({ length: 1_200 }, (_, at) => ({
   key: `secret-key-${at}`,
   value: { cents: 7_000_000 + at, note: `secret-cell-${at}` },
 }));
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 
 const read = (...path: string[]) => new Uint8Array(readFileSync(join(directory, ...path)));
 async function command(line: string, exitCode = 0) {
   const words = line.match(/"[^"]*"|\S+/g)!.map((word) => word.replaceAll('"', ''));
-  const environment = { ANWANSI_DATA_DIR: directory, ANWANSI_API: api.address };
+  const environment = { ANWANSI_DATA_DIR: directory, ANWANSI_API: network.url };
   const ended = await runWords(await commandsFor(words), words, { directory, environment });
   expect(ended.exitCode, `${line}\n${ended.err}`).toBe(exitCode);
   return ended;
 }
 
 beforeAll(async () => {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  network = await startEmbedded({
-    ...plain,
-    seats: 4,
-    nonce: randomBytes(32),
+  network = await startTestNetwork({
+    inMemory: true,
     attest: (genesis, seed) => attestPlugin({ genesis, seed, warn: () => {} }),
   });
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  node = createClient({ url: network.url });
   tables = await openTables({ node });
   const rows = [...others, { key: 'ama', value: { cents: 50 } }];
   await tables.create('bank', { program: await buildExample('bank'), rows });
@@ -72,7 +60,6 @@ beforeAll(async () => {
   await command('table mirror bank bank.db --once');
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   await removeTemporaryFolder(directory);
 });
@@ -148,7 +135,7 @@ test('a file that users pass on has no other rows, unless its command warns', as
 });
 
 test("attest checks a proof with the user's trust file", async () => {
-  await writeOtherTrust(directory, api.address);
+  await writeOtherTrust(directory, network.url);
   for (const line of [
     'a.proof --fields cents --abi string,uint64',
     'a.attestation --row key=ama',
@@ -218,7 +205,7 @@ test('a row from before a seal cannot pass for a row of the sealed table', async
     network.nodes.every((one) => one.state().final.header.height >= height),
   );
   await expect(attest(earlier.bytes, terms)).rejects.toMatchObject({ code: 'ATTEST_TERMS' });
-  const stale = Object.assign(createClient({ url: api.address }), {
+  const stale = Object.assign(createClient({ url: network.url }), {
     stateProof: async () => oldHead,
   });
   await expect(attest(proof, { ...terms, node: stale })).rejects.toMatchObject({

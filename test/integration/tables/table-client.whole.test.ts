@@ -10,15 +10,14 @@ import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import type { BatchTicket } from '../../../node/client/tables/write/follow.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { type Document, deviations, testApi } from '../../support/nodes/api.ts';
+import { type Document, deviations } from '../../support/nodes/api.ts';
 import { all as allOf } from '../../support/nodes/client-answers.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const slow = { timeout: 240_000 };
 const oddKeys = [
@@ -37,35 +36,20 @@ const rows = [...oddKeys, ...Array.from({ length: 3_000 }, (_, at) => `k${at}`)]
   value: { cents: 1_000 },
 }));
 const pay = (key: string, to: string, cents: number) => ({ key, message: { to, cents } });
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let program: Uint8Array;
 
 beforeAll(async () => {
   const nonce = randomBytes(32);
-  network = await startEmbedded({
-    seats: 4,
-    rules: 4,
-    faulty: 0,
-    fault: null,
-    nonce,
-    readable: [],
-  });
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ rules: 4, nonce });
+  node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
   await tables.create('bank', { program, rows, batchBytes: 40_000 });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
 });
 
@@ -76,7 +60,7 @@ const byKey = (a: { key: string }, b: { key: string }) => (a.key < b.key ? -1 : 
 /** Opens the tables through a client whose responses the test can replace. */
 const through = (answer: (url: string) => Promise<Response> | null) =>
   openTables({
-    node: createClient({ url: api.address, fetch: (url, init) => answer(url) ?? fetch(url, init) }),
+    node: createClient({ url: network.url, fetch: (url, init) => answer(url) ?? fetch(url, init) }),
   });
 
 test('a load split into several edits stores all rows, including unusual keys', async () => {
@@ -210,7 +194,7 @@ test('the owner can set writers, cancel their batches and delete the table', asy
   expect((await tables.list(keys.publicKey)).data).toEqual([]);
 });
 
-const missing = () => fetch(`${api.address}/v1/tables/${'0'.repeat(64)}`);
+const missing = () => fetch(`${network.url}/v1/tables/${'0'.repeat(64)}`);
 const withholding = (pattern: RegExp) => through((url) => (pattern.test(url) ? missing() : null));
 
 test('an audit continues from its evidence, and a node cannot hide an edit', async () => {
@@ -279,7 +263,7 @@ test('a failed load reports how many rows it loaded', async () => {
 });
 
 test('the routes match their OpenAPI document', async () => {
-  const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
+  const document = (await (await fetch(`${network.url}/openapi.json`)).json()) as Document;
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
       ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
@@ -306,7 +290,7 @@ test('the routes match their OpenAPI document', async () => {
   for (const [status, ends] of Object.entries(statuses))
     for (const end of ends) {
       const path = `/v1/tables/${hex(tables.address('bank'))}${end}`;
-      const response = await fetch(api.address + path);
+      const response = await fetch(network.url + path);
       const found = [end, `${response.status}`, await deviations(document, 'GET', path, response)];
       expect(found).toEqual([end, status, []]);
     }

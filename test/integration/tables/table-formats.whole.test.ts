@@ -1,6 +1,3 @@
-// Goal: users create tables of format 2 and convert others, and no view shows a conversion as an edit.
-// Method: the commands and the library over HTTP against four nodes in this process, under rules 6.
-import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,38 +9,29 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { convertTable } from '../../../node/client/tables/admin/convert.ts';
 import { openSession, openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import { actionView } from '../../../node/validator/api/action-view.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const directory = temporaryFolder('formats');
 const rows = [{ key: 'a', value: { cents: 100 } }];
 const advice: string[] = [];
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 
 beforeAll(async () => {
-  const plain = { faulty: 0, fault: null, readable: [] };
-  network = await startEmbedded({ ...plain, seats: 4, nonce: randomBytes(32), rules: 6 });
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ rules: 6 });
+  node = createClient({ url: network.url });
   tables = await openTables({ node, onAdvice: (text) => advice.push(text) });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   removeTemporaryFolder(directory);
 });
 
 async function run(line: string) {
-  const words = `${line} --api ${api.address}`.split(' ');
+  const words = `${line} --api ${network.url}`.split(' ');
   const world = { directory, environment: { HOME: directory } };
   const result = await runWords([...tableCommands, verify], words, world);
   return { ...result, text: result.out + result.err };

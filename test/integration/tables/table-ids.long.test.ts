@@ -14,9 +14,9 @@ import { storeSchema } from '../../../node/validator/storage/level.ts';
 import { chance } from '../../simulation/random.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { all } from '../../support/nodes/client-answers.ts';
-import { until } from '../../support/nodes/in-process.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
+import { until } from '../../support/until.ts';
 
 const seed = Number(process.env.SEED ?? 1);
 const roundCount = 6;

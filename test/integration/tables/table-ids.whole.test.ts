@@ -1,8 +1,3 @@
-// Goal: a write with an id is applied once, on any computer and whatever its node says. Errors say
-// whether it can have been applied. A writer serves many callers, and settings are never read stale.
-// Method: use the library and the commands over HTTP against four nodes in this process. The lies are
-// replaced responses, and a held sandbox makes orders wait.
-import { randomBytes } from 'node:crypto';
 import { getMaxListeners } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -15,15 +10,13 @@ import { ApiError } from '../../../node/client/http/error.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openSession, openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import { attemptTag, sendWithId } from '../../../node/client/tables/write/ids.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
@@ -34,8 +27,7 @@ const rows = [
   { key: 'text', value: { cents: '20' } },
 ];
 const pay = (to: string, cents = 1) => ({ key: 'rich', message: { to, cents, memo: undefined } });
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let programs: Uint8Array[];
@@ -49,11 +41,11 @@ const replacing = (parts: Partial<Client>) => openTables({ node: { ...node, ...p
 /** Its node denies that there is any order. */
 const hiding = () =>
   createClient({
-    url: api.address,
+    url: network.url,
     fetch: (url, init) => fetch(url.replace(/\d+\?waitMs=\d+/, '1?waitMs=0'), init),
   });
 const command = (line: string) =>
-  runWords(tableCommands, ['table', ...line.split(' '), '--api', api.address], {
+  runWords(tableCommands, ['table', ...line.split(' '), '--api', network.url], {
     directory,
     environment: { ANWANSI_DATA_DIR: directory },
   });
@@ -81,26 +73,17 @@ const waiting = (count: number) =>
 /** Starts four nodes, with the table `bank`. */
 async function startBank(rules = defaultRules) {
   const parameters = { commitWindowMs: 600_000 };
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true, rules };
-  const network = await startEmbedded({ ...plain, seats: 4, parameters, nonce: randomBytes(32) });
+  const network = await startTestNetwork({ inMemory: true, rules, parameters });
   stops.push(network.stop);
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  const address = { host: '127.0.0.1', port: 0, allowRemote: false };
-  const api = await startApi({ ...address, app, log: parts.log });
-  stops.push(api.stop);
-  const node = createClient({ url: api.address });
+  const node = createClient({ url: network.url });
   const tables = await openTables({ node });
   await tables.create('bank', { program: programs[0], rows });
-  return { network, api, node, tables };
+  return { network, node, tables };
 }
 
 beforeAll(async () => {
   programs = [await buildExample('bank'), await otherBank()];
-  ({ network, api, node, tables } = await startBank());
+  ({ network, node, tables } = await startBank());
 });
 afterAll(async () => {
   for (const stop of stops.toReversed()) await stop();

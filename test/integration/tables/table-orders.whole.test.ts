@@ -18,8 +18,6 @@ import {
 } from '../../../node/client/tables/tables.ts';
 import { applyBatch } from '../../../node/client/tables/write/apply.ts';
 import type { BatchTicket } from '../../../node/client/tables/write/follow.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
@@ -29,7 +27,8 @@ import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount, devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { type Document, deviations, testApi } from '../../support/nodes/api.ts';
+import { type Document, deviations } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const directory = temporaryFolder('orders');
@@ -41,8 +40,7 @@ const rows = [
 const pay = (to: string, cents = 1, key = 'rich') => ({ key, message: { to, cents } });
 /** Fits into an order, but has too many messages in its two rounds. */
 const fanOut = (to: string) => Array.from({ length: 20 }, () => pay(to));
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let program: Uint8Array;
@@ -54,9 +52,9 @@ const cents = async (key: string) => (await tables.get<{ cents: number }>(bank, 
 const codeOf = (work: Promise<unknown>) => work.catch(({ code }) => code);
 const replacing = (parts: Partial<Client>) => openTables({ node: { ...node, ...parts } });
 const rewriting = (rewrite: (url: string) => string) =>
-  createClient({ url: api.address, fetch: (url, init) => fetch(rewrite(url), init) });
+  createClient({ url: network.url, fetch: (url, init) => fetch(rewrite(url), init) });
 const command = (...words: string[]) =>
-  runWords(tableCommands, ['table', ...words, '--api', api.address], {
+  runWords(tableCommands, ['table', ...words, '--api', network.url], {
     directory,
     environment: { HOME: directory },
   });
@@ -105,22 +103,8 @@ beforeAll(async () => {
     parameters: { ...dev.parameters, commitWindowMs: 600_000 },
   };
   const kept = { genesis, directory };
-  network = await startEmbedded({
-    seats: 4,
-    faulty: 0,
-    fault: null,
-    nonce,
-    readable: [],
-    inMemory: true,
-    kept,
-  });
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ nonce, inMemory: true, kept });
+  node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
   underRules4 = await script('four');
@@ -129,18 +113,17 @@ beforeAll(async () => {
   await until('the switch', async () => (await node.status()).rules === 5);
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   await removeTemporaryFolder(directory);
 });
 
 test('one writer gets the same answers after the switch, through orders', async () => {
   expect(await script('five')).toEqual(underRules4);
-  const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
+  const document = (await (await fetch(`${network.url}/openapi.json`)).json()) as Document;
   const check = async (name: string, end: (tag: string) => string, status: number) => {
     const { tag } = (await tables.receipt(name, 1)).transition;
     const path = `/v1/tables/${hex(tables.address(name))}/orders/${hex(tables.account)}/${end(tag)}`;
-    const response = await fetch(api.address + path);
+    const response = await fetch(network.url + path);
     expect([response.status, await deviations(document, 'GET', path, response)]).toEqual([
       status,
       [],
@@ -177,7 +160,7 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   const canceled = codeOf(tables.apply(bank, { messages: [pay('debited')], tickets }));
   await waiting(42);
   const { tag } = [...tickets.values()][0]!;
-  const url = `${api.address}/v1/tables/${bank}`;
+  const url = `${network.url}/v1/tables/${bank}`;
   expect((await fetch(`${url}/orders/${hex(tables.account)}/${tag}?waitMs=0`)).status).toBe(204);
   expect((await command('status', bank)).out).toMatch(
     /queued {3}batch of .*\nqueued {3}and 26 more orders/,
@@ -357,7 +340,7 @@ test('the error for a lost version says why it was not kept for a day', async ()
   for (const mock of mocks) onTestFinished(() => mock.mockRestore());
   const { version } = await tables.status(bank);
   const errorAt = async (at: number) =>
-    (await fetch(`${api.address}/v1/tables/${bank}/versions/${at}/pages/0`)).text();
+    (await fetch(`${network.url}/v1/tables/${bank}/versions/${at}/pages/0`)).text();
   expect(await errorAt(1)).toContain('instead of a day');
   expect(await errorAt(version)).not.toContain('instead of a day');
   expect((await command('status', bank)).out).toMatch(/history .* instead of a day/);

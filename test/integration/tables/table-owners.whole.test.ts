@@ -1,7 +1,6 @@
 // Goal: the commands share and seal a table, and its orders can be audited and run again.
 // Method: use the commands and the library over HTTP against four nodes in this process.
 
-import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -13,44 +12,27 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { reexecuteTransition } from '../../../node/client/tables/local/reexecute.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { writeOtherTrust } from '../../support/cli/other-trust.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const directory = temporaryFolder('owners');
 const rows = [{ key: 'a', value: { cents: 100 } }];
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let program: Uint8Array;
 
 beforeAll(async () => {
-  network = await startEmbedded({
-    seats: 4,
-    rules: 5,
-    faulty: 0,
-    fault: null,
-    nonce: randomBytes(32),
-    readable: [],
-  });
-  const { executor, scratch, nodes } = network;
-  const { app, parts } = testApi(
-    { node: nodes[0]!, executor, scratch },
-    { stateProof: nodes[0]!.stateProof },
-  );
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ rules: 5 });
+  node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   removeTemporaryFolder(directory);
 });
@@ -73,7 +55,7 @@ test('owners approve an edit and a seal by running the same command', async () =
     [0, 'delete', 2, 'TABLE_SEALED'],
     [3, 'audit --since 2', 0, 'sealed at version 2'],
   ] as const) {
-    const [verb, ...options] = `${line} --account dev${account} --api ${api.address}`.split(' ');
+    const [verb, ...options] = `${line} --account dev${account} --api ${network.url}`.split(' ');
     const { exitCode, out, err } = await runWords(
       tableCommands,
       ['table', verb!, 'dev0/joint', ...options],
@@ -139,7 +121,7 @@ test('neither a false status nor a repeated command changes what an owner approv
     return Response.json({ ...((await answer.json()) as object), program: null, approvals: [] });
   };
   const misled = await openTables({
-    node: createClient({ url: api.address, fetch: falseStatus }),
+    node: createClient({ url: network.url, fetch: falseStatus }),
     keys: devAccount(1),
   });
   const pending = { code: 'TABLE_APPROVAL_PENDING' };
@@ -159,7 +141,7 @@ test('neither a false status nor a repeated command changes what an owner approv
 
 /** Runs each line, and checks its exit code and a part of its output. */
 async function expectLines(lines: readonly (readonly [string, number, string])[], variables = {}) {
-  const environment = { HOME: directory, ANWANSI_API: api.address, ...variables };
+  const environment = { HOME: directory, ANWANSI_API: network.url, ...variables };
   for (const [line, code, text] of lines) {
     const { exitCode, out, err } = await runWords(await allCommands(), line.split(' '), {
       directory,
@@ -210,7 +192,7 @@ test('owners replace a table, including a row that was added between their appro
 
 test('a saved trust file of another network stops every command that verifies', async () => {
   await tables.create('guarded', { rows });
-  await writeOtherTrust(directory, api.address);
+  await writeOtherTrust(directory, network.url);
   const verifying = [
     'table configure guarded --writers anybody',
     'table cancel guarded 1',

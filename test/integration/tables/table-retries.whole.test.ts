@@ -13,32 +13,23 @@ import { ticketFolder } from '../../../node/cli/table/tickets.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import type { TransitionOptions } from '../../../node/client/tables/write/apply.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 
 beforeAll(async () => {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  network = await startEmbedded({ ...plain, seats: 4, nonce: randomBytes(32) });
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  node = createClient({ url: api.address });
+  network = await startTestNetwork({ inMemory: true });
+  node = createClient({ url: network.url });
   tables = await openTables({ node });
   const rows = [{ key: 'rich', value: { cents: 1_000_000 } }];
   await tables.create('bank', { program: await buildExample('bank'), rows });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
 });
 
@@ -53,7 +44,7 @@ function newPayment() {
   const paid = async () => (await tables.get<{ cents: number }>('bank', payee)).value?.cents ?? 0;
   const run = async (text: string, world: World = {}) => {
     const words = [...text.split(' '), '--json'];
-    const environment = { ANWANSI_DATA_DIR: directory, ANWANSI_API: api.address };
+    const environment = { ANWANSI_DATA_DIR: directory, ANWANSI_API: network.url };
     const end = await runWords(await commandsFor(words), words, {
       directory,
       environment,

@@ -19,7 +19,6 @@ import { bucketOf } from '../../../protocol/table/holders.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { isLong } from '../../support/effort.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
-import { until } from '../../support/nodes/in-process.ts';
 import {
   accountsBatch,
   applyAt,
@@ -34,6 +33,7 @@ import {
   untilHeld,
 } from '../../support/tables/owner.ts';
 import { bank, fetchTimeoutMs, seatsOf } from '../../support/tables/seats.ts';
+import { until } from '../../support/until.ts';
 
 const rows = 6_000;
 const accounts = accountsBatch(rows);

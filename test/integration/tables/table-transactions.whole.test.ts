@@ -1,6 +1,3 @@
-// Goal: the library and the commands send transactions, and report only the outcomes that are proved.
-// Method: four nodes with rules 6 in this process, over HTTP. Changes are recorded as they are submitted.
-import { randomBytes } from 'node:crypto';
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -16,8 +13,6 @@ import {
 } from '../../../node/client/tables/tables.ts';
 import type { BatchTicket } from '../../../node/client/tables/write/follow.ts';
 import { attemptTag } from '../../../node/client/tables/write/ids.ts';
-import { type Listening, startApi } from '../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { rowHistory } from '../../../pages/explorer/workers/row-history.ts';
 import { rowMessages } from '../../../pages/explorer/workers/row-messages.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
@@ -27,7 +22,7 @@ import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
-import { testApi } from '../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
 
@@ -47,8 +42,7 @@ const transactSource = `export function transact({ add = 0, fail }, db, { key, r
 const stepSource = 'export function step(row, { add }) { return (row ?? 0) + 100 * add; }\n';
 
 const directory = temporaryFolder('transactions');
-let network: Embedded;
-let api: Listening;
+let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let programs: Record<'transact' | 'step' | 'both', Uint8Array>;
@@ -62,7 +56,7 @@ const inLine = (line: number) => expect.stringContaining(`(program.ts:${line})`)
 const longBatch = (key: string) =>
   Array.from({ length: 10 }, () => add(key, 1, { pad: 'x'.repeat(12_000) }));
 const command = (line: string, interrupt: World['interrupt'] = () => {}) =>
-  runWords(tableCommands, ['table', ...line.split(' '), '--api', api.address], {
+  runWords(tableCommands, ['table', ...line.split(' '), '--api', network.url], {
     directory,
     environment: { ANWANSI_DATA_DIR: directory },
     interrupt,
@@ -71,13 +65,8 @@ const writeLines = (name: string, lines: readonly unknown[]): void =>
   writeFileSync(join(directory, name), lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
 
 beforeAll(async () => {
-  const plain = { faulty: 0, fault: null, readable: [], inMemory: true };
-  network = await startEmbedded({ ...plain, seats: 4, nonce: randomBytes(32), rules: 6 });
-  const { executor, scratch, nodes } = network;
-  const { stateProof } = nodes[0]!;
-  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch }, { stateProof });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  const client = createClient({ url: api.address });
+  network = await startTestNetwork({ inMemory: true, rules: 6 });
+  const client = createClient({ url: network.url });
   const submitTransaction: Client['submitTransaction'] = (signed, how) => {
     for (const action of signed.transaction.actions)
       if (action.kind === 'table') changes.push(action.change);
@@ -103,7 +92,6 @@ beforeEach(async () => {
   changes = [];
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   removeTemporaryFolder(directory);
 });
@@ -217,7 +205,7 @@ test('proofs from before a conversion do not show that a large batch with an id 
   await tables.convert('late');
   const withOldHead = async (parts: Partial<Client>) => {
     const session = await openSession({
-      node: { ...createClient({ url: api.address }), ...parts },
+      node: { ...createClient({ url: network.url }), ...parts },
     });
     return tableAccountOf({ ...session, ask: { ...session.ask, rowProof: async () => proof } });
   };
@@ -238,7 +226,7 @@ test('proofs from before a conversion do not show that a large batch with an id 
 test('outcomes that a node has altered are reported as missing', async () => {
   let lies = 2;
   const lying = createClient({
-    url: api.address,
+    url: network.url,
     fetch: async (url, init) => {
       const response = await fetch(url, init);
       if (!url.endsWith('/outcomes') || lies-- <= 0) return response;

@@ -24,7 +24,7 @@ import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
-import { createMachines, type Machines, until } from '../../support/nodes/in-process.ts';
+import { createMachines, type Machines } from '../../support/nodes/in-process.ts';
 import {
   type Misbehaviour,
   type MockStore,
@@ -32,6 +32,7 @@ import {
   refuses,
 } from '../../support/object-store/mock-store.ts';
 import { lacksS3, type S3Server, startS3 } from '../../support/object-store/s3.ts';
+import { until } from '../../support/until.ts';
 
 const signal = new AbortController().signal;
 const keys = nativeKeys(devAccountSeed(0));

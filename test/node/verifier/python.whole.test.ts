@@ -53,7 +53,6 @@ import { memoryFile } from '../../../node/program/input.ts';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
 import { openProgram } from '../../../node/sandbox/executor/program.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { executorHost } from '../../../node/verifier/host.ts';
 import { moduleSource } from '../../../node/verifier/jobs/program.ts';
 import type { ReaderCopies } from '../../../node/verifier/request.ts';
@@ -72,6 +71,7 @@ import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { resultOn } from '../../support/execution/wasi-guests.ts';
 import { startMs } from '../../support/ledger/world.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { lacksChromium, pageReports } from '../../support/pages/audit-page.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
@@ -79,12 +79,8 @@ await enableMemo();
 
 const place = newPlace();
 const { directory } = place;
-const network = await startEmbedded({
-  seats: 4,
-  faulty: 0,
-  fault: null,
+const network = await startTestNetwork({
   nonce: new Uint8Array(32),
-  readable: [],
   unchecked: true,
   sharesItems: true,
 });

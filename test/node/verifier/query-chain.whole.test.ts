@@ -1,7 +1,3 @@
-// Goal: `verify --next` links a query to the job that read its saved result, in every format, and to no
-// job that read anything else.
-// Method: run the commands on a network of four, with the saved file and with a changed one.
-import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -9,12 +5,12 @@ import { runOn } from '../../../node/cli/job/run.ts';
 import { sqlOn } from '../../../node/cli/job/sql.ts';
 import { presenter } from '../../../node/cli/job/sql-output.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const { directory, remove } = newPlace();
-let network: Embedded;
+let network: TestNetwork;
 const networks = {
   start: async () => ({ ...network, stop: async () => {} }),
   find: async () => null,
@@ -33,13 +29,7 @@ async function query(receipt: string, text: string, ...more: string[]): Promise<
 
 beforeAll(async () => {
   const faults = { faulty: 0, fault: null };
-  network = await startEmbedded({
-    seats: 4,
-    nonce: randomBytes(32),
-    readable: [],
-    unchecked: true,
-    ...faults,
-  });
+  network = await startTestNetwork({ unchecked: true, ...faults });
   put('f.csv', 'k,v,w\na,1,0.5\n=b,2,\n"c,d",9,2.0\n007,4,1e30\n');
   put('names.csv', 'k,name\na,Ama\n');
   await query('one', "select k, v, w from 'f.csv'", '--out', 'small.csv');

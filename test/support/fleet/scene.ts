@@ -9,7 +9,7 @@ import { runWorker } from '../../../node/validator/fleet/worker.ts';
 import { readWorkerSettings } from '../../../node/validator/operator/fleet-worker.ts';
 import { type Blobs, openBlobStore } from '../../../node/validator/storage/blobs/blobs.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { until } from '../nodes/in-process.ts';
+import { until } from '../until.ts';
 import type { TestFleet } from './nats.ts';
 
 const program = new Uint8Array([1, 2, 3]);

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { wait } from '../../../node/base/async.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { Executor } from '../../../node/base/interfaces.ts';
 import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
@@ -214,10 +213,3 @@ export async function primesJob(
  * Resolves when the condition holds.
  * @throws if it does not hold within `msMax`.
  */
-export async function until(what: string, isSo: () => boolean, msMax = 30_000): Promise<void> {
-  const deadline = Date.now() + msMax;
-  while (!isSo()) {
-    if (Date.now() > deadline) throw new Error(`${what}: not within ${msMax} ms`);
-    await wait(20);
-  }
-}

@@ -6,10 +6,10 @@ import { openProject } from '../../../node/authoring/project.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../node/program/files.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { newPlace } from '../cli/anwansi-process.ts';
+import { startTestNetwork } from '../nodes/test-network.ts';
 
 export const impostorInput = 'time,temperature\n1,99\n';
 
@@ -29,8 +29,7 @@ export async function impostor(): Promise<{ module: Uint8Array; receipt: Uint8Ar
   const module = await buildProgram((await openProject(directory)).recipe).finally(remove);
   // Long windows keep a busy computer from drawing a third seat, which the receipt would show.
   const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
-  const plain = { seats: 4, faulty: 0, fault: null, readable: [] };
-  const network = await startEmbedded({ ...plain, nonce: sha256(utf8('impostor')), parameters });
+  const network = await startTestNetwork({ nonce: sha256(utf8('impostor')), parameters });
   const executor = { ...network.executor, files: folderFiles(network.scratch) };
   const job = { program: module, input: utf8(impostorInput), params: '"\u202eVERIFIED"' };
   try {

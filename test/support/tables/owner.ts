@@ -12,7 +12,7 @@ import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { type TableChange, tableAddress } from '../../../protocol/table/change.ts';
 import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/paged/page.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
-import { until } from '../nodes/in-process.ts';
+import { until } from '../until.ts';
 
 export const tableOwner = nativeKeys(devAccountSeed(0));
 

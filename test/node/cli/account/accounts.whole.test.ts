@@ -1,8 +1,3 @@
-// Goal: users can send tokens over HTTP and with commands on a running version 2 network, and see the
-// cost or the reason for a rejection. Every response matches the OpenAPI document.
-// Method: an embedded network of four with a real API, and a version 1 network, which has no
-// transactions.
-import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,8 +8,6 @@ import { accountSend, accountShow } from '../../../../node/cli/account/account.t
 import { transact } from '../../../../node/client/accounts/transaction.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { type Listening, startApi } from '../../../../node/validator/api/server.ts';
-import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
 import { signedTransactionCodec, transactionId } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { stateKeys } from '../../../../protocol/ledger/state.ts';
@@ -23,35 +16,25 @@ import { devAccount, devAccountTokens } from '../../../../protocol/receipt/trust
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { signedTransfer } from '../../../support/ledger/transactions.ts';
-import { ask, type Document, deviations, testApi } from '../../../support/nodes/api.ts';
+import { ask, type Document, deviations } from '../../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-network.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-accounts-'));
 const owner = '11'.repeat(32);
-const start = (rules: number): Promise<Embedded> =>
-  startEmbedded({
-    ...{ seats: 4, faulty: 0, fault: null, nonce: randomBytes(32), readable: [], rules },
-  });
+const start = (rules: number): Promise<TestNetwork> => startTestNetwork({ rules });
 
-let network: Embedded;
-let served: ReturnType<typeof testApi>;
-let api: Listening;
+let network: TestNetwork;
 beforeAll(async () => {
   network = await start(2);
-  const node = network.nodes[0]!;
-  const { executor, scratch } = network;
-  served = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
-  const { app, parts } = served;
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
   writeFileSync(join(folder, 'owner.key'), `${owner}\n`, { mode: 0o600 });
 });
 afterAll(async () => {
-  await api?.stop();
   await network?.stop();
   rmSync(folder, { recursive: true, force: true });
 });
 
 const run = (words: string) =>
-  runWords([accountShow, accountSend], [...words.split(' '), '--api', api.address], {
+  runWords([accountShow, accountSend], [...words.split(' '), '--api', network.url], {
     directory: folder,
   });
 const tokensOf = async (account: string): Promise<bigint> =>
@@ -95,9 +78,9 @@ test.each([
 });
 
 test('the HTTP API orders a transaction only once and reports its state', async () => {
-  const document = (await (await ask(served.app, '/openapi.json')).json()) as Document;
+  const document = (await (await ask(network.app, '/openapi.json')).json()) as Document;
   const get = async (path: string, init: RequestInit = {}) => {
-    const response = await ask(served.app, path, init);
+    const response = await ask(network.app, path, init);
     expect(await deviations(document, init.method ?? 'GET', path, response), path).toEqual([]);
     return { status: response.status, body: (await response.json()) as Record<string, unknown> };
   };
@@ -136,7 +119,7 @@ test('the HTTP API orders a transaction only once and reports its state', async 
 });
 
 test('`transact` applies several actions atomically', async () => {
-  const node = createClient({ url: api.address });
+  const node = createClient({ url: network.url });
   const transfer = (to: number, tokens: bigint) =>
     ({ kind: 'transfer', to: devAccount(to).publicKey, tokens }) as const;
   const keys = devAccount(5);

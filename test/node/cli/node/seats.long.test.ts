@@ -18,10 +18,8 @@ import {
   nodeRekey,
 } from '../../../../node/cli/node/seat.ts';
 import type { EpochView } from '../../../../node/client/http/http.ts';
-import { type Listening, startApi } from '../../../../node/validator/api/server.ts';
 import { createLibp2pNetwork } from '../../../../node/validator/network/network.ts';
 import { readKey } from '../../../../node/validator/operator/keys.ts';
-import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
 import { type AnwansiNode, startNode } from '../../../../node/validator/runtime/node.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {
@@ -30,7 +28,8 @@ import {
   devSeatSeed,
 } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
-import { ask, type Document, deviations, testApi } from '../../../support/nodes/api.ts';
+import { ask, type Document, deviations } from '../../../support/nodes/api.ts';
+import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-network.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-seats-'));
 const commands = [
@@ -43,27 +42,18 @@ async function served(epochMs: number) {
   // The commands predict an epoch assuming that every seat is heard in each one, which takes enough
   // blocks.
   const parameters = { ...dev.parameters, heartbeatMs: 200 };
-  const network = await startEmbedded({
-    ...{ seats: 4, faulty: 0, fault: null, nonce: dev.nonce, readable: [] },
+  return startTestNetwork({
     kept: {
       genesis: { ...dev, parameters, epochMs, leastBond: epochMs === 0 ? 0n : 1_000n },
       directory: mkdtempSync(join(folder, 'network-')),
     },
   });
-  const { executor, scratch } = network;
-  const { app, parts } = testApi({ node: network.nodes[0]!, executor, scratch });
-  const api = await startApi({
-    ...{ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log },
-  });
-  return { network, app, api };
 }
 
-let network: Embedded;
+let network: TestNetwork;
 const newcomers: AnwansiNode[] = [];
-let api: Listening;
-let app: Awaited<ReturnType<typeof served>>['app'];
 beforeAll(async () => {
-  ({ network, api, app } = await served(12_000));
+  network = await served(12_000);
   for (const name of ['owner', 'other'])
     writeFileSync(join(folder, `${name}.key`), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
   writeFileSync(join(folder, 'seat0.key'), `${hex(devSeatSeed(0))}\n`, { mode: 0o600 });
@@ -73,7 +63,6 @@ let stopped: Promise<void> | undefined;
 const stopNetwork = (): Promise<void> =>
   (stopped ??= (async () => {
     for (const node of newcomers) await node.stop();
-    await api?.stop();
     await network?.stop();
   })());
 afterAll(async () => {
@@ -99,7 +88,7 @@ async function startNewcomer(name: string): Promise<AnwansiNode> {
   return node;
 }
 
-const run = (words: string, url: string | null = api.address) =>
+const run = (words: string, url: string | null = network.url) =>
   runWords(commands, [...words.split(' '), ...(url === null ? [] : ['--api', url])], {
     directory: folder,
   });
@@ -195,9 +184,9 @@ test('a genesis seat is owned by its own key, and the last four seats cannot lea
 });
 
 test('the epoch and account responses match the OpenAPI document', async () => {
-  const document = (await (await ask(app, '/openapi.json')).json()) as Document;
+  const document = (await (await ask(network.app, '/openapi.json')).json()) as Document;
   for (const path of ['/v1/epoch', `/v1/accounts/${hex(devAccount(0).publicKey)}`]) {
-    const response = await ask(app, path);
+    const response = await ask(network.app, path);
     expect([response.status, await deviations(document, 'GET', path, response)]).toEqual([200, []]);
   }
 });
@@ -208,13 +197,12 @@ test('on a network with fixed seats, each seat command fails with SEATS_FIXED', 
   const fixed = await served(0);
   try {
     for (const words of ['join', 'leave', 'rekey', `entrust --to dev1`]) {
-      const refused = await run(`node ${words} --data-dir a`, fixed.api.address);
+      const refused = await run(`node ${words} --data-dir a`, fixed.url);
       expect([refused.exitCode, refused.err]).toEqual([2, expect.stringContaining('SEATS_FIXED')]);
     }
-    const { out } = await run('node status', fixed.api.address);
+    const { out } = await run('node status', fixed.url);
     expect(out).not.toMatch(/^epoch/m);
   } finally {
-    await fixed.api.stop();
-    await fixed.network.stop();
+    await fixed.stop();
   }
 });

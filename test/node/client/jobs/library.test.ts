@@ -23,17 +23,17 @@ import {
 } from '../../../../node/client/index.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
-import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
 import { eightByteProgram } from '../../../fixtures/programs/lawless.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { catGuest } from '../../../support/execution/wasi-guests.ts';
 import { workbook } from '../../../support/formats/workbook.ts';
+import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-network.ts';
 
 const slow = { timeout: 180_000 };
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-library-'));
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const salesText = 'city,total\nAccra,10\nKumasi,5\nAccra,7\n';
-let network: Embedded;
+let network: TestNetwork;
 let on: CallOptions;
 
 function put(name: string, content: string | Uint8Array): string {
@@ -44,7 +44,7 @@ function put(name: string, content: string | Uint8Array): string {
 
 beforeAll(async () => {
   const nonce = new Uint8Array(32).fill(35);
-  network = await startEmbedded({ seats: 4, faulty: 0, fault: null, nonce, readable: [] });
+  network = await startTestNetwork({ nonce });
   const executor = { ...network.executor, files: folderFiles(network.scratch) };
   on = { node: localNode(network).node, executor, dataDir: join(folder, 'home') };
 }, slow.timeout);

@@ -13,7 +13,8 @@ import { jobView } from '../../../../node/validator/api/job-view.ts';
 import { blobDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { createMachines, until } from '../../../support/nodes/in-process.ts';
+import { createMachines } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 const keys = nativeKeys(devAccountSeed(0));
 

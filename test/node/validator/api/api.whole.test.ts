@@ -16,7 +16,6 @@ import {
 import { nativeSuite } from '../../../../node/base/crypto.ts';
 import type { App } from '../../../../node/validator/api/app.ts';
 import { createMetrics, createMetricsApp } from '../../../../node/validator/api/metrics.ts';
-import { type Embedded, startEmbedded } from '../../../../node/validator/runtime/dev-network.ts';
 import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../../protocol/job/job.ts';
 import { genesisCodec, networkId } from '../../../../protocol/ledger/genesis.ts';
@@ -41,11 +40,12 @@ import {
   undocumented,
 } from '../../../support/nodes/api.ts';
 import { primesJob } from '../../../support/nodes/in-process.ts';
+import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-network.ts';
 
 const bytesBody = { 'content-type': 'application/octet-stream' };
 const cborBody = { 'content-type': cborType };
 
-let network: Embedded;
+let network: TestNetwork;
 let api: ReturnType<typeof testApi>;
 let document: Document;
 let signed: SignedJob;
@@ -63,14 +63,7 @@ const job = async (): Promise<JobView> => (await (await get(`/v1/jobs/${id}`)).j
 const bytesOf = async (response: Response) => new Uint8Array(await response.arrayBuffer());
 
 beforeAll(async () => {
-  network = await startEmbedded({
-    seats: 4,
-    faulty: 0,
-    fault: null,
-    nonce: randomBytes(32),
-    readable: [],
-    parameters: { stepMinMs: 50, heartbeatMs: 200 },
-  });
+  network = await startTestNetwork({ parameters: { stepMinMs: 50, heartbeatMs: 200 } });
   const node = network.nodes[0]!;
   metrics = createMetrics({
     node,

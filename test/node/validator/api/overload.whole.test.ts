@@ -7,7 +7,8 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../../protocol/job/job.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { ask, type Document, deviations, testApi } from '../../../support/nodes/api.ts';
-import { createMachines, primesJob, signPrimes, until } from '../../../support/nodes/in-process.ts';
+import { createMachines, primesJob, signPrimes } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 let isCut = true;
 const machines = await createMachines(4, { faults: { loses: () => isCut } });

@@ -29,7 +29,7 @@ import {
   openScene,
   outcomeOf,
 } from '../../../support/fleet/scene.ts';
-import { until } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 type Sandbox = Executor['runSubtask'];
 

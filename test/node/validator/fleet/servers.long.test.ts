@@ -13,7 +13,7 @@ import { freePort } from '../../../../node/validator/operator/dev-network.ts';
 import { askFleet } from '../../../../node/validator/operator/fleet-seat.ts';
 import { lacksNats, startNats, startProcess, type TestFleet } from '../../../support/fleet/nats.ts';
 import { type FleetScene, openScene, outcomeOf, quiet } from '../../../support/fleet/scene.ts';
-import { until } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 const never = new AbortController().signal;
 const queueOptions = { leaseMs: 1_000, log: quiet };

@@ -17,12 +17,8 @@ import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { usesCollectors } from '../../../../protocol/replica/presence.ts';
 import { directCodec } from '../../../../protocol/replica/routes.ts';
 import { readGossip } from '../../../../protocol/replica/validate-gossip.ts';
-import {
-  createMachines,
-  primesJob,
-  primesProgram,
-  until,
-} from '../../../support/nodes/in-process.ts';
+import { createMachines, primesJob, primesProgram } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 const seats = 18;
 

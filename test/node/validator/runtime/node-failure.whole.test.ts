@@ -17,7 +17,8 @@ import { readGossip } from '../../../../protocol/replica/validate-gossip.ts';
 import { ballotCodec } from '../../../../protocol/replica/wire.ts';
 import { createMemoryNetworks } from '../../../support/network/memory-network.ts';
 import { ask, testApi } from '../../../support/nodes/api.ts';
-import { createMachines, primesJob, until } from '../../../support/nodes/in-process.ts';
+import { createMachines, primesJob } from '../../../support/nodes/in-process.ts';
+import { until } from '../../../support/until.ts';
 
 const machines = await createMachines(4);
 const { genesis, executor, directoryOf, root } = machines;

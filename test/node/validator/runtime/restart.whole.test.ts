@@ -19,13 +19,9 @@ import { auditReceipt } from '../../../../protocol/receipt/job/audit.ts';
 import { devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { sealedBlockCodec } from '../../../../protocol/replica/wire.ts';
-import {
-  createMachines,
-  type Machines,
-  primesJob,
-  until,
-} from '../../../support/nodes/in-process.ts';
+import { createMachines, type Machines, primesJob } from '../../../support/nodes/in-process.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
+import { until } from '../../../support/until.ts';
 
 reachEveryLine('storage', {
   B11: 'test/node/validator/storage/prune.test.ts',

@@ -20,9 +20,10 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../../../protocol/replica/wire.ts';
-import { createMachines, type Machines, until } from '../../../support/nodes/in-process.ts';
+import { createMachines, type Machines } from '../../../support/nodes/in-process.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
+import { until } from '../../../support/until.ts';
 
 reachEveryLine('sync', linesElsewhere('sync', [[1, 6]]));
 

@@ -5,7 +5,8 @@ import { jobView } from '../../../../../node/validator/api/job-view.ts';
 import { jobId } from '../../../../../protocol/job/job.ts';
 import { headerHash } from '../../../../../protocol/ledger/header.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';
-import { createMachines, signPrimes, until } from '../../../../support/nodes/in-process.ts';
+import { createMachines, signPrimes } from '../../../../support/nodes/in-process.ts';
+import { until } from '../../../../support/until.ts';
 
 const machines = await createMachines(4);
 afterAll(() => machines.remove());
