@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { budgets } from '../support/budgets.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'anwansi-replicate-'));
@@ -33,7 +34,7 @@ test('the README script runs, and the installation is smaller than 15 MB', async
   expect(await run(process.execPath, 'todos.js')).toBe('buy milk\n');
   const paths = readdirSync(installed, { recursive: true, encoding: 'utf8' });
   const bytes = paths.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);
-  expect(bytes).toBeLessThan(15e6);
+  expect(bytes).toBeLessThan(budgets.bytes.replicatePackage);
 });
 
 test.each(['index', 'gossip', 'merge', 'node', 'react'])(

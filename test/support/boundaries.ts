@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { bundleOptions } from '../../packaging/bundle-options.ts';
+import { budgets } from './budgets.ts';
 import { codeLineCount } from './code-lines.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -15,7 +16,7 @@ export type Boundary = {
   readonly except: readonly string[];
   /** Every package in a bundle. For a process that is not bundled, those that it imports itself. */
   readonly packages: readonly string[];
-  /** The lines of this project's files, without comments and blank lines. Set it 5% above the count. */
+  /** The lines of this project's files, without comments and blank lines. */
   readonly linesMax: number;
 };
 
@@ -62,7 +63,7 @@ export const boundaries = {
     allowed: protocol,
     except: [...notForVerifying, 'protocol/attest/'],
     packages: protocolPackages,
-    linesMax: 16_700,
+    linesMax: budgets.lines.proofs,
   },
   verifier: {
     builds: [bundleOptions.verifier, bundleOptions.worker],
@@ -78,7 +79,7 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 58_800,
+    linesMax: budgets.lines.verifier,
   },
   'audit page': {
     builds: [bundleOptions.page('audit'), bundleOptions.worker],
@@ -90,14 +91,14 @@ export const boundaries = {
     ],
     except: notForVerifying,
     packages: [...protocolPackages, ...readerPackages],
-    linesMax: 57_900,
+    linesMax: budgets.lines.auditPage,
   },
   sandbox: {
     builds: [nodeProcess('node/sandbox/executor/child.ts')],
     allowed: [...protocol, 'node/sandbox/executor/', 'node/base/cache/'],
     except: [...notForVerifying, ...within('protocol/', 'attest consensus ledger receipt')],
     packages: ['@noble/hashes', 'cborg'],
-    linesMax: 7_750,
+    linesMax: budgets.lines.sandbox,
   },
   validator: {
     builds: [
@@ -138,7 +139,7 @@ export const boundaries = {
       // Bundles the sandbox, in a clone.
       'esbuild',
     ],
-    linesMax: 75_000,
+    linesMax: budgets.lines.validator,
   },
   'attestation process': {
     builds: [nodeProcess('node/validator/attest/check-child.ts')],
@@ -149,7 +150,7 @@ export const boundaries = {
       ...readerPackages,
       ...['merkletreejs', 'buffer-reverse', 'crypto-js', 'treeify'],
     ],
-    linesMax: 60_200,
+    linesMax: budgets.lines.attestationProcess,
   },
 } satisfies Record<string, Boundary>;
 

@@ -5,10 +5,7 @@ import { gzipSync } from 'node:zlib';
 import type { BuildOptions } from 'esbuild';
 import { expect, test } from 'vitest';
 import { bundle, bundleVerifier, bundleWorker } from '../../fixtures/browser/document.ts';
-
-/** Limits on the compressed size of the verifier bundle and of the additional worker script. */
-const verifierBytesMax = 84 * 1024;
-const workerBytesMax = 24 * 1024;
+import { budgets } from '../../support/budgets.ts';
 
 const compressedBytes = (text: string): number => gzipSync(text, { level: 9 }).length;
 
@@ -53,6 +50,6 @@ test('contains no raw or escaped NUL, which HTML would replace with another char
 test('stays within the size limits', async () => {
   const verifier = await bundleVerifier();
   const worker = await bundleWorker();
-  expect(compressedBytes(verifier.text)).toBeLessThan(verifierBytesMax);
-  expect(compressedBytes(worker)).toBeLessThan(workerBytesMax);
+  expect(compressedBytes(verifier.text)).toBeLessThan(budgets.compressedBytes.verifier);
+  expect(compressedBytes(worker)).toBeLessThan(budgets.compressedBytes.worker);
 });

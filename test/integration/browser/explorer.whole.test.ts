@@ -14,6 +14,7 @@ import { links } from '../../../pages/explorer/links.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { portableKeys } from '../../../protocol/index.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
+import { budgets } from '../../support/budgets.ts';
 import { founders, newConsortium } from '../../support/nodes/consortium.ts';
 import { until } from '../../support/until.ts';
 
@@ -84,7 +85,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     );
     const response = (await open(''))!;
     expect(response.headers()['content-encoding']).toBe('gzip');
-    expect(gzipSync(await response.body()).length).toBeLessThan(150_000);
+    expect(gzipSync(await response.body()).length).toBeLessThan(budgets.compressedBytes.explorer);
     await page
       .getByLabel('Token')
       .fill((await cli('a', 'node token reader --scope read')).out.trim());

@@ -8,6 +8,7 @@ import { createReadStream, createWriteStream, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { budgets } from '../../support/budgets.ts';
 import {
   descendants,
   type Ended,
@@ -19,7 +20,7 @@ import {
 import { rounds } from '../../support/effort.ts';
 
 const inputBytes = rounds(1_000_000_000, 100_000_000);
-const memoryMbMax = 400;
+const memoryMbMax = budgets.residentMegabytes.streaming;
 const fetchTimeoutMs = 3_000_000;
 
 let place: Place;

@@ -4,10 +4,11 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { countFile, writeWords } from '../../fixtures/programs/words.ts';
+import { budgets } from '../../support/budgets.ts';
 import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
 
 /** The peak memory limit for the process, which runs all seven nodes. */
-const residentMegabytesMax = 800;
+const residentMegabytesMax = budgets.residentMegabytes.embeddedJob;
 
 test('counts the words of 200 MB in less than 800 MB of memory', async () => {
   const place = newPlace();

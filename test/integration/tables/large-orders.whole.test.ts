@@ -20,6 +20,7 @@ import { openWriter, type TableWriter } from '../../../node/client/tables/writer
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
+import { budgets } from '../../support/budgets.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
@@ -113,7 +114,7 @@ test('a writer sends one message as a small order, and thousands in a few large 
   const { messages, paid } = payments(6_001);
   const many = await counted(() => sendAll(writer, messages.slice(1)));
   expect(many.result).toEqual(new Array(6_000).fill(null));
-  expect(many.kinds.length).toBeLessThan(25);
+  expect(many.kinds.length).toBeLessThan(budgets.writerOrders);
   expect((await counted(() => writer.send(messages[0]!))).kinds).toEqual(['small']);
   expect(await paid()).toBe(6_001);
 });

@@ -14,6 +14,7 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import { combine, mapItem, openProgram } from '../../../node/sandbox/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { InputForm } from '../../../protocol/input/form.ts';
+import { budgets } from '../../support/budgets.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-apis-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -122,7 +123,7 @@ describe('web APIs', () => {
 
   test('are left out of a program that only mentions their names in strings', async () => {
     const plain = await build('export const map = () => "URL, atob, TextDecoder";');
-    expect(plain.bytes.length).toBeLessThan(700_000);
+    expect(plain.bytes.length).toBeLessThan(budgets.bytes.javascriptProgram);
     expect(built.bytes.length).toBeGreaterThan(1_000_000);
     expect([plain.warnings, built.warnings]).toEqual([[], [expect.stringContaining('localeCo')]]);
     const asked = await build('const { atob: a } = globalThis; export const map = (t) => a(t);');

@@ -65,6 +65,7 @@ import { largeRewriterVersion, paidJobVersion } from '../../../protocol/params.t
 import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { budgets } from '../../support/budgets.ts';
 import { twoFiles } from '../../support/choices/exec.ts';
 import { signedReceipt } from '../../support/choices/submission.ts';
 import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
@@ -172,7 +173,7 @@ describe('a script', () => {
     expect(existsSync(at('late.receipt.wasm'))).toBe(false);
     expect(submitted.err).not.toMatch(/--program|discarded/);
     expect(submitted.err).toMatch(/receipt will disclose.*notes.txt.*--each/s);
-    expect(receipt.length).toBeLessThan(20_000);
+    expect(receipt.length).toBeLessThan(budgets.bytes.pythonReceipt);
     const { exitCode, out } = await command(
       'verify late.receipt --trust dev --input rows.csv --program late.py --file twice.whl --file notes.txt --reexecute 1 --source saved.py',
     );

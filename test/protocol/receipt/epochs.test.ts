@@ -21,6 +21,7 @@ import {
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { parseReceipt, type Receipt, receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { checkpointOf, devPolicy, devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { budgets } from '../../support/budgets.ts';
 import { rounds } from '../../support/effort.ts';
 import {
   acts,
@@ -276,7 +277,7 @@ test('a receipt after thirty epochs and ten seat changes is small and needs few 
   };
   const audit = auditReceipt(bytes, devTrust, { suite: { ...nativeSuite, verify } });
   expect(concludeAudit(audit, rendered).verdict).toBe('verified');
-  expect(bytes.length).toBeLessThan(50_000);
+  expect(bytes.length).toBeLessThan(budgets.bytes.receiptAfterThirtyEpochs);
   // Each handover, and the receipt itself, has at most eight votes. The lanes add a few signatures.
   expect(checks).toBeLessThan(12 * 8);
   expect(checks).toBeGreaterThan(10 * 5);

@@ -35,6 +35,7 @@ import { recordKey } from '../../../../protocol/collections/records.ts';
 import { emptyRegion, partOf } from '../../../../protocol/collections/regions.ts';
 import { keepDraft } from '../../../../protocol/collections/verbs.ts';
 import { ship } from '../../../simulation/peer-laws.ts';
+import { budgets } from '../../../support/budgets.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
 import {
   converged,
@@ -391,7 +392,9 @@ test('the browser bundle is under 46 KiB gzipped, and imports no Node modules', 
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },
       ...{ bundle: true, minify: true, format: 'esm', write: false, logLevel: 'silent' },
     }).outputFiles![0]!.text;
-  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(46 * 1024);
+  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(
+    budgets.compressedBytes.replicate,
+  );
   for (const entry of [
     'react',
     'replicate/gossip',

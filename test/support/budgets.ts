@@ -1,0 +1,37 @@
+/**
+ * The limits that come from a measurement, not from the protocol. Raise one in a commit of its own, which
+ * gives the new measurement and the reason. A bound of correctness does not belong here: derive it from
+ * the protocol's constants, in its test.
+ */
+export const budgets = {
+  /** This project's lines in each trusted bundle, without comments and blank lines. */
+  lines: {
+    proofs: 16_700,
+    verifier: 58_800,
+    auditPage: 57_900,
+    sandbox: 7_750,
+    validator: 75_000,
+    attestationProcess: 60_200,
+  },
+  /** What a browser downloads. */
+  compressedBytes: {
+    verifier: 84 * 1024,
+    worker: 24 * 1024,
+    explorer: 150_000,
+    replicate: 46 * 1024,
+  },
+  bytes: {
+    replicatePackage: 15e6,
+    javascriptProgram: 700_000,
+    pythonReceipt: 20_000,
+    receiptAfterThirtyEpochs: 50_000,
+  },
+  residentMegabytes: {
+    /** Each process, while an input of 1 GB passes through it. */
+    streaming: 400,
+    /** A command that counts the words of 200 MB on its embedded network. */
+    embeddedJob: 800,
+  },
+  /** The orders in which a new writer sends 6,000 transfers. */
+  writerOrders: 25,
+} as const;
