@@ -19,13 +19,14 @@ jobs:
       matrix:
         # The arguments of .ci/run. Together they do what it does without arguments.
         # `package` also lints, tests and installs the Python package.
-        part: [quick, whole 1/3, whole 2/3, whole 3/3, package]
+        part: [quick, whole 1/3, whole 2/3, whole 3/3, package, share]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
       # .ci/run installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
-      options: --init
+      # A share may have tests that create namespaces, mounts and TUN devices.
+      options: --init ${{ matrix.part == 'share' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:

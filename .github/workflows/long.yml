@@ -13,54 +13,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The parts of vitest.long.config.ts.
-        part:
-          - seeds
-          - search
-          - model
-          - large
-          - internet
-          - hostile
-          - endurance
-          - windows
-          - tpch
-          - tpcds
-          - dialects
-          - sql
-          - python
-          - fuzz
-          - engines
-          - programs
-          - servers
-          - consensus
-          - protocol
-          - simulation
-          - networks
-          - others
-          - havoc-1
-          - havoc-2
-          - havoc-4
-          - havoc-5
-          - havoc-6
-          - stages-1
-          - stages-2
-          - stages-3
-          - stages-4
-          - worlds-1
-          - worlds-2
-          - worlds-3
-          - worlds-4
-          - worlds-5
-          - worlds-6
-          - worlds-7
-          - worlds-8
+        # The groups of vitest.long.config.ts.
+        group: [ordinary, tools, privileged]
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 360
     container:
       # .ci/long installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
-      # These parts create namespaces, mounts and TUN devices. Docker's AppArmor profile denies mounts.
-      options: --init ${{ contains(fromJSON('["internet", "networks", "servers"]'), matrix.part) && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
+      # The privileged group creates namespaces, mounts and TUN devices. Docker's AppArmor profile denies mounts.
+      options: --init ${{ matrix.group == 'privileged' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -75,9 +37,9 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
-      - run: .ci/long ${{ matrix.part }}
+      - run: .ci/long ${{ matrix.group }} ${{ matrix.shard }}/4
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: timings-${{ matrix.part }}
+          name: timings-${{ matrix.group }}-${{ matrix.shard }}
           path: reports/

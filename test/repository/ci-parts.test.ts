@@ -15,8 +15,9 @@ writeFileSync(
   join(directory, 'steps'),
   `set -u; failed=0 scratch=unused
 prepare() { :; }
+provide() { :; }
 step() { echo "$1"; }
-tests() { echo "$*"; }
+tests() { echo "$1" "\${@:3}"; }
 finish() { exit "$failed"; }
 `,
 );
@@ -37,7 +38,7 @@ test('the parts have the same steps as a run without arguments', () => {
   expect(stepsOf()).toEqual(expect.arrayContaining(['check', 'quick test', 'whole test:whole']));
 });
 
-test.each(['poetry', 'quick 1/3', 'whole 1'])('`.ci/run %s` fails', (line) => {
+test.each(['poetry', 'quick 1/3', 'whole 1', 'share x'])('`.ci/run %s` fails', (line) => {
   expect(() => stepsOf(...line.split(' '))).toThrow('Usage');
 });
 
@@ -52,6 +53,13 @@ test('the shards run every file once, in whatever order each computer lists the 
       return shardOf(index === 2 ? files.toReversed() : files, { index, count });
     });
   expect(run.map(({ moduleId }) => moduleId).sort()).toEqual(paths);
+});
+
+test('every long file comes first in one share, and a share has five', () => {
+  const files = projectFiles('test/**/*.long.test.ts');
+  const shares = files.map((_, at) => `${stepsOf('share', `${at + 1}`)}`.match(/test\/\S+?\.ts/g)!);
+  expect(shares.map(([first]) => first).sort()).toEqual(files);
+  expect(shares.filter((share) => new Set(share).size !== 5)).toEqual([]);
 });
 
 test.each([

@@ -9,7 +9,7 @@ import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const { WINDOWS_NODE: node, PATH } = process.env;
 
-// Needs Wine and that Node, which `.ci/long windows` installs.
+// Needs Wine and that Node, which `.ci/long tools` installs.
 test.skipIf(node === undefined)('the client works under Wine (needs WINDOWS_NODE)', () => {
   const { directory, temporary, remove } = newPlace();
   const env = { PATH, HOME: temporary, WINEPREFIX: directory, WINEDEBUG: '-all', LANG: 'C.UTF-8' };

@@ -108,7 +108,7 @@ beforeAll(async () => {
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
   underRules4 = await script('four');
-  for (const one of nodes) one.readyFor(5);
+  for (const one of network.nodes) one.readyFor(5);
   bank = (await tables.create('bank', { program, rows, writers: 'anybody' })).address;
   await until('the switch', async () => (await node.status()).rules === 5);
 });

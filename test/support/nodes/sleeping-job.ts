@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs';
 import type { Network } from '../../../node/base/interfaces.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
-import { isBatchRequest } from '../../../node/validator/network/fetch/blob-codec.ts';
+import { isBatchRequest } from '../../../node/validator/network/fetch/blob-batch.ts';
 import { runWords } from '../cli/command-line.ts';
 import { startTestNetwork } from './test-network.ts';
 

@@ -1,7 +1,5 @@
-// Goal: with at most K liars, crashes, partitions and changing seats, a table equals what a simple
-// interpreter computes from its batches, and its pages are kept.
-// Method: run seeded table lifetimes on a bare ledger, checked after each block. Each law must catch a
-// bug that is planted in the rules.
+// Goal: each law of laws.test.ts can fail.
+// Method: plant a bug in the rules, and run seeded table lifetimes until one breaks the law.
 import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
@@ -11,7 +9,6 @@ import { readRound } from '../../../../protocol/table/messages.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
-import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { smallPages } from '../../../support/tables/world.ts';
@@ -65,15 +62,6 @@ vi.mock('../../../../protocol/ledger/tasks/task.ts', async (original) => {
       ? head.lossExponent
       : real.turnLossExponent(head, height);
   return { ...real, turnLossExponent };
-});
-
-test('all laws hold through failures and seat changes', () => {
-  const lives = seedsUpTo(rounds(96, 6)).map((seed) => liveTable(seed, rounds(10, 5)));
-  expect(lives.flatMap(({ broken }) => broken)).toEqual([]);
-  const ends = lives.flatMap((life) => life.ends);
-  expect(ends.filter((end) => end === 'done').length).toBeGreaterThan(10);
-  expect(new Set(ends).size).toBeGreaterThan(3);
-  expect(lives.filter(({ seatSets }) => seatSets > 1).length).toBeGreaterThan(2);
 });
 
 const caught = (law: string, liars = 0): boolean =>
