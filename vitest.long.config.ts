@@ -7,7 +7,7 @@ const textOf = (path: string): string => readFileSync(`${import.meta.dirname}/${
 
 /** The tools of `.ci/tools` that a test file names in its `// Needs:` comment. */
 export function needsOf(text: string): string[] {
-  return /^\/\/ Needs: (.*)/m.exec(text)?.[1]!.split(', ') ?? [];
+  return /^\/\/ Needs: (.*)/m.exec(text)?.[1]?.split(', ') ?? [];
 }
 
 export function groupOf(text: string): string {

@@ -12,7 +12,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   receipts: ['protocol/receipt'],
   snapshots: ['protocol/snapshot'],
   stages: ['node/engines/sql/stages/check.ts', 'node/engines/sql/stages/exchange.ts'],
-  verifier: projectFiles('node/verifier/*.ts'),
+  verifier: [...projectFiles('node/verifier/*.ts'), 'node/verifier/jobs', 'node/verifier/tables'],
   queries: ['node/verifier/sql'],
   scripts: ['node/verifier/python'],
 };

@@ -9,7 +9,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nameBlob } from '../../../node/base/name-blob.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { readLawReport } from '../../../node/client/preflight/laws/report.ts';
-import { startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
@@ -104,8 +103,7 @@ describe('a program that breaks the laws', () => {
 
   test('settles on single-item subtasks if both the submitter and the seats skip the checks', async () => {
     const nonce = sha256(utf8('laws.test, unchecked'));
-    const options = { seats: 4, nonce, ...common, parameters, unchecked: true };
-    const network = await startEmbedded(options);
+    const network = await startTestNetwork({ nonce, parameters, unchecked: true });
     try {
       for (let time = 0; time < 2; time++) {
         const words = ['run', './averages.wasm', '--input', 'numbers', '--unchecked', '--json'];
