@@ -16,7 +16,7 @@ const apart = 'test/**/*.apart.test.ts';
 const mocking = globSync(apart, { cwd: import.meta.dirname }).filter((path) =>
   readFileSync(`${import.meta.dirname}/${path}`, 'utf8').includes('vi.mock('),
 );
-// Whole networks, processes and browsers: more than fits into the minutes of `npm test`.
+// Networks, processes, browsers and large inputs: more than fits into the minutes of `npm test`.
 const whole = 'test/**/*.whole.test.ts';
 
 // A worker keeps the modules of all its files, so each full garbage collection is expensive. These are
@@ -45,7 +45,7 @@ export function workerCount(cores: number, memoryBytes: number): number {
 const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
 const workers = workerCount(availableParallelism(), memoryBytes);
 /** Networks wait for their blocks, which leaves room for another worker. */
-export const networkWorkers = workers + 1;
+const networkWorkers = workers + 1;
 
 // The timeouts only detect hangs, so they allow for a slow and busy computer.
 const common = {
@@ -95,6 +95,8 @@ class SlowFilesFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
+    // A dot for each file, the failures, and the totals.
+    reporters: ['minimal', { onTestModuleEnd: () => void process.stdout.write('.') }],
     sequence: { sequencer: SlowFilesFirst },
     globalSetup: 'test/support/rewrite-cache.ts',
     coverage: {

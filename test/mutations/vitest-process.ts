@@ -1,13 +1,12 @@
 /**
  * Runs the quick tests that match the arguments, in that order and up to the first failure. Without
- * arguments, it runs all of `npm test`. Writes a `TestReport` to descriptor 3.
+ * arguments, it runs all but the whole tests. Writes a `TestReport` to descriptor 3.
  */
 import { writeSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, startVitest, type TestSpecification } from 'vitest/node';
-import manifest from '../../package.json' with { type: 'json' };
 import config from '../../vitest.config.ts';
 import { mutatedSource } from './load-mutant.ts';
 
@@ -28,7 +27,7 @@ class GivenOrder extends BaseSequencer {
 }
 
 const projects = (config.test!.projects as TestProjectInlineConfiguration[])
-  .filter(({ test }) => manifest.scripts.test.includes(`--project ${test!.name}`))
+  .filter(({ test }) => test!.name !== 'whole')
   .map(({ test }) => ({
     plugins: [{ name: 'mutant', enforce: 'pre' as const, load: mutatedSource }],
     test: {

@@ -1,6 +1,6 @@
 // Goal: only members and guests get into a closed network, and no member is ever locked out of it.
 // Method: firms with separate processes close their network, expel a member, seat another, and recover
-// from lost disks and keys. `test/node/validator/network/closed.test.ts` covers the handshake itself.
+// from lost disks and keys. `test/node/validator/network/closed.whole.test.ts` covers the handshake itself.
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';

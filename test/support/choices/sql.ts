@@ -262,7 +262,8 @@ export const choices: Choice[] = [
   {
     name: 'the order of joins, the partitions and the packing of stages',
     fields: [],
-    harmless: 'all give the same rows, which test/node/engines/sql/stages/generated.test.ts checks',
+    harmless:
+      'all give the same rows, which test/node/engines/sql/stages/generated.whole.test.ts checks',
   },
   {
     name: 'joining all rows into one item',

@@ -50,14 +50,14 @@ const judgeLines = [
     `W${line}`,
     'test/node/validator/network/slow-line.whole.test.ts',
   ]),
-  ...['W106', 'W107'].map((line) => [line, 'test/node/validator/network/closed.test.ts']),
+  ...['W106', 'W107'].map((line) => [line, 'test/node/validator/network/closed.whole.test.ts']),
   ...['W108', 'W109'].map((line) => [line, 'test/node/validator/runtime/members.test.ts']),
   ...[111, 112, 113, 114, 115, 116, 117, 118].map((line) => [
     `W${line}`,
     'test/node/validator/network/peer-budget.apart.test.ts',
   ]),
   ['W119', 'test/node/validator/runtime/tables/trie-survey.apart.test.ts'],
-  ['W110', 'test/node/validator/runtime/forget.test.ts'],
+  ['W110', 'test/node/validator/runtime/forget.whole.test.ts'],
   ['W95', 'test/node/validator/network/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [
     line,

@@ -25,8 +25,8 @@ import { until } from '../../../support/until.ts';
 
 reachEveryLine('storage', {
   B11: 'test/node/validator/storage/prune.test.ts',
-  B12: 'test/node/validator/interfaces/blobs.test.ts',
-  B15: 'test/node/validator/interfaces/blobs.test.ts',
+  B12: 'test/node/validator/interfaces/blobs.whole.test.ts',
+  B15: 'test/node/validator/interfaces/blobs.whole.test.ts',
   B17: 'test/node/validator/runtime/node-failure.whole.test.ts',
   B18: 'test/integration/jobs/rules-2.whole.test.ts',
   B21: 'test/node/validator/runtime/machines/machine-index.test.ts',
