@@ -8,15 +8,14 @@ import type { CommandLine } from './command-line.ts';
 import { online, words } from './recording.ts';
 
 /**
- * Runs the command through a proxy, and kills it when it sends its transaction.
+ * Runs the command through a proxy, and kills it when it sends its transaction. Waits until that
+ * transaction is applied.
  * @param line - A `table apply` for the table `bank`.
- * @param isDelivered - Whether the node gets the transaction. If so, this waits until it is applied.
  */
 export async function interruptApply(
   { start, run }: CommandLine,
   api: string,
   line: string,
-  isDelivered: boolean,
 ): Promise<void> {
   const version = async (): Promise<number> =>
     (await run(online('table status bank'), api)).version;
@@ -26,7 +25,6 @@ export async function interruptApply(
     const body = method === 'GET' ? null : new Uint8Array(await buffer(request));
     const isTransaction = method === 'POST' && url === '/v1/transactions';
     if (isTransaction) command.child.kill('SIGKILL');
-    if (isTransaction && !isDelivered) return;
     const headers = {
       'content-type': request.headers['content-type'] ?? '',
       accept: request.headers.accept ?? '',
@@ -40,6 +38,6 @@ export async function interruptApply(
   const command = start([...words(line), '--api', `http://127.0.0.1:${port}`]);
   const { exitCode, out } = await command.ended;
   if (exitCode !== null) throw new Error(`${line} was not interrupted: ${out}`);
-  if (isDelivered) await until(line, async () => (await version()) > before);
+  await until(line, async () => (await version()) > before);
   proxy.close().closeAllConnections();
 }

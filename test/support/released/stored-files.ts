@@ -40,7 +40,7 @@ function storedFiles(fixture: string) {
   };
 }
 
-/** The `make.ts` of each fixture says what its files are. */
+/** `test/fixtures/README.md` says what the files are. */
 export const released3 = storedFiles('release-0.2-second');
 export const released4 = storedFiles('release-0.3');
 export const released5 = storedFiles('release-0.4');

@@ -1,5 +1,5 @@
 /** Lists the public interface of a checkout: exports, commands, flags, codes, routes and fields. */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
@@ -15,9 +15,7 @@ export async function surfaceOf(root: string, api: string): Promise<Surface> {
 
 /** The interface without the HTTP routes, which only a running node lists. */
 export async function offlineSurfaceOf(root: string): Promise<Surface> {
-  // Releases up to 0.3 have no folder for the utilities.
-  const base = existsSync(join(root, 'node', 'base')) ? ['node', 'base'] : ['node'];
-  const { codeCatalogue } = await import(join(root, ...base, 'codes.ts'));
+  const { codeCatalogue } = await import(join(root, 'node', 'base', 'codes.ts'));
   const codes = (codeCatalogue as { code: string; exitCode: number | null }[]).map(
     ({ code, exitCode }) => [`code ${code}`, `${exitCode}`] as const,
   );
@@ -70,16 +68,8 @@ function exportedTypes(file: string): readonly string[] {
 
 type Definition = { readonly register?: (...parts: unknown[]) => void };
 
-/** The command definitions of a checkout. Releases up to 0.2 import them in node/main.ts. */
 async function definitionsOf(root: string): Promise<Iterable<Definition>> {
-  const list = join(root, 'node', 'cli', 'commands.ts');
-  if (existsSync(list)) return (await import(list)).allCommands();
-  const main = readFileSync(join(root, 'node', 'main.ts'), 'utf8');
-  const commands = new Set<Definition>();
-  for (const [, file] of main.matchAll(/from '\.\/(cli\/commands\/.*)'/g))
-    for (const one of Object.values(await import(join(root, 'node', file!))).flat())
-      commands.add(one as Definition);
-  return commands;
+  return (await import(join(root, 'node', 'cli', 'commands.ts'))).allCommands();
 }
 
 export async function commandsOf(root: string): Promise<readonly Row[]> {
