@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { validatorWarnings } from '../../node/base/validator-warnings.ts';
 import { browserReport, browserText } from '../../pages/browser-text.ts';
 import { everyKind } from '../support/released/every-kind.ts';
-import { released3 } from '../support/released/stored-files.ts';
+import { release02 } from '../support/released/stored-files.ts';
 
 test.each([
   ['it is ambiguous: add --decimal point or --decimal comma', 'it is ambiguous'],
@@ -59,5 +59,5 @@ test.each(Object.entries(everyKind))(
 test('never changes what was asked or answered', async () => {
   const text = 'select 1; use --this';
   const facts = ['query', 'command', 'parameters', 'value'].map((name) => ({ name, text }));
-  expect(browserReport({ ...(await released3.report('row.proof')), facts }).facts).toEqual(facts);
+  expect(browserReport({ ...(await release02.report('row.proof')), facts }).facts).toEqual(facts);
 });

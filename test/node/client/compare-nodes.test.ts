@@ -8,9 +8,9 @@ import { headerHash } from '../../../protocol/ledger/header.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { released3 } from '../../support/released/stored-files.ts';
+import { release02 } from '../../support/released/stored-files.ts';
 
-const { read } = released3;
+const { read } = release02;
 const proof = read('seat.proof');
 const receipt = read('job.receipt');
 const { final } = stateProofCodec.decode(proof);

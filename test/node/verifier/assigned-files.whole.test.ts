@@ -17,9 +17,9 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { signedReceipt } from '../../support/choices/submission.ts';
 import { queryReceipt, reportWith } from '../../support/receipt/query-scene.ts';
-import { released3, undecided } from '../../support/released/stored-files.ts';
+import { release02, undecided } from '../../support/released/stored-files.ts';
 
-const { copy, read, report } = released3;
+const { copy, read, report } = release02;
 const file = (name: string) => memoryFile(name, new Uint8Array());
 
 test('the exports of network tables are matched by name', async () => {

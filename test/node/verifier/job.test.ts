@@ -12,12 +12,12 @@ import {
   comparisonsOf,
   documentOf,
   factText,
-  released3,
+  release02,
   textFile,
   undecided,
 } from '../../support/released/stored-files.ts';
 
-const { read, copy, report } = released3;
+const { read, copy, report } = release02;
 
 test('a job without input has its result and parameters in the JSON document', async () => {
   const found = await report('job.receipt');

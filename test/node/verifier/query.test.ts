@@ -6,14 +6,14 @@ import {
   comparisonsOf,
   documentOf,
   factText,
-  released3,
-  released4,
+  release02,
+  release03,
   textFile,
   undecided,
 } from '../../support/released/stored-files.ts';
 
 describe('a join in one job', () => {
-  const { copy, report } = released3;
+  const { copy, report } = release02;
   const input = [copy('sales.csv'), copy('places.csv')];
   const result = 'city,total\nAccra,16\nKumasi,12\n';
 
@@ -56,7 +56,7 @@ describe('a join in one job', () => {
 });
 
 describe('a join in stages', () => {
-  const { copy, report } = released4;
+  const { copy, report } = release03;
   const input = [copy('sales.csv'), copy('places.csv')];
 
   test('is verified with its tables, and lists them in the JSON document', async () => {
@@ -84,7 +84,7 @@ describe('a join in stages', () => {
 });
 
 describe('a query over tables of the network', () => {
-  const { read, copy, report } = released3;
+  const { read, copy, report } = release02;
   const rows = [copy('bank.jsonl'), copy('frozen.jsonl')];
 
   test('is verified with its side file and the exports', async () => {

@@ -8,13 +8,13 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import {
   documentOf,
   factText,
-  released3,
-  released4,
-  released6,
+  release02,
+  release03,
+  release05,
   undecided,
 } from '../../support/released/stored-files.ts';
 
-const { copy, read, report } = released3;
+const { copy, read, report } = release02;
 const own = hex(devAccount(0).publicKey);
 const other = hex(devAccount(1).publicKey);
 const { query } = documentOf(await report('join.receipt')).sql;
@@ -50,12 +50,12 @@ test.each<[file: string, code: string | null, options: VerifyOptions]>([
 });
 
 test.each([
-  ['row.proof', released3, true],
-  ['transition.receipt', released3, false],
-  ['row.statement', released6, true],
-  ['absence.statement', released6, true],
-  ['mirror.proof', released6, true],
-  ['bank.audit', released4, false],
+  ['row.proof', release02, true],
+  ['transition.receipt', release02, false],
+  ['row.statement', release05, true],
+  ['absence.statement', release05, true],
+  ['mirror.proof', release05, true],
+  ['bank.audit', release03, false],
 ])('%s is verified only for its own table and key', async (file, release, hasRow) => {
   const found = await release.report(file);
   const [, name, address] = /^"(.*)", (.*)$/.exec(factText(found, 'table')!)!;

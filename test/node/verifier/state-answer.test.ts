@@ -8,10 +8,10 @@ import {
   comparisonsOf,
   documentOf,
   factText,
-  released3,
+  release02,
 } from '../../support/released/stored-files.ts';
 
-const { read, report } = released3;
+const { read, report } = release02;
 const seat = stateProofCodec.decode(read('seat.proof'));
 
 test('a state proof has its decoded entry in the JSON document', async () => {

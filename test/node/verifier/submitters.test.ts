@@ -7,7 +7,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { scene } from '../../support/receipt/scene.ts';
 import { everyKind } from '../../support/released/every-kind.ts';
-import { documentOf, factText, released3 } from '../../support/released/stored-files.ts';
+import { documentOf, factText, release02 } from '../../support/released/stored-files.ts';
 
 const roles: Record<string, readonly string[]> = {
   receipt: ['submitter'],
@@ -47,7 +47,7 @@ test.each(Object.entries(everyKind))(
 );
 
 test('lists the writer of a batch and the submitter of a chain, but not the owner of an input', async () => {
-  const { read, report } = released3;
+  const { read, report } = release02;
   const submitter = { role: 'submitter' };
   expect((await report('transition.receipt')).submitters).toMatchObject([
     { role: 'owner' },

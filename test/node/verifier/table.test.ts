@@ -4,13 +4,13 @@ import { describe, expect, test } from 'vitest';
 import {
   comparisonsOf,
   documentOf,
-  released3,
-  released4,
+  release02,
+  release03,
   textFile,
   undecided,
 } from '../../support/released/stored-files.ts';
 
-const { read, copy, report } = released3;
+const { read, copy, report } = release02;
 
 test.each([
   ['row.proof', { cents: 250 }],
@@ -26,9 +26,9 @@ test.each([
 });
 
 test.each([
-  ['row.proof', released3],
-  ['transition.receipt', released3],
-  ['bank.audit', released4],
+  ['row.proof', release02],
+  ['transition.receipt', release02],
+  ['bank.audit', release03],
 ])('%s is verified, but not with another program', async (name, release) => {
   expect(await release.report(name)).toMatchObject({ verdict: 'verified', hasFailed: false });
   const found = await release.report(name, { program: read('cat.wasm') });

@@ -3,21 +3,21 @@
 import { expect, test } from 'vitest';
 import {
   documentOf,
-  released3,
-  released4,
+  release02,
+  release03,
   undecided,
 } from '../../support/released/stored-files.ts';
 
-const { read, report } = released3;
+const { read, report } = release02;
 
 test.each([
-  ['receipt', 'job.receipt', released3],
-  ['bundle', 'orders.receipts', released3],
-  ['staged', 'join.receipt', released4],
-  ['state-proof', 'seat.proof', released3],
-  ['table-proof', 'row.proof', released3],
-  ['table-history', 'bank.audit', released4],
-  ['answer-proof', 'answer.proof', released3],
+  ['receipt', 'job.receipt', release02],
+  ['bundle', 'orders.receipts', release02],
+  ['staged', 'join.receipt', release03],
+  ['state-proof', 'seat.proof', release02],
+  ['table-proof', 'row.proof', release02],
+  ['table-history', 'bank.audit', release03],
+  ['answer-proof', 'answer.proof', release02],
 ])('refutes a truncated file of the kind %s', async (kind, name, release) => {
   const found = await release.report(release.read(name).slice(0, 1_000));
   expect(found).toMatchObject({ kind, result: null, proved: null, facts: [] });

@@ -3,7 +3,7 @@
 import { type ReadOptions, readOptionNames } from '../../../node/engines/reader/options.ts';
 import type { CommonReport } from '../../../node/verifier/report.ts';
 import { queryReceipt, reportWith, type Submission, type Texts } from '../receipt/query-scene.ts';
-import { released3 } from '../released/stored-files.ts';
+import { release02 } from '../released/stored-files.ts';
 import type { Choice } from './choice.ts';
 
 type Scene = Submission & { readonly files?: Texts };
@@ -256,7 +256,7 @@ export const choices: Choice[] = [
     says: /version 1 of the SQL engine/,
     reports: async () => ({
       honest: await reportOf(total),
-      chosen: await released3.report('join.receipt'),
+      chosen: await release02.report('join.receipt'),
     }),
   },
   {

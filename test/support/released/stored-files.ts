@@ -41,10 +41,10 @@ function storedFiles(fixture: string) {
 }
 
 /** `test/fixtures/README.md` says what the files are. */
-export const released3 = storedFiles('release-0.2-second');
-export const released4 = storedFiles('release-0.3');
-export const released5 = storedFiles('release-0.4');
-export const released6 = storedFiles('release-0.5');
+export const release02 = storedFiles('release-0.2-second');
+export const release03 = storedFiles('release-0.3');
+export const release04 = storedFiles('release-0.4');
+export const release05 = storedFiles('release-0.5');
 
 export const textFile = (name: string, content: string) => ({ name, data: utf8(content) });
 

@@ -26,7 +26,7 @@ import {
   stagedReceipt,
 } from '../../../support/receipt/staged-scene.ts';
 import { everyKind } from '../../../support/released/every-kind.ts';
-import { released3, released4 } from '../../../support/released/stored-files.ts';
+import { release02, release03 } from '../../../support/released/stored-files.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
@@ -56,10 +56,10 @@ const options = (changes: object) => ({ options: { ...base.options, ...changes }
 const honest = await receipt();
 const { statement } = await derive(honest);
 const plan = await plannedQuery(base.query, base.tables, () => 0, base.options);
-const join = released4.read('join.receipt');
+const join = release03.read('join.receipt');
 const joinItems = await itemLists(
-  await released4.report(join, {
-    input: ['sales.csv', 'places.csv'].map((name) => released4.copy(name)),
+  await release03.report(join, {
+    input: ['sales.csv', 'places.csv'].map((name) => release03.copy(name)),
   }),
   {} as never,
 );
@@ -68,7 +68,7 @@ test('the ids are frozen, because deployed contracts pin them', async () => {
   const derived = [
     await derive(await receipt({ version: 3 })),
     await derive(join, { items: joinItems }),
-    await derive(released4.read('row.proof'), { fields: ['cents'] }),
+    await derive(release03.read('row.proof'), { fields: ['cents'] }),
   ];
   const ids = derived.map(({ statement }) => Object.values(statementJson(statement)).slice(0, 4));
   expect(ids).toMatchInlineSnapshot(`
@@ -124,13 +124,13 @@ test('no other kind of verified file gets a statement', async () => {
   );
   const files = [
     ...others.map(([, [{ read }, name]]) => read(name)),
-    released3.read('exec.receipt'),
+    release02.read('exec.receipt'),
     ...jobReceipts(runPlanned(plan).at(-1)!, {}),
     await receipt({ edit: (text) => text.replace('$least', '$least + 9') }),
   ];
   // Validators do not even run their programs.
   for (const file of files) expect(() => checkAttestable(file)).toThrow('proves neither');
-  for (const [at, file] of [...files, released4.read('transition.receipt')].entries())
+  for (const [at, file] of [...files, release03.read('transition.receipt')].entries())
     expect(await refusal(file), `file ${at}`).toBe('ATTEST_KIND');
 });
 
@@ -152,7 +152,7 @@ test.each(['null', 'a - 2', 'a / 7', 'a * 1e16'])(
 
 test('a missing or misspelled field is answered with the fields of the row', async () => {
   for (const fields of [[], ['cent']])
-    await expect(derive(released4.read('row.proof'), { fields })).rejects.toThrow(
+    await expect(derive(release03.read('row.proof'), { fields })).rejects.toThrow(
       /the row has .*cents/,
     );
 });
@@ -170,7 +170,7 @@ test('the ids are the same on a larger network, if enough validators agreed', as
   const { question, data, rows } = (await derive(on(4, 'max'), asked)).statement;
   expect((await derive(on(10, 'max'), asked)).statement).toMatchObject({ question, data, rows });
   expect(await refusal(on(10, '1/5'), asked)).toBe('ATTEST_SAMPLED');
-  expect(await refusal(released4.read('row.proof'), { fields: ['cents'], adversary: 'max' })).toBe(
+  expect(await refusal(release03.read('row.proof'), { fields: ['cents'], adversary: 'max' })).toBe(
     'ATTEST_SAMPLED',
   );
 });
