@@ -1,15 +1,20 @@
-// Goal: no field that the manual's commands printed with `--json` in release 0.5.0 (commit ee227384)
+// Goal: no field that the manual's commands printed with `--json` in release 0.5.0 or 0.6.0
 // disappears or changes its type, and their exit codes and error codes stay.
 // Method: run the recorded commands in this process, on a new network, and compare the documents.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { allCommands } from '../../node/cli/commands.ts';
-import { followManual } from '../fixtures/release-0.5/manual.ts';
-import { releasedAnswers } from '../fixtures/release-0.5/unpack.ts';
+import { releasedAnswers as answersOf05 } from '../fixtures/release-0.5/unpack.ts';
+import { followManual } from '../fixtures/release-0.6/manual.ts';
+import { releasedAnswers as answersOf06 } from '../fixtures/release-0.6/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { type Answer, askInProcess, broken, startDev } from '../support/released/released.ts';
 
 const { directory, temporary, remove } = newPlace();
-const { manual: was } = releasedAnswers(directory);
+/** The commands of each release begin with those of the previous one. */
+const releases = [
+  ['0.5', answersOf05(directory).manual],
+  ['0.6', answersOf06(directory).manual],
+] as const;
 let is: readonly Answer[];
 beforeAll(async () => {
   // Commands keep their tickets and the names of jobs in the user's folders.
@@ -29,12 +34,12 @@ beforeAll(async () => {
 });
 afterAll(remove);
 
-test('each command has the fields, types and codes of the release', () => {
-  expect(is.map(({ words }) => words)).toEqual(was.map(({ words }) => words));
+test.each(releases)('each command has the fields, types and codes of %s', (_name, was) => {
+  expect(is.slice(0, was.length).map(({ words }) => words)).toEqual(was.map(({ words }) => words));
   expect(was.flatMap((released, at) => broken(released, is[at]!))).toEqual([]);
 });
 
-test('a missing field and a changed type are reported', () => {
+test.each(releases)('a missing field and a changed type of %s are reported', (_name, was) => {
   const at = was.findIndex(({ words }) => words.includes('day1.receipt'));
   const [document] = is[at]!.documents;
   const { root: _, ...rest } = document!.data as Record<string, unknown>;
