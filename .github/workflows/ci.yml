@@ -60,9 +60,9 @@ jobs:
         with:
           node-version: 22
       - run: |
-          npm ci --no-audit --no-fund
+          npm ci --no-audit --no-fund --loglevel=warn
           mkdir "$RUNNER_TEMP/client"
-          npm pack --pack-destination "$RUNNER_TEMP/client"
+          npm pack --loglevel=warn --pack-destination "$RUNNER_TEMP/client"
           cp test/support/systems/client-smoke.mts "$RUNNER_TEMP/client"
       - uses: actions/upload-artifact@v4
         with:
