@@ -5,6 +5,7 @@
  *
  * npm ignores the lock file of a package that it installs. `bundleDependencies` therefore makes
  * `npm pack` copy the dependencies from node_modules, and packing fails unless those are the locked ones.
+ * unused-files.ts lists the files of the dependencies that are left out.
  *
  *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | explorer-page
  *     node packaging/build.mjs installed FOLDER
@@ -14,7 +15,8 @@
  * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
  *   Anywhere else, it only repairs the link to the project's Node.
  * - `audit-page` writes that page to standard output, and `explorer-page` the explorer's files as JSON.
- * - `installed` fails if the package that is installed in a folder has other versions than the lock file.
+ * - `installed` fails if the package that is installed in a folder has other versions than the lock file,
+ *   contains unused files, or lacks a file that it needs.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -46,6 +48,7 @@ const packaged = (path) =>
 
 /** Loaded on demand, because it needs the development dependencies and a Node that runs TypeScript. */
 const bundles = () => import('./bundle.ts').catch(tooOld);
+const unused = () => import('./unused-files.ts').catch(tooOld);
 const tooOld = (error) => {
   if (error.code !== 'ERR_UNKNOWN_FILE_EXTENSION') throw error;
   stop(
@@ -67,14 +70,34 @@ function typescript() {
   }
 }
 
+const lockedPackages = () => JSON.parse(readFileSync(at('package-lock.json'), 'utf8')).packages;
+
 /** Stops if the package in a folder would load other versions than those of the lock file. */
 async function requireLockedVersions(folder, remedy) {
   const { differencesFromLock } = await import('./locked-versions.ts').catch(tooOld);
-  const { packages } = JSON.parse(readFileSync(at('package-lock.json'), 'utf8'));
-  const differences = differencesFromLock(packages, folder);
+  const differences = differencesFromLock(lockedPackages(), folder);
   if (differences.length === 0) return;
   const heading = `The dependencies of ${folder} differ from package-lock.json:`;
   stop(`${[heading, ...differences].join('\n  ')}\n${remedy}`);
+}
+
+/** Stops if an installed package has unused files, and throws if packing left out too much. */
+async function requirePackedFiles(folder) {
+  const found = (await unused()).unusedFiles(lockedPackages(), folder);
+  if (found.length > 0)
+    stop(
+      `The package has unused files (${found.length}), such as ${found[0]}. ` +
+        'packaging/unused-files.ts should have kept them out.',
+    );
+  const require = createRequire(join(realpathSync(folder), 'package.json'));
+  // A node without sodium-native is only slower, so no command would reveal a missing build.
+  require('sodium-native');
+  require('classic-level');
+  // Programs in JavaScript are bundled with these modules.
+  for (const name of ['atob', 'btoa', 'dom-exception', 'structured-clone', 'url'])
+    require(`core-js-pure/stable/${name}`);
+  require.resolve('anwansi/programs/primes.wasm');
+  require.resolve('./dist/programs/bank/accounts.csv');
 }
 
 async function build() {
@@ -122,6 +145,7 @@ async function pack() {
   restoreManifest();
   await build();
   await writeLibraryReference();
+  (await unused()).writeIgnoreFiles(lockedPackages(), root);
   const manifest = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const exports = Object.entries(manifest.exports).map(([name, path]) => [name, packaged(path)]);
   // The web worker as a string, so that users need not configure their bundler for it.
@@ -152,9 +176,12 @@ switch (process.argv[2]) {
     restoreManifest();
     // Remove the compiled files, which would become stale when the sources change.
     rmSync(at('dist'), { recursive: true, force: true });
+    // Users also run this step after an interruption, with any Node. Leftover ignore files are harmless.
+    if (process.features.typescript) (await unused()).removeIgnoreFiles(lockedPackages(), root);
     break;
   case 'installed':
     await requireLockedVersions(process.argv[3], 'Install the package that this clone builds.');
+    await requirePackedFiles(process.argv[3]);
     break;
   case 'verifier': {
     const { verifierText } = await bundles();

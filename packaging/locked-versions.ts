@@ -7,6 +7,8 @@ type VersionRanges = Readonly<Record<string, string>>;
 export type LockedPackage = {
   readonly version?: string;
   readonly dev?: boolean;
+  /** Set for a package that `npm pack` copies into the project's package. */
+  readonly inBundle?: boolean;
   /** Set for a package that npm installs only on some operating systems. */
   readonly os?: readonly string[];
   readonly dependencies?: VersionRanges;
