@@ -17,6 +17,10 @@ const commands = await commandsFor(words);
 tuneHeap();
 if (process.argv.includes('sql')) tuneHeapForStreaming();
 await runProcess(
-  { version, summary: 'A peer-to-peer network for verifiable computing.', commands },
+  {
+    version,
+    summary: 'A peer-to-peer network for verifiable state transitions and computations.',
+    commands,
+  },
   root,
 );

@@ -4,11 +4,20 @@ import { exitCodeMeanings } from '../../base/exit-codes.ts';
 
 export const helpAllFlag = '--help-all';
 
+/** The four uses that the README begins with, each with a command line. */
+const mainUses = [
+  ['Run a validator', 'anwansi node start --validator'],
+  ['Submit a transition', 'anwansi table apply bank pay.jsonl --receipt pay.receipt'],
+  ['Audit a Merkle proof', 'anwansi verify pay.receipt --trust trust.json'],
+  ['Read the specification', 'anwansi spec'],
+] as const;
+
 const everydayCommands: Readonly<Record<string, readonly string[]>> = {
-  'Run a job': ['sql', 'python', 'exec', 'run'],
-  'Check results': ['verify', 'job'],
-  'Manage data and programs': ['table', 'data', 'program'],
-  'Run a network': ['dev', 'node', 'genesis', 'account'],
+  'Try it on this computer': ['demo', 'dev'],
+  'Run a network': ['node', 'genesis', 'account'],
+  'Change state with transactions': ['table', 'program'],
+  'Check results and guarantees': ['verify', 'spec'],
+  'Run a job': ['sql', 'python', 'exec', 'run', 'job'],
 };
 
 /** With the five options that all commands share, the short help has at most 20. */
@@ -67,12 +76,11 @@ function firstPage(program: CommanderCommand, helper: Help): string {
       .map((name) => helper.formatItem(name, width, summaries.get(name)!, helper));
     return lines.length === 0 ? [] : [`${title}:\n${lines.join('\n')}`];
   });
+  const useWidth = Math.max(...mainUses.map(([use]) => `${use}: `.length));
   const others = [...summaries.keys()].filter((name) => !everyday.includes(name));
   return [
     `Usage: anwansi [options] [command]\n\n${program.description()}`,
-    `Example:
-  anwansi sql "select city, sum(total) from 'sales.csv' group by 1" --receipt sales.receipt
-  anwansi verify sales.receipt --trust dev --input sales.csv`,
+    mainUses.map(([use, line]) => `${use}:`.padEnd(useWidth) + line).join('\n'),
     ...groups,
     `Other commands:\n${helper.boxWrap(others.join(', '), (helper.helpWidth ?? 80) - 2).replace(/^/gm, '  ')}`,
     `For a command's options: anwansi help COMMAND\nFor all commands, global options and exit codes: anwansi ${helpAllFlag}\n`,

@@ -1,6 +1,8 @@
 // Goal: the short help is short, nothing is missing from the full help, and completion offers real words.
 // Method: print both kinds of help for every command, and run the completion script in bash.
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { allCommands } from '../../../../node/cli/commands.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
@@ -29,9 +31,31 @@ test('--help lists at most 20 options, and --help-all lists every option', async
   expect(declared.filter((name) => !listed.has(name))).toEqual([]);
 });
 
-test('the first page has an example and groups, and names every command', async () => {
+test("the first page leads with the README's four uses, as commands that exist", async () => {
   const { out } = await runWords(commands, ['--help']);
-  expect(out).toMatch(/Example:\n {2}anwansi sql.*Run a job:\n {2}sql /s);
+  const uses = out
+    .split('\n\n')[2]!
+    .split('\n')
+    .map((line) => line.split(/: +anwansi /));
+  const readme = readFileSync(join(packageRoot, 'README.md'), 'utf8').toLowerCase();
+  const firstColumn = [...readme.matchAll(/^\| (.+?) \|/gm)].map(([, cell]) => cell);
+  expect(uses.map(([use]) => use!.toLowerCase())).toEqual(firstColumn.slice(1, 5));
+  const declared = new Map(await commandsOf(packageRoot));
+  const exists = (line: string): boolean => {
+    const command = commands.findLast(({ name }) => `${line} `.startsWith(`${name} `));
+    const flags: string[] = line.match(/--\S+/g) ?? [];
+    return (
+      command !== undefined &&
+      flags.every((flag) => declared.has(`flag anwansi ${command.name} ${flag}`))
+    );
+  };
+  expect(uses.filter(([, line]) => !exists(line!))).toEqual([]);
+  expect(['specs', 'node start --receipt'].filter(exists)).toEqual([]);
+});
+
+test('the first page has groups, and names every command', async () => {
+  const { out } = await runWords(commands, ['--help']);
+  expect(out).toMatch(/computer:\n {2}demo .*Run a job:\n {2}sql /s);
   expect(out.split('\n').length).toBeLessThan(42);
   for (const { name } of commands)
     expect(out).toMatch(new RegExp(`(^ |,) ${name.split(' ')[0]}\\b`, 'm'));
