@@ -157,7 +157,7 @@ const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url)
 /** The program.json settings for each kind of template. */
 const reads = {
   lines: { input: { kind: 'lines' } },
-  table: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
+  rows: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
   transact: { table: true },
   step: { table: true },
@@ -166,6 +166,9 @@ const reads = {
   certificates: { table: true },
 } as const;
 
+export type Template = keyof typeof reads;
+export const templateNames = Object.keys(reads) as Template[];
+
 /**
  * Creates a project with a working example program and tests in a new folder.
  * @throws AuthoringError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
@@ -173,7 +176,7 @@ const reads = {
 export async function beginProject(
   folder: string,
   language: Language,
-  kind: keyof typeof reads = 'lines',
+  kind: Template = 'lines',
 ): Promise<Project> {
   const name = basename(folder);
   if (!namePattern.test(name) || name.length > programNameMax)
@@ -189,7 +192,7 @@ export async function beginProject(
     // A later folder replaces the program and the test of an earlier one, and keeps its types.
     const layers = {
       lines: [`templates/${language}`],
-      table: [`templates/table-${language}`],
+      rows: [`templates/table-${language}`],
       machine: ['templates/machine'],
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],

@@ -82,9 +82,9 @@ function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
-/** Options without a description exist only to print a hint about a mistaken flag. */
+/** A hidden option has a replacement, or exists only to print a hint about a mistaken flag. */
 function optionsOf(command: Command): Option[] {
-  return command.options.filter(({ description }) => description !== '');
+  return command.options.filter(({ hidden }) => !hidden);
 }
 
 /** For each flag, its most common definition, if enough commands use it. Sorted by flag. */

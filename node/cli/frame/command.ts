@@ -16,8 +16,14 @@ export type { Context };
 
 /** One option: `--name`, or `--name VALUE`. Without a default its value may be undefined. */
 export type OptionSpec =
-  /** With `precedesArgument`, `--flag=WORD` means the same as `--flag WORD`. */
-  | { readonly kind: 'flag'; readonly describe: string; readonly precedesArgument?: true }
+  | {
+      readonly kind: 'flag';
+      readonly describe: string;
+      /** `--flag=WORD` means the same as `--flag WORD`. */
+      readonly precedesArgument?: true;
+      /** A released flag that has a replacement. It works, but help and completion omit it. */
+      readonly hidden?: true;
+    }
   | {
       readonly kind: 'text';
       readonly placeholder: string;
@@ -366,7 +372,8 @@ function refuseSecondValue(command: CommanderCommand, flag: string, name: string
 
 function optionOf(name: string, spec: OptionSpec): CommanderOption {
   const flag = flagOf(name);
-  if (spec.kind === 'flag') return new CommanderOption(flag, spec.describe);
+  if (spec.kind === 'flag')
+    return new CommanderOption(flag, spec.describe).hideHelp(spec.hidden === true);
   const shown = `<${spec.placeholder}${isList(spec.kind) && spec.kind !== 'repeated' ? '...' : ''}>`;
   const option = new CommanderOption(`${flag} ${shown}`, spec.describe);
   if (spec.kind === 'repeated')

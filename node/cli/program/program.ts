@@ -17,7 +17,7 @@ import {
   stampText,
 } from '../../authoring/build-stamp.ts';
 import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
-import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { languageNames, languages } from '../../authoring/languages/languages.ts';
 import { testLaws } from '../../authoring/laws-test.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import { testMachine } from '../../authoring/machine-test.ts';
@@ -28,11 +28,11 @@ import { sandboxProgram } from '../../authoring/workspace.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { plainText, shellWord } from '../../base/text.ts';
-import { pythonUnsupported } from '../../program/kind.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
-import { exitCodes, usageError } from '../frame/error.ts';
+import { exitCodes } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/write-files.ts';
+import { chosenTemplate, templateOptions } from './templates.ts';
 
 export const programNew = defineCommand({
   name: 'program new',
@@ -42,80 +42,36 @@ export const programNew = defineCommand({
       (name) =>
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
-    ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
-    ['anwansi program new shop --for-table', 'Transactions on the rows of a table.'],
-    ['anwansi program new shop --for-table-step', 'A step function, which sees one row at a time.'],
-    ['anwansi program new payments --ledger2', 'Accounts, transfers and holds, as transactions.'],
-    ['anwansi program new payments --ledger', 'A step function for accounts and transfers.'],
-    ['anwansi program new registry --certificates', 'Users who sign requests, with a web wallet.'],
-    ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
+    ['anwansi program new sales --template rows', 'Over the rows of a CSV file, in TypeScript.'],
+    ['anwansi program new shop --template transact', 'Transactions on the rows of a table.'],
+    ['anwansi program new shop --template step', 'A step function, which sees one row at a time.'],
+    [
+      'anwansi program new payments --template ledger2',
+      'Accounts, transfers and holds, as transactions.',
+    ],
+    [
+      'anwansi program new payments --template ledger',
+      'A step function for accounts and transfers.',
+    ],
+    [
+      'anwansi program new registry --template certificates',
+      'Users who sign requests, with a web wallet.',
+    ],
+    ['anwansi program new counter --template machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
     name: { kind: 'path', describe: 'Folder to create. The program gets the same name.' },
   },
-  options: {
-    lang: {
-      kind: 'text',
-      placeholder: 'LANGUAGE',
-      describe: 'Source language. Default: `as` if AssemblyScript is installed, otherwise `ts`.',
-      choices: languageNames,
-    },
-    table: { kind: 'flag', describe: 'A program over the rows of a table, in ts, js or python.' },
-    machine: { kind: 'flag', describe: 'Create a program for a machine (ts only).' },
-    forTable: {
-      kind: 'flag',
-      describe: 'Create a transact function for `anwansi table` (ts only).',
-    },
-    forTableStep: { kind: 'flag', describe: 'Like --for-table, but create a step function.' },
-    ledger: { kind: 'flag', describe: 'Like --for-table-step, but copy the example ledger.' },
-    ledger2: { kind: 'flag', describe: 'Like --for-table, but copy the example ledger2.' },
-    certificates: {
-      kind: 'flag',
-      describe: 'Like --for-table, but copy the example certificates, with its gateway and wallet.',
-    },
-  },
-  run: async (
-    { output, resolvePath },
-    { name: folder, machine, table, ledger, ledger2, forTableStep, lang: given, ...values },
-  ) => {
-    const { certificates } = values;
-    const forTable = values.forTable || forTableStep || ledger || ledger2 || certificates;
-    const flag = forTableStep ? '--for-table-step' : '--for-table';
-    if (forTable && (machine || table))
-      throw usageError(`${flag} excludes --machine and --table`, 'Use one.');
-    if (forTableStep && values.forTable)
-      throw usageError('--for-table and --for-table-step exclude each other', 'Use one.');
-    if (ledger2 && (ledger || forTableStep))
-      throw usageError('--ledger2 excludes --ledger and --for-table-step', 'Use one.');
-    if (certificates && (ledger || ledger2 || forTableStep))
-      throw usageError(
-        '--certificates excludes --ledger, --ledger2 and --for-table-step',
-        'Use one.',
-      );
-    if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
-    if (forTable && (given ?? 'ts') !== 'ts')
-      throw usageError(`there is no ${flag} template for --lang ${given}`, 'Use --lang ts.');
-    if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
-    const lang =
-      given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
-    if (machine && lang !== 'ts')
-      throw usageError(`there is no --machine template for --lang ${lang}`, 'Use --lang ts.');
-    if (table && !['ts', 'js', 'python'].includes(lang))
-      throw usageError(
-        `there is no --table template for --lang ${lang}`,
-        'Use --lang ts, js or python.',
-      );
-    const example = certificates ? 'certificates' : ledger2 ? 'ledger2' : ledger ? 'ledger' : null;
-    const tableKind = example ?? (forTableStep ? 'step' : 'transact');
-    const kind = forTable ? tableKind : machine ? 'machine' : table ? 'table' : 'lines';
-    const { recipe } = await beginProject(folder, lang as Language, kind).catch(
-      (error: unknown) => {
-        const { code } = error as NodeJS.ErrnoException;
-        throw error instanceof ProtocolError || code === undefined
-          ? error
-          : unwritable(folder, systemReason(error), error as Error);
-      },
-    );
+  options: templateOptions,
+  run: async ({ output, resolvePath }, { name: folder, ...values }) => {
+    const template = chosenTemplate(values, basename(folder));
+    const lang = values.lang ?? (template === 'lines' && hasAssemblyScript(folder) ? 'as' : 'ts');
+    const { recipe } = await beginProject(folder, lang, template).catch((error: unknown) => {
+      const { code } = error as NodeJS.ErrnoException;
+      throw error instanceof ProtocolError || code === undefined
+        ? error
+        : unwritable(folder, systemReason(error), error as Error);
+    });
     // A bare name could refer to an example program.
     const path = relative(resolvePath('.'), folder);
     const isTaken = path === recipe.name && existsSync(bundledProgram(path));
@@ -123,21 +79,23 @@ export const programNew = defineCommand({
     output.note(`its source is ${shown}/source/${recipe.entry}; next:`);
     output.note(`  anwansi program build ${shown}`);
     output.note(`  anwansi program test ${shown}`);
-    if (machine) output.note(`  anwansi machine create ${shown}`);
-    else if (forTable) {
+    if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
+    else if (recipe.isTable) {
       output.note(`  anwansi program check ${shown}`);
-      const hasRanges = kind === 'transact' || certificates;
+      const hasRanges = template === 'transact' || template === 'certificates';
       output.note(`  anwansi table create ${shown}${hasRanges ? ' --separator /' : ''}`);
     } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
-    if (kind === 'transact' || ledger2) {
-      const older = ledger2 ? '--ledger' : '--for-table-step';
-      output.note(`for a network with rules 5 or earlier, use ${older} instead`);
+    if (template === 'transact' || template === 'ledger2') {
+      const older = template === 'ledger2' ? 'ledger' : 'step';
+      output.note(`for a network with rules 5 or earlier, use --template ${older} instead`);
     }
-    if (table)
-      output.note('this is a job over CSV files; --for-table makes the program for anwansi table');
+    if (template === 'rows')
+      output.note(
+        'this is a job over CSV files; --template transact makes the program for anwansi table',
+      );
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },
 });

@@ -353,7 +353,7 @@ describe('under rules 5', () => {
     const program = await buildTableProgram('export function transact() {}');
     await expect(tables.create('new', { program })).rejects.toMatchObject({
       code: 'TABLE_TRANSACT_UNSUPPORTED',
-      message: expect.stringContaining('--for-table-step'),
+      message: expect.stringContaining('--template step'),
     });
   });
 });

@@ -324,7 +324,7 @@ test('what a table or the network cannot run is refused before anything is sent'
   for (const [code, attempt] of attempts) await expect(attempt()).rejects.toMatchObject({ code });
   await expect(older.create('new', { program })).rejects.toMatchObject({
     code: 'TABLE_TRANSACT_UNSUPPORTED',
-    message: expect.stringMatching(/--for-table-step.*switch the network to rules 6/),
+    message: expect.stringMatching(/--template step.*switch the network to rules 6/),
   });
   expect([changes, (await node.account(tables.account)).tokens]).toEqual([[], tokens]);
 });

@@ -43,7 +43,7 @@ function typeErrors(name: string): string {
 describe('the template', () => {
   beforeAll(async () => {
     const { err } = await program('new shop --for-table');
-    expect(err).toMatch(/table create shop --separator \/.*rules 5 or earlier.*--for-table-step/s);
+    expect(err).toMatch(/table create shop --separator \/.*rules 5 or earlier.*--template step/s);
     expect((await program('build shop')).err).not.toContain('warning');
   });
 
@@ -98,7 +98,7 @@ describe('the template', () => {
 
 test('a copy of `ledger2` has the right types and passes its tests', async () => {
   expect((await program('new books --ledger2')).err).toMatch(
-    /create books\n.*rules 5 or earlier.*--ledger /s,
+    /create books\n.*rules 5 or earlier.*--template ledger /s,
   );
   expect((await program('build books')).err).not.toContain('warning');
   expect(typeErrors('books')).toBe('');

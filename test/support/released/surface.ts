@@ -86,13 +86,15 @@ export async function commandsOf(root: string): Promise<readonly Row[]> {
     ...command.registeredArguments.map(
       ({ required, variadic }, at): Row => [`argument ${path} ${at}`, `${[required, variadic]}`],
     ),
-    ...command.options.flatMap(({ long, hidden, required, defaultValue, argChoices }): Row[] =>
-      hidden
-        ? []
-        : [
-            [`flag ${path} ${long}`, JSON.stringify([required, defaultValue])],
-            ...(argChoices ?? []).map((choice): Row => [`choice ${path} ${long} ${choice}`, '']),
-          ],
+    // An option without a description only prints a hint about a mistaken flag.
+    ...command.options.flatMap(
+      ({ long, description, required, defaultValue, argChoices }): Row[] =>
+        description === ''
+          ? []
+          : [
+              [`flag ${path} ${long}`, JSON.stringify([required, defaultValue])],
+              ...(argChoices ?? []).map((choice): Row => [`choice ${path} ${long} ${choice}`, '']),
+            ],
     ),
     ...command.commands.flatMap((one) => rowsOf(one, `${path} ${one.name()}`)),
   ];

@@ -108,7 +108,7 @@ export function checkInstallable(
   if (!hasLargeOrders(session, status))
     throw new TableError(
       'TABLE_TRANSACT_UNSUPPORTED',
-      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --for-table-step`, or ask the operators to switch the network to rules 6',
+      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --template step`, or ask the operators to switch the network to rules 6',
     );
   if (head !== undefined && formatOf(head) === 1) throw needsFormat2(head.name);
 }

@@ -1,0 +1,80 @@
+// Goal: `program new --template` creates what the released flags create, and explains a wrong choice.
+// Method: create each project in both ways, and compare the output and the files. Nothing is built.
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { templateNames } from '../../../../node/authoring/project.ts';
+import { programNew } from '../../../../node/cli/program/program.ts';
+import { runWords } from '../../../support/cli/command-line.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'anwansi-templates-'));
+const folder = join(directory, 'mine');
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+const run = (options: string) =>
+  runWords([programNew], `program new mine ${options}`.split(' '), { directory });
+
+async function created(options: string) {
+  const { exitCode, document, err } = await run(`${options} --json`);
+  expect(exitCode, options).toBe(0);
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => `${name}\n${readFileSync(join(parentPath, name), 'utf8')}`);
+  rmSync(folder, { recursive: true });
+  return { document, err, files: files.sort() };
+}
+
+test.each([
+  ['lines --lang js', '--lang js'],
+  ['rows', '--table'],
+  ['rows --lang python', '--table --lang python'],
+  ['machine', '--machine'],
+  ['transact', '--for-table'],
+  ['step', '--for-table-step'],
+  ['ledger', '--ledger'],
+  ['ledger', '--ledger --for-table'],
+  ['ledger', '--ledger --for-table-step'],
+  ['ledger2', '--ledger2'],
+  ['ledger2', '--ledger2 --for-table'],
+  ['certificates', '--certificates'],
+  ['certificates', '--certificates --for-table'],
+])('--template %s is the same as %s', async (template, flags) => {
+  expect(await created(`--template ${template}`)).toEqual(await created(flags));
+});
+
+test('no two templates create the same files', async () => {
+  const projects = new Set<string>();
+  for (const name of templateNames)
+    projects.add((await created(`--template ${name} --lang ts`)).files.join());
+  expect(projects.size).toBe(templateNames.length);
+});
+
+test.each([
+  ['transact', /table create mine --separator \/\n.*use --template step instead/],
+  ['ledger2', /table create mine\n.*use --template ledger instead/],
+  ['machine', /machine create mine\n$/],
+  ['rows', /program bench mine .*\n.*--template transact/],
+])('--template %s names the next commands', async (template, advice) => {
+  const { err } = await run(`--template ${template}`);
+  rmSync(folder, { recursive: true });
+  expect(err).toMatch(advice);
+});
+
+test.each([
+  ['--template table', 'USAGE', 'lines, rows, machine, transact'],
+  ['--template step --template rows', 'USAGE', '--template is given twice'],
+  ['--template step --for-table', 'USAGE', '--for-table is the same as --template transact'],
+  ['--template rows --lang c', 'USAGE', 'no rows template for --lang c'],
+  ['--template ledger --lang js', 'USAGE', 'no ledger template for --lang js'],
+  ['--template transact --lang python', 'PROGRAM_KIND', 'Python'],
+  ['--machine --lang js', 'USAGE', 'no --machine template for --lang js'],
+  ['--machine --table', 'USAGE', 'exclude each other'],
+  ['--ledger --table', 'USAGE', 'excludes --machine and --table'],
+  ['--ledger --ledger2', 'USAGE', '--ledger2 excludes'],
+])('%s fails with %s, and creates nothing', async (options, code, text) => {
+  const { exitCode, document, out } = await run(`${options} --json`);
+  expect([exitCode, document.errors[0].code]).toEqual([2, code]);
+  expect(out).toContain(text);
+  expect(existsSync(folder)).toBe(false);
+});
