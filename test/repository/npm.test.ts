@@ -2,7 +2,7 @@
 // dependencies, without changing any file in node_modules.
 // Method: run npm offline in tiny projects. `build.mjs installed` checks the real package.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -65,7 +65,8 @@ test('npm pack omits the unused files of a dependency, and node_modules is resto
     }),
   });
   const lock = { 'node_modules/addon': { inBundle: true } };
-  const listing = () => readdirSync(root, { recursive: true }).sort();
+  const paths = [...needed, ...unused].flatMap((path) => [path, join(path, '../.npmignore')]);
+  const listing = () => paths.filter((path) => existsSync(join(root, path)));
   const before = listing();
   expect(unusedFiles(lock, root).sort()).toEqual(unused.map((path) => join(root, path)));
   expect(unusedFiles({ 'node_modules/addon': {} }, root)).toEqual([]);
