@@ -15,10 +15,10 @@ import { createToken } from '../../../node/validator/api/named-tokens.ts';
 import { seatDirectory } from '../../../node/validator/runtime/dev-network.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { bundle } from '../../fixtures/browser/document.ts';
-import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
-import { until } from '../../support/until.ts';
 
 /** The global variable of the bundle, in the page. */
 declare const anwansi: typeof library;
@@ -65,7 +65,7 @@ test('`dev` refuses a path, and shows the origin', async () => {
 // It needs Debian's chromium.
 describe.skipIf(chromiumPath === null)('in a browser', () => {
   const site = createServer((_, response) => response.end('<!doctype html><title>Wallet</title>'));
-  let network: Started;
+  let network: Dev;
   let browser: Browser;
   let listed: Page;
   let other: Page;
@@ -76,8 +76,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     await once(site.listen(0, '127.0.0.1'), 'listening');
     const { port } = site.address() as AddressInfo;
     const origin = `http://localhost:${port}`;
-    const words = `dev --nodes 4 --api-port 0 --data-dir net --origin ${origin}`;
-    network = startAnwansi(words.split(' '), { place });
+    network = await startDev(`--nodes 4 --data-dir net --origin ${origin}`, { place });
     const { outputFiles } = await bundle({
       stdin: { contents: "export * from 'anwansi/client';", resolveDir: import.meta.dirname },
       globalName: 'anwansi',
@@ -91,8 +90,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     };
     listed = await open(origin);
     other = await open(`http://127.0.0.1:${port}`);
-    await until('the network is ready', () => /^api +\S+\n/m.test(network.out()));
-    url = /^api +(\S+)/m.exec(network.out())![1]!;
+    url = network.api;
     const { tokens } = await operatorPaths(seatDirectory(join(place.directory, 'net'), 0));
     token = (await createToken(tokens, { name: 'page', scope: 'submit' }))!;
     const tables = await library.openTables({ node: library.createClient({ url }) });
@@ -102,8 +100,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
   afterAll(async () => {
     await browser?.close();
     site.close();
-    network?.child.kill();
-    await network?.ended;
+    await network?.stop();
   });
 
   /** Edits a row from a page, and returns its value or the code of the error. */

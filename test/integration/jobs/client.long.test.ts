@@ -7,16 +7,16 @@ import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { budgets } from '../../support/budgets.ts';
 import {
   descendants,
   type Ended,
   newPlace,
   type Place,
-  type Started,
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { rounds } from '../../support/effort.ts';
 
 const inputBytes = rounds(1_000_000_000, 100_000_000);
@@ -24,7 +24,7 @@ const memoryMbMax = budgets.residentMegabytes.streaming;
 const fetchTimeoutMs = 3_000_000;
 
 let place: Place;
-let network: Started;
+let network: Dev;
 let api: string;
 /** Memory high-water marks in MB, keyed by role and process id. */
 const marks = new Map<string, number>();
@@ -33,19 +33,13 @@ let looking: NodeJS.Timeout;
 beforeAll(async () => {
   place = newPlace();
   await writeWords(join(place.directory, 'book.txt'));
-  network = startAnwansi(['dev', '--nodes', '4', '--processes', '--api-port', '0'], { place });
+  network = await startDev('--nodes 4 --processes', { place });
   looking = setInterval(() => look(network.child.pid!, 'node', marks), 500);
-  let out = '';
-  network.child.stdout!.on('data', (text) => {
-    out += text;
-  });
-  await vi.waitFor(() => expect(out).toMatch(/^api +http/m), { timeout: 120_000, interval: 200 });
-  api = /^api +(\S+)$/m.exec(out)![1]!;
+  api = network.api;
 }, 600_000);
 afterAll(async () => {
   clearInterval(looking);
-  network?.child.kill('SIGTERM');
-  await network?.ended;
+  await network?.stop();
   place?.remove();
 }, 120_000);
 

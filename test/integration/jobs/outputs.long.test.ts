@@ -6,33 +6,23 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { buildCmark, hasCmark, markdown } from '../../../bench/jobs/real-commands.ts';
-import {
-  anwansi,
-  documentOf,
-  newPlace,
-  type Started,
-  startAnwansi,
-} from '../../support/cli/anwansi-process.ts';
+import { anwansi, documentOf, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { until } from '../../support/until.ts';
 
 const timeout = 1_200_000;
 const place = newPlace();
 const at = (...names: string[]): string => join(place.directory, ...names);
 const run = (line: string) => anwansi(line.split(' '), { place });
-let dev: Started | undefined;
+let dev: Dev | undefined;
 
-async function stop(): Promise<void> {
-  dev?.child.kill('SIGINT');
-  await dev?.ended;
-}
+const stop = async () => dev?.stop('SIGINT');
 afterAll(() => stop().then(place.remove), timeout);
 
 async function start(): Promise<string> {
   await stop();
-  dev = startAnwansi('dev --nodes 4 --processes --data-dir net --api-port 0'.split(' '), { place });
-  const api = () => /^api +(\S+)\n/m.exec(dev!.out())?.[1];
-  await until('the network is ready', () => api() !== undefined, timeout);
-  return api()!;
+  dev = await startDev('--nodes 4 --processes --data-dir net', { place });
+  return dev.api;
 }
 
 // This test needs Debian's Rust, and the command's source and binary.

@@ -3,8 +3,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { anwansi, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
-import { until } from '../../support/until.ts';
+import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
+import { startDev } from '../../support/cli/dev-process.ts';
 import { wrongClock } from '../../support/wrong-clock.ts';
 
 test.each([5, 6])('under rules %i, every kind of command works after the pause', async (rules) => {
@@ -14,22 +14,19 @@ test.each([5, 6])('under rules %i, every kind of command works after the pause',
   const payment = '{"key":"ann","message":{"to":"bob","cents":1}}\n';
   writeFileSync(join(place.directory, 'pay.jsonl'), payment);
   const session = async (nodeOptions: string[], lines: string[]) => {
-    const words = `dev --nodes 4 --rules ${rules} --api-port 0 --data-dir net`.split(' ');
-    const network = startAnwansi(words, { place, nodeOptions });
+    const flags = `--nodes 4 --rules ${rules} --data-dir net`;
+    const network = await startDev(flags, { place, nodeOptions });
     onTestFinished(() => void network.child.kill('SIGKILL'));
-    const api = () => /http:\/\/127.0.0.1:\d+/.exec(network.out())?.[0];
-    await until(
-      'the network is ready',
-      () => api() !== undefined || network.child.exitCode !== null,
-    );
     const outputs: string[] = [];
     for (const line of lines) {
-      const ended = await anwansi([...line.split(' '), '--api', api()!], { place, nodeOptions });
+      const ended = await anwansi([...line.split(' '), '--api', network.api], {
+        place,
+        nodeOptions,
+      });
       expect.soft(ended.exitCode, `${line}\n${ended.err}`).toBe(0);
       outputs.push(Buffer.from(ended.out).toString());
     }
-    network.child.kill();
-    await network.ended;
+    await network.stop();
     return outputs;
   };
   await session(wrongClock(-30 * 86_400_000), ['table create bank --from accounts.csv --key id']);

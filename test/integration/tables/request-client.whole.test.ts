@@ -25,8 +25,9 @@ import { signRequest } from '../../../node/client/requests/request.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { installAuthenticator } from '../../support/tables/authenticator.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
@@ -46,7 +47,7 @@ export function transact(message, db, context) {
 }`;
 
 const place = newPlace();
-let dev: Started;
+let dev: Dev;
 let node: Client;
 let program: Uint8Array;
 let tables: TableAccount;
@@ -71,11 +72,9 @@ const altered = (request: SignedRequest, fields: object): SignedRequest => ({
 });
 
 beforeAll(async () => {
-  const words = `dev --nodes 4 --api-port 0 --json --origin ${origin}`;
-  dev = startAnwansi(words.split(' '), { place });
+  dev = await startDev(`--nodes 4 --origin ${origin}`, { place });
   program = await buildTableProgram(source);
-  await until('it starts', () => dev.out().includes('"ready"'));
-  node = createClient({ url: JSON.parse(dev.out()).api });
+  node = createClient({ url: dev.api });
   installAuthenticator(origin);
   tables = await openTables({ node });
   await Promise.all([
@@ -88,8 +87,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   vi.unstubAllGlobals();
-  dev.child.kill();
-  await dev.ended;
+  await dev.stop();
   place.remove();
 });
 

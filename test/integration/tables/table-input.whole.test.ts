@@ -18,16 +18,16 @@ import { createExecutor } from '../../../node/sandbox/executor/pool.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { releasedBank } from '../../support/tables/released-bank.ts';
-import { until } from '../../support/until.ts';
 
 const place = newPlace();
 const { directory } = place;
 const path = (name: string): string => join(directory, name);
 const rowCount = 3_000;
-let [dev, api, tables] = [] as unknown as [Started, string, TableAccount];
+let [dev, api, tables] = [] as unknown as [Dev, string, TableAccount];
 
 async function anwansi(line: string, query?: string) {
   const [verb, ...words] = line.split(' ');
@@ -44,16 +44,10 @@ async function done(line: string, query?: string) {
   return ended;
 }
 
-async function stop(): Promise<void> {
-  dev.child.kill();
-  await dev.ended;
-}
-
 beforeAll(async () => {
-  dev = startAnwansi('dev --rules 4 --nodes 4 --api-port 0 --json'.split(' '), { place });
+  dev = await startDev('--rules 4 --nodes 4', { place });
   const program = await releasedBank();
-  await until('it starts', () => dev.out().includes('"ready"'));
-  api = JSON.parse(dev.out()).api;
+  api = dev.api;
   tables = await openTables({ node: createClient({ url: api }) });
   const rows = Array.from({ length: rowCount }, (_, at) => ({
     key: `a${at}`,
@@ -73,7 +67,7 @@ beforeAll(async () => {
   await tables.apply('bank', { messages });
 });
 afterAll(async () => {
-  await stop();
+  await dev.stop();
   place.remove();
 });
 
@@ -215,7 +209,7 @@ test('a row proof that is replaced is kept', async () => {
 });
 
 test('offline, a job is checked against the page list, and a query against an export', async () => {
-  await stop();
+  await dev.stop();
   expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');
   const needy = await anwansi('verify now --trust dev --table now.table');
   expect(needy).toMatchObject({ exitCode: 5, err: expect.stringContaining('TABLE_ROWS_NEEDED') });

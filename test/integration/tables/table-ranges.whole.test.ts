@@ -15,10 +15,10 @@ import {
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
 import { rangeLimits } from '../../../protocol/receipt/table/range.ts';
-import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
-import { until } from '../../support/until.ts';
 
 const source = `export function transact(grade, db, { key, refuse }) {
   if (db.get(key) !== null) refuse('already issued');
@@ -35,7 +35,7 @@ const many = numbered('many/', rangeLimits.rows + 1, 1);
 
 const place = newPlace();
 const { directory } = place;
-let dev: Started;
+let dev: Dev;
 let api: string;
 let session: TableSession;
 let tables: TableAccount;
@@ -59,10 +59,9 @@ const answering = (changes: Partial<TableEndpoints>): TableAccount =>
   tableAccountOf({ ...session, ask: { ...session.ask, ...changes } });
 
 beforeAll(async () => {
-  dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
+  dev = await startDev('--nodes 4', { place });
   const program = await buildTableProgram(source);
-  await until('it starts', () => dev.out().includes('"ready"'));
-  api = JSON.parse(dev.out()).api;
+  api = dev.api;
   session = await openSession({ node: createClient({ url: api }) });
   tables = tableAccountOf(session);
   const rows = [...own, ...long, ...many, { key: 'ama', value: 'private' }];
@@ -72,8 +71,7 @@ beforeAll(async () => {
   ]);
 });
 afterAll(async () => {
-  dev.child.kill();
-  await dev.ended;
+  await dev.stop();
   place.remove();
 });
 

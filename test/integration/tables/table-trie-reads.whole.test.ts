@@ -15,9 +15,9 @@ import { openTables, type TableAccount } from '../../../node/client/tables/table
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { newPlace, type Started, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { until } from '../../support/until.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 
 const place = newPlace();
 const { directory } = place;
@@ -33,7 +33,7 @@ const edit = [
   { key: 'p3/3', message: { cents: 10 } },
   { key: 'p4/4', message: { cents: 20 } },
 ];
-let dev: Started;
+let dev: Dev;
 let api: string;
 let tables: TableAccount;
 
@@ -58,17 +58,11 @@ async function verified(bytes: Uint8Array, options = ''): Promise<string> {
   return (await done(`verify file --trust dev${options}`)).out.replace(/\s+/g, ' ');
 }
 
-async function stop(): Promise<void> {
-  dev.child.kill();
-  await dev.ended;
-}
-
 // `bank` has format 2. In `old`, version 2 is a payment, 3 the conversion, and 4 another payment.
 beforeAll(async () => {
-  dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
+  dev = await startDev('--nodes 4', { place });
   const program = await buildExample('bank');
-  await until('it starts', () => dev.out().includes('"ready"'));
-  api = JSON.parse(dev.out()).api;
+  api = dev.api;
   tables = await openTables({ node: createClient({ url: api }) });
   const bank = async () => {
     await tables.create('bank', { program, rows, separator: '/' });
@@ -85,7 +79,7 @@ beforeAll(async () => {
   await Promise.all([bank(), old(), tables.create('empty', { tableFormat: 2 })]);
 });
 afterAll(async () => {
-  await stop();
+  await dev.stop();
   place.remove();
 });
 
@@ -190,7 +184,7 @@ test('queries and programs read both formats, and are attested', async () => {
 });
 
 test('exports verify these jobs offline, and other rows or a changed outline do not', async () => {
-  await stop();
+  await dev.stop();
   const copies = '--rows bank.jsonl --rows old.jsonl --rows empty.jsonl';
   await done(`verify all3 --trust dev --table all3.table ${copies}`);
   await done('verify words --trust dev --table words.table --rows bank.jsonl');

@@ -12,7 +12,7 @@ import { nodeRules } from '../../../node/cli/node/rules.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { newPlace, packageRoot, startAnwansi } from '../cli/anwansi-process.ts';
 import { runWords } from '../cli/command-line.ts';
-import { until } from '../until.ts';
+import { startDev } from '../cli/dev-process.ts';
 
 export const commands = [nodeRules, nodeStatus, run, verify, jobReceipt, ...machineCommands];
 export const words = (line: string): string[] => line.split(' ');
@@ -50,11 +50,11 @@ export function releasedPlace() {
     return { ...started, stop };
   }
 
-  async function startDev(flags: string) {
-    const dev = start(`dev ${flags} --api-port 0 --json`);
-    await until('it starts', () => dev.out().includes('"ready"') || dev.child.exitCode !== null);
-    return { ...(JSON.parse(dev.out()) as { api: string; join: string }), stop: dev.stop };
+  async function startDevForTest(flags: string) {
+    const dev = await startDev(flags, { place });
+    onTestFinished(async () => void (await dev.stop()));
+    return dev;
   }
 
-  return { place, directory, bytesOf, command, start, startDev };
+  return { place, directory, bytesOf, command, start, startDev: startDevForTest };
 }
