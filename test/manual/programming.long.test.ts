@@ -1,115 +1,49 @@
-// Goal: docs/start/first-program.md and its reference pages work as written. They lead from an empty folder to
-// a custom program with a valid receipt, in JavaScript, AssemblyScript, C and Rust.
-// Method: in an empty directory, write every file block and run every shell block in order, using the
-// real command line.
+// Goal: the reference pages on programs work as written. They lead from an empty folder to a custom program
+// with a valid receipt, in AssemblyScript, C and Rust.
+// Method: follow the pages in one terminal.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
 import { findAssemblyScript } from '../../node/authoring/languages/assemblyscript.ts';
 import { hasClang } from '../../node/authoring/languages/c.ts';
 import { engine } from '../../node/sandbox/executor/engine.ts';
-import { anwansi, type Ended, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { wordsOf } from '../support/pages/commands.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { blocksOf, filesOf, parseBlocks, readPage } from '../support/manual/page.ts';
+import { Terminal } from '../support/manual/terminal.ts';
 import { hasRust } from '../support/programs/rust.ts';
 
-const msMax = 900_000;
+const tutorial = 'docs/start/first-program.md';
 /** In this order, since later pages use the files of earlier ones. */
 const references = 'javascript program-folder program-check assemblyscript wasm-abi fuel c rust';
-const page = ['start/first-program', ...references.split(' ').map((name) => `reference/${name}`)]
-  .map((name) => readFileSync(join(packageRoot, 'docs', `${name}.md`), 'utf8'))
-  .join('\n');
-
-type Block = { readonly language: string; readonly rest: string; readonly text: string };
-const blocks: readonly Block[] = [...page.matchAll(/^```(\S*)(?: (.*))?\n([\s\S]*?)^```$/gm)].map(
-  ([, language, rest, text]) => ({ language: language!, rest: rest ?? '', text: text! }),
-);
+const pages = references.split(' ').map((name) => `docs/reference/${name}.md`);
 
 /** The languages whose compilers may be missing. Their blocks are tagged on the page. */
-const compilers = { c: hasClang(), rust: await hasRust() };
+const compilers: Record<string, boolean> = { c: hasClang(), rust: await hasRust() };
 
-type Step = { readonly name: string; readonly line: string; readonly exitCode: number };
-/** Text that each step's output must contain, according to the page. */
-const says: { readonly step: Step; readonly text: string }[] = [];
-const steps: Step[] = [];
-/** The actions in page order: run a step, write a file or remove files. */
-const events: (
-  | Step
-  | { readonly file: string; readonly text: string }
-  | { readonly removes: string }
-)[] = [];
-for (const { language, rest, text } of blocks) {
-  if (language === '' && steps.length > 0) says.push({ step: steps.at(-1)!, text });
-  if (language !== 'sh') {
-    if (rest !== '') events.push({ file: rest, text });
-    continue;
-  }
-  if (Object.entries(compilers).some(([name, has]) => !has && rest.split(' ').includes(name)))
-    continue;
-  const exitCode = Number(/exits (\d+)/.exec(rest)?.[1] ?? 0);
-  for (const line of text.trim().split('\n')) {
-    if (line.startsWith('rm ')) {
-      events.push({ removes: line });
-      continue;
-    }
-    const step = { name: `${steps.length + 1}: ${line}`, line, exitCode };
-    steps.push(step);
-    events.push(step);
-  }
-}
+const terminal = new Terminal();
+afterAll(terminal.close);
+const { place } = terminal;
 
-const place = newPlace();
-const outcomes = new Map<Step, Ended>();
-
-beforeAll(async () => {
-  for (const event of events) {
-    if ('file' in event) {
-      const path = join(place.directory, event.file);
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, event.text);
-      continue;
-    }
-    if ('removes' in event) {
-      execFileSync('sh', ['-euc', event.removes], { cwd: place.directory });
-      continue;
-    }
-    expect(event.line).toMatch(/^anwansi /);
-    const words = wordsOf({ text: event.line }, place.directory);
-    const ended = await anwansi(words, { place });
-    outcomes.set(event, ended);
-    if (ended.exitCode !== event.exitCode) break;
-  }
-}, msMax);
-afterAll(() => place.remove());
-
-/** A command's output, with the way to call the command in a clone replaced by `anwansi`. */
-const shown = ({ err, out }: Ended): string =>
-  `${err}\n${Buffer.from(out)}`.replaceAll(/npm --prefix \S+ run -s anwansi --/g, 'anwansi');
-
-describe('the page', () => {
-  test('has the expected number of commands and files', () => {
-    expect(steps.length).toBe(37 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
-    expect(steps.filter(({ exitCode }) => exitCode === 4)).toHaveLength(2);
-    expect(events.filter((event) => 'file' in event).length).toBeGreaterThanOrEqual(10);
-  });
-
-  test('names each file in the text above it, so that the name shows when rendered', () => {
-    for (const { language, rest } of blocks) {
-      if (language === 'sh' || rest === '') continue;
-      const above = page.slice(0, page.indexOf(`\`\`\`${language} ${rest}\n`));
-      expect(above.split('\n\n').slice(-6).join('\n\n'), rest).toContain(`\`${rest}\``);
+describe('the pages', () => {
+  test('name each file in the text above it, so that the name shows when rendered', () => {
+    const page = [tutorial, ...pages].map(readPage).join('\n');
+    const files = parseBlocks(page).filter(({ language, label }) => language !== 'sh' && label);
+    expect(files.length).toBeGreaterThanOrEqual(10);
+    for (const { language, label } of files) {
+      const above = page.slice(0, page.indexOf(`\`\`\`${language} ${label}\n`));
+      expect(above.split('\n\n').slice(-6).join('\n\n'), label).toContain(`\`${label}\``);
     }
   });
 
-  test.each(steps)('$name', (step) => {
-    const ended = outcomes.get(step);
-    expect(ended, 'a step before it failed').toBeDefined();
-    expect(ended!.exitCode, shown(ended!)).toBe(step.exitCode);
-  });
-
-  test('shows the output that the commands really print', () => {
-    const of = (part: string): string =>
-      shown(outcomes.get(steps.find(({ line }) => line.includes(part))!)!);
+  test('show the output that the commands really print', async () => {
+    const blocks = pages.flatMap(blocksOf).filter(({ label }) => compilers[label] !== false);
+    expect(blocks.filter(({ label }) => label === 'exits 4')).toHaveLength(2);
+    terminal.save('access.log', filesOf(tutorial)['access.log']!);
+    expect(await terminal.follow(blocks)).toBe(5);
+    const steps = terminal.history.filter(({ text }) => text.startsWith('anwansi '));
+    expect(steps.length).toBe(28 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
+    const of = (part: string): string => terminal.find(part).printed;
     expect(of('anwansi run longest')).toMatch(/^ten eleven twelve$/m);
     expect(of('least.receipt')).toMatch(/^ten eleven twelve$/m);
     expect(of('happy.receipt')).toMatch(/^14376$/m);
@@ -119,11 +53,7 @@ describe('the page', () => {
     expect(of('anwansi verify')).toMatch(/^VERIFIED job/m);
     const refuted = of('program check longest --input words.txt --seed 3');
     expect(refuted).toMatch(/^REFUTED: commutative/m);
-    expect(says).toHaveLength(8);
-    for (const { step, text } of says) expect(shown(outcomes.get(step)!)).toContain(text.trimEnd());
-    const passed = shown(
-      outcomes.get(steps.findLast(({ line }) => line.includes('program check'))!)!,
-    );
+    const passed = steps.findLast(({ text }) => text.includes('program check'))!.printed;
     expect(passed).toMatch(/^no counterexample found/m);
     expect(passed).not.toContain('REFUTED');
     expect(of('program bench')).toMatch(/^units of fuel +\d/m);

@@ -1,6 +1,5 @@
-// Goal: docs/guides/data-sets.md is accurate, `--data` gives the same result as `--input`, and `--since` neither
-// skips nor repeats work.
-// Method: the real command line against `rclone serve s3`, on embedded networks and on four processes.
+// Goal: `--data` gives the same result as `--input`, and `--since` neither skips nor repeats work.
+// Method: the real command line against `rclone serve s3`, on four processes.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
@@ -11,13 +10,7 @@ import { verifierText } from '../../../packaging/bundle.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { encodeBundle, readBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import {
-  anwansi,
-  documentOf,
-  newPlace,
-  packageRoot,
-  script,
-} from '../../support/cli/anwansi-process.ts';
+import { anwansi, documentOf, newPlace } from '../../support/cli/anwansi-process.ts';
 import { catGuest } from '../../support/execution/wasi-guests.ts';
 import { type Fleet, startFleet } from '../../support/nodes/process-network.ts';
 import { lacksS3, type S3Server, startS3 } from '../../support/object-store/s3.ts';
@@ -36,34 +29,6 @@ describe.skipIf(lacksS3)('data sets in S3', () => {
   afterAll(async () => {
     await s3?.stop();
     place.remove();
-  });
-
-  test('docs/guides/data-sets.md', () => {
-    s3.write('lake/logs/a.log', 'to be or not to be\n');
-    s3.write('lake/logs/b.log', 'that is a question\n');
-    s3.write('lake/logs/.hidden', 'not this\n');
-    s3.write('lake/sales/2024.csv', 'city;total\r\nAccra;10,25\r\nKumasi;7\r\nAccra;2,25\r\n');
-    const own = `anwansi() { case $1 in run|sql) set -- "$@" --nodes 4;; esac; "${process.execPath}" "${script}" "$@"; }`;
-    const page = readFileSync(join(packageRoot, 'docs/guides/data-sets.md'), 'utf8');
-    let [said, checked] = ['', 0];
-    for (const [, language, text] of page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)) {
-      if (language === 'text') {
-        checked++;
-        for (const line of text!.trimEnd().split('\n')) expect(said).toContain(line);
-        continue;
-      }
-      if (text!.includes('data update'))
-        s3.write('lake/sales/2025.csv.gz', gzipSync('total,city\n2.5,Accra\n'));
-      const env = { ...process.env, ...environment, TMPDIR: place.temporary };
-      const ended = spawnSync('sh', ['-ec', `${own}\n${text}`], {
-        cwd: place.directory,
-        encoding: 'utf8',
-        env,
-      });
-      expect(ended.status, ended.stderr).toBe(0);
-      said = ended.stderr + ended.stdout;
-    }
-    expect(checked).toBe(4);
   });
 
   describe('through a node', () => {

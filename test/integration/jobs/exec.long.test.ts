@@ -1,7 +1,6 @@
-// Goal: `exec` behaves as docs/guides/wasi-commands.md says, real commands output the same bytes as their native
+// Goal: `exec` writes files and reports failures, real commands output the same bytes as their native
 // builds, and a program with only a `map` converts files to files.
-// Method: run the real command line on embedded networks, and the page's code blocks in a shell. Build
-// the commands with Debian's compilers.
+// Method: run the real command line on embedded networks. Build the commands with Debian's compilers.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,23 +14,14 @@ import {
 } from '../../../bench/jobs/real-commands.ts';
 import { verifierText } from '../../../packaging/bundle.ts';
 import { buildShim } from '../../../programs/runtime/wasi/build.ts';
-import {
-  anwansi,
-  documentOf,
-  newPlace,
-  packageRoot,
-  script,
-} from '../../support/cli/anwansi-process.ts';
+import { anwansi, documentOf, newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { catGuest, linked, resultOn } from '../../support/execution/wasi-guests.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 
 const place = newPlace();
 afterAll(place.remove);
 const at = (name: string): string => join(place.directory, name);
 const run = (line: string) => anwansi(line.split(' '), { place });
-const blocksOf = (page: string) =>
-  readFileSync(join(packageRoot, 'docs', page), 'utf8').matchAll(
-    /^```(\w+) ?(.*)\n([\s\S]*?)^```$/gm,
-  );
 
 function put(files: Readonly<Record<string, string | Uint8Array>>): void {
   for (const [name, content] of Object.entries(files)) {
@@ -40,26 +30,6 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
   }
 }
 put({ 'cat.wasm': catGuest });
-
-// This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/guides/wasi-commands.md', () => {
-  const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
-  let [said, checked] = ['', 0];
-  for (const [, language, name, text] of blocksOf('guides/wasi-commands.md')) {
-    if (language === 'c') put({ [name!]: text! });
-    if (language === 'sh') {
-      const options = { cwd: place.directory, encoding: 'utf8' } as const;
-      const ended = spawnSync('sh', ['-ec', `${own}\n${text}`], options);
-      expect(ended.status, ended.stderr).toBe(0);
-      said = text!.includes('||') ? ended.stderr + ended.stdout : ended.stdout;
-    }
-    if (language !== 'text') continue;
-    checked++;
-    if (/^[\d\n]+$/.test(text!)) expect(said.replace(/^result .*\n/, '')).toBe(text);
-    for (const line of text!.trimEnd().split('\n')) expect(said).toContain(line);
-  }
-  expect(checked).toBe(5);
-});
 
 test('writes output files to a folder, and verify reproduces them', async () => {
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
@@ -124,11 +94,11 @@ test.each([
 });
 
 test('a program with only a map converts files to files', async () => {
-  const shown = [...blocksOf('reference/javascript.md')].find(([, , , text]) => /path/.test(text!));
+  const shown = codeBlock('docs/reference/javascript.md', 'js', 'path');
   expect((await run('program new shout --lang js')).exitCode).toBe(0);
   const wide = Buffer.from('\ufeffgrün', 'utf16le');
   const bytes = Uint8Array.of(0, 1, 254, 255);
-  put({ 'shout/source/program.js': shown![3]!, 'js/d/a.md': '\ufeffé\n', 'js/w.md': wide });
+  put({ 'shout/source/program.js': shown, 'js/d/a.md': '\ufeffé\n', 'js/w.md': wide });
   put({ 'js/empty.md': '', 'js/logo.png': bytes });
   expect((await run('program build shout')).exitCode).toBe(0);
   const ended = await run('run shout --each js --out loud --nodes 4');

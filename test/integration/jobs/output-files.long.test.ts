@@ -1,5 +1,4 @@
-// Goal: outputs larger than 16 MiB reach a folder or a store even if seats misbehave, and
-// docs/guides/output-files.md is accurate.
+// Goal: outputs larger than 16 MiB reach a folder or a store even if seats misbehave.
 // Method: run the real commands on one persistent network, and tamper with the seats' responses. rclone
 // provides the store.
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -23,7 +22,7 @@ import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { cidCodec, rawCid, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { anwansi, newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
+import { anwansi, newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { catGuest } from '../../support/execution/wasi-guests.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
@@ -43,22 +42,6 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
     writeFileSync(at(name), content);
   }
 }
-
-// This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/guides/output-files.md', () => {
-  const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
-  const page = readFileSync(join(packageRoot, 'docs/guides/output-files.md'), 'utf8');
-  let [said, checked] = ['', 0];
-  for (const [, language, name, text] of page.matchAll(/^```(\w+) ?(.*)\n([\s\S]*?)^```$/gm)) {
-    if (language === 'c') put({ [`page/${name}`]: text! });
-    if (language === 'sh')
-      said = `${execFileSync('sh', ['-ec', `${own}\n${text}`], { cwd: at('page'), stdio: 'pipe' })}`;
-    if (language !== 'text') continue;
-    checked++;
-    for (const line of text!.trimEnd().split('\n')) expect(said).toContain(line);
-  }
-  expect(checked).toBe(6);
-});
 
 const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).stdout ?? '';
 // A different compiler version produces different bytes.

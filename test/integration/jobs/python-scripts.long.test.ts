@@ -1,8 +1,7 @@
-// Goal: Python scripts give the output of native CPython despite a lying seat, fail with clear errors,
-// and behave as docs/guides/python.md says.
-// Method: run the command and the library on one shared network, and the guide's code blocks in a shell.
+// Goal: Python scripts give the output of native CPython despite a lying seat, and fail with clear errors.
+// Method: run the command and the library on one shared network.
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -10,11 +9,10 @@ import { enableMemo } from '../../../node/base/cache/cache.ts';
 import { pythonOn } from '../../../node/cli/job/python.ts';
 import { python, verify } from '../../../node/client/index.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { pythonRelease } from '../../../node/engines/python/release.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 import { type Embedded, startEmbedded } from '../../../node/validator/runtime/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
+import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
@@ -269,26 +267,5 @@ print(importlib.metadata.version("rich"), mpmath.zeta(3), markdown.markdown("# a
     // The JSON combiner sorts keys and drops whitespace.
     const parse = options.endsWith('--combine json') ? JSON.parse : String;
     expect(parse(readFileSync(at('result'), 'utf8'))).toEqual(parse(expected));
-  });
-
-  test('the commands of docs/guides/python.md give the output that it shows', () => {
-    const page = readFileSync(join(packageRoot, 'docs/guides/python.md'), 'utf8');
-    expect(page).toContain(`pyodide@${pythonRelease.pyodide}`);
-    put('guide/markdown.whl', readFileSync(at('markdown.whl')));
-    const alias = `anwansi() { c=$1; shift; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c "$@"; }`;
-    const outputs: string[] = [];
-    for (const [, language, name, text] of page.matchAll(/^```(\w+) ?(.*)\n([\s\S]*?)^```$/gm))
-      if (language === 'python') put(`guide/${name}`, text!);
-      else if (language === 'text')
-        expect(outputs.at(-1)!.replace(/^More: .*\n/m, '')).toContain(`\n${text}`);
-      else {
-        const ended = spawnSync('sh', ['-ec', `${alias}\n${text}`], {
-          cwd: at('guide'),
-          timeout: 120_000,
-        });
-        outputs.push(`${ended.stderr}${ended.stdout}`);
-        expect(ended.status, outputs.at(-1)).toBe(0);
-      }
-    expect(outputs[1]).toContain('late[flight["origin"]] += 1');
   });
 });

@@ -32,8 +32,8 @@ import { memoryFile } from '../../../node/program/input.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
 import { isLong } from '../../support/effort.ts';
+import { blocksOf, wordsOf } from '../../support/manual/page.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
-import { wordsOf } from '../../support/pages/commands.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-sql-'));
 const vega = (name: string): string => join(packageRoot, 'node_modules/vega-datasets/data', name);
@@ -577,34 +577,24 @@ test.runIf(isLong)(
   },
 );
 
-test
-  .runIf(isLong)
-  .each([
-    'README.md',
-    'docs/guides/sql.md',
-    'docs/start/first-query.md',
-    'docs/start/verify-a-receipt.md',
-  ])('the examples in %s print the output shown', async (page) => {
-  const text = readFileSync(join(packageRoot, page), 'utf8');
+test.each([
+  'README.md',
+  'docs/guides/sql.md',
+  'docs/start/first-query.md',
+  'docs/start/verify-a-receipt.md',
+])('the examples in %s print the output shown', async (page) => {
   const folder = mkdtempSync(join(directory, 'page-'));
   symlinkSync(join(packageRoot, 'programs'), join(folder, 'programs'));
-  const blocks = [
-    ...text.matchAll(
-      /^```sh\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
-    ),
-  ];
-  const run = blocks.filter(
-    ([, code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
-  );
+  const run = blocksOf(page).filter(({ text, output }) => output || /^anwansi verify/.test(text));
   expect(run.length).toBeGreaterThanOrEqual(2);
-  for (const [, code = '', expected] of run) {
-    const { exitCode, err, out } = await anwansi(wordsOf({ text: code }, folder), {
+  for (const { text, output } of run) {
+    const { exitCode, err, out } = await anwansi(wordsOf(text, folder), {
       directory: folder,
     });
     expect(exitCode, err).toBe(0);
     // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
     // four.
-    for (const part of (expected ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
+    for (const part of (output?.text ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
       expect(out).toContain(part);
   }
 });

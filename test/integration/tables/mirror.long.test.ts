@@ -1,5 +1,5 @@
-// Goal: mirrors in both databases equal a model while they, their node and the database are killed. The
-// guide works as written. A firm proves an old balance after its whole network has stopped.
+// Goal: mirrors in both databases equal a model while they, their node and the database are killed.
+// A firm proves an old balance after its whole network has stopped.
 // Method: real processes on a closed network, and a PostgreSQL server that the test starts.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,6 @@ import { until } from '../../support/until.ts';
 const seed = Number(process.env.SEED ?? 1);
 /** A mirror that is killed every few seconds advances only when it happens to survive its start. */
 const stallMsMax = 900_000;
-const guide = readFileSync(join(packageRoot, 'docs/guides/mirror.md'), 'utf8');
 
 // It needs Debian's package postgresql.
 describe.skipIf(lacksPostgres)('on a closed network', () => {
@@ -97,31 +96,12 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     await Promise.all([remove(), postgres?.remove()]);
   });
 
-  test('the guide prints what it says, and its queries work in both databases', async () => {
+  test('a mirror starts, and a wrong password is not shown', async () => {
     for (const file of ['accounts.csv', 'transfers.jsonl'])
       cpSync(join(packageRoot, 'programs/tables/bank', file), path(file));
-    const lines = [...guide.matchAll(/^anwansi (.*?) +# (.*)$/gm)];
-    expect(lines).toHaveLength(8);
-    for (const [, text, told] of lines) {
-      const { out, err } = await cli(
-        'a',
-        `${text!.replace('--trust dev', '--trust trust.json')} ${text!.startsWith('table') ? key : ''}`,
-      );
-      expect(out + err, text).toContain(told);
-    }
+    await cli('a', `table create bank --from accounts.csv --key id ${key}`);
+    await cli('a', `table apply bank transfers.jsonl ${key}`);
     await cli('a', `table mirror bank ${postgres.url} --since 1 --once ${key}`);
-    const statements = /^```sql\n(.*?);\n```/ms.exec(guide)![1]!.split(';');
-    for (const target of targets) {
-      const results: (readonly object[])[] = [];
-      for (const sql of statements)
-        results.push(await inDatabase(target, (database) => database.query(sql)));
-      expect(results.map(({ length }) => length)).toEqual([3, 0, 2, 2, 9, 1, 5]);
-      expect(results[3]).toMatchObject([
-        { value: expect.stringContaining('12000') },
-        { value: expect.stringContaining('14500') },
-      ]);
-      expect(results[5]).toMatchObject([{ key: 'acct-0003', refusal: 'not enough money' }]);
-    }
     const wrong = await cli('a', `table mirror bank ${postgres.url.replace('@', 'x@')} ${key}`, 2);
     expect(wrong.err).toMatch(/^(?!.*s3cret).*password authentication failed/s);
   });

@@ -1,95 +1,33 @@
-// Goal: docs/guides/tables.md works as written, and a killed apply takes effect only once when it is repeated.
+// Goal: a killed apply takes effect only once when it is repeated, and the table commands handle unusual input.
 // Method: the command line in real processes, against a development network.
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { tableCommands } from '../../node/cli/table/table.ts';
-import { newPlace, packageRoot, startAnwansi } from '../support/cli/anwansi-process.ts';
-import { runWords } from '../support/cli/command-line.ts';
-import { wordsOf } from '../support/pages/commands.ts';
-import { until } from '../support/until.ts';
+import { tableCommands } from '../../../node/cli/table/table.ts';
+import { newPlace, packageRoot, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 
-const page = readFileSync(join(packageRoot, 'docs/guides/tables.md'), 'utf8');
 const place = newPlace();
 const { directory } = place;
 const environment = { ANWANSI_DATA_DIR: join(directory, 'data') };
 const start = (words: readonly string[]) => startAnwansi(words, { place, environment });
-let dev: ReturnType<typeof start>;
+let dev: Dev;
 let api: string;
 
 beforeAll(async () => {
   for (const file of ['accounts.csv', 'transfers.jsonl'])
     cpSync(join(packageRoot, 'programs/tables/bank', file), join(directory, file));
-  const words = /`anwansi (dev [^`]*)`/.exec(page)![1]!.split(' ');
-  dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
-  await until('it starts', () => dev.out().includes('\n'));
-  ({ api } = JSON.parse(dev.out().split('\n')[0]!));
+  dev = await startDev('--nodes 4', { place });
+  api = dev.api;
 });
 afterAll(async () => {
-  dev.child.kill();
-  await dev.ended;
+  await dev.stop();
   place.remove();
 });
 
 const table = (line: string) =>
   runWords(tableCommands, ['table', ...line.split(' '), '--api', api], { directory, environment });
-
-/** Runs each command in `section` and asserts that it prints what its comment says. */
-async function follow(section: string, count: number, ...more: readonly string[]): Promise<void> {
-  const lines = [...section.matchAll(/^(anwansi .*?) +# (.*)$/gm)];
-  expect(lines.length).toBeGreaterThanOrEqual(count);
-  for (const [, text = '', told = ''] of lines) {
-    const words = wordsOf({ text }, directory);
-    const { exitCode, out, err } = await start(
-      words[0] === 'table' ? [...words, '--api', api, ...more] : words,
-    ).ended;
-    const printed = new TextDecoder().decode(out) + err;
-    const expectedCode = told.startsWith('REFUTED') ? 4 : told.endsWith('PENDING') ? 5 : 0;
-    expect([text, exitCode, printed]).toEqual([text, expectedCode, expect.stringContaining(told)]);
-  }
-}
-
-test('the commands in the guide print what their comments say', () => follow(page, 13));
-
-test('the commands for a shared table print what their comments say', async () => {
-  await follow(readFileSync(join(packageRoot, 'docs/guides/shared-tables.md'), 'utf8'), 9);
-  const { out } = await table('audit joint --since 1');
-  expect(out).toContain('row "acct-0002": {"branch":"east","cents":14500} -> {"cents":0}');
-  const log = await table('log joint --limit 1 --json');
-  expect(log.document.data.admin).toMatchObject({
-    verified: false,
-    firstHeight: 1,
-    truncated: true,
-  });
-  expect((await table('configure joint --writers dev1')).err).not.toContain('no longer');
-  expect((await table('configure joint --writers dev2')).err).toMatch(/no longer write: \w{64}\n/);
-  const before = readFileSync(join(directory, 'accounts.csv'));
-  for (const line of [
-    'audit joint',
-    'audit joint --since 1 --save accounts.csv',
-    'apply joint transfers.jsonl --dry-run --receipt dry.receipt',
-  ])
-    expect([line, (await table(line)).exitCode]).toEqual([line, 2]);
-  expect(readFileSync(join(directory, 'accounts.csv'))).toEqual(before);
-});
-
-test('the script prints what its comment says', async () => {
-  mkdirSync(join(directory, 'node_modules'));
-  symlinkSync(packageRoot, join(directory, 'node_modules/anwansi'));
-  const [, code = '', told] = /^```js\n([^`]*\/\/ (.*))\n```/m.exec(page)!;
-  const script = join(directory, 'script.mjs');
-  writeFileSync(script, code.replace('http://127.0.0.1:26922', api));
-  const { out, err } = await startAnwansi([], { place, script }).ended;
-  expect(new TextDecoder().decode(out) + err).toBe(`${told}\n`);
-});
 
 test('repeating a killed apply does not apply the batch twice', async () => {
   await table('create killed --program bank --from accounts.csv --key id');
