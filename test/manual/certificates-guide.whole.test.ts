@@ -2,50 +2,37 @@
 // Method: run the guide's blocks with free ports, and use the wallet in Chromium with a virtual passkey. Each
 // comment after a command must appear in its output. The gateway's lies are replaced responses.
 // `SCREENSHOTS=FOLDER` saves pictures of the wallet.
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import axe from 'axe-core';
 import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
-import {
-  newPlace,
-  packageRoot,
-  type Started,
-  startAnwansi,
-} from '../support/cli/anwansi-process.ts';
-import { codeBlocks, paste } from '../support/cli/pasted.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { codeBlocks, devFlags, parseCommands } from '../support/manual/page.ts';
+import { Terminal } from '../support/manual/terminal.ts';
 import { until } from '../support/until.ts';
 
 const slow = { timeout: 100_000 };
 const esbuild = join(packageRoot, 'node_modules/.bin/esbuild');
 const steps = ['dev', 'create', 'configure', 'serve', 'setUp', 'issue', 'prove'] as const;
-const blocks = codeBlocks('docs/guides/certificates.md', 'sh');
+const guide = 'docs/guides/certificates.md';
+const blocks = codeBlocks(guide, 'sh');
 
 // It needs Debian's chromium.
 describe.skipIf(chromiumPath === null)('the certificates guide', () => {
-  const place = newPlace();
-  const at = (...parts: string[]): string => join(place.directory, ...parts);
+  const terminal = new Terminal();
+  const { at, env } = terminal;
   const ports: Record<string, string> = {};
-  const env: NodeJS.ProcessEnv = {
-    ...process.env,
-    npm_config_offline: 'true',
-    ANWANSI_DATA_DIR: at('data'),
-  };
-  const servers: ChildProcess[] = [];
   const complaints: string[] = [];
-  let dev: Started;
   let browser: Browser;
   let seller: Page;
   let buyer: Page;
 
   const withPorts = (text: string): string =>
-    text.replace(/(?<=:)(8080|8081|26922)\b/g, (port) => ports[port]!);
+    text.replace(/(?<=:)(8080|8081)\b/g, (port) => ports[port]!);
   const block = (step: (typeof steps)[number]): string => withPorts(blocks[steps.indexOf(step)]!);
-  const follow = (text: string) => paste(text, { cwd: at('registry'), env });
   const gatewayUrl = (): string => withPorts('http://127.0.0.1:8081/');
   const post = (body: string) => fetch(gatewayUrl(), { method: 'POST', body });
 
@@ -96,27 +83,11 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
   beforeAll(async () => {
     expect(blocks).toHaveLength(steps.length);
     for (const port of ['8080', '8081']) ports[port] = `${await freePort()}`;
-    const words = block('dev').trim().split(' ').slice(1);
-    dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
-    await until('the network starts', () => dev.out().includes('\n'));
-    const { api } = JSON.parse(dev.out().split('\n')[0]!);
-    ports[26922] = new URL(api).port;
-    Object.assign(env, { ANWANSI_API: api, PORT: ports[8081] });
-    mkdirSync(at('node_modules/.bin'), { recursive: true });
+    await terminal.startDev(withPorts(devFlags(guide)));
+    Object.assign(env, { npm_config_offline: 'true', PORT: ports[8081] });
     symlinkSync(esbuild, at('node_modules/.bin/esbuild'));
-    symlinkSync(packageRoot, at('node_modules/anwansi'));
-
-    const saveVariables = 'echo "$table $utility" > variables';
-    await paste(`${block('create')}${block('configure')}${saveVariables}`, { cwd: at(), env });
-    [env.table, env.utility] = readFileSync(at('registry/variables'), 'utf8').trim().split(' ');
-    for (const line of block('serve').trim().split('\n')) {
-      const [command, ...rest] = line.replace(/^npx /, '').split(' ');
-      const path = command === 'node' ? process.execPath : at('node_modules/.bin', command!);
-      // esbuild stops when its input ends.
-      servers.push(
-        spawn(path, rest, { cwd: at('registry'), env, stdio: ['pipe', 'ignore', 'ignore'] }),
-      );
-    }
+    await terminal.paste(block('create') + block('configure'));
+    for (const { text } of parseCommands(block('serve'))) terminal.start(text.replace(/^npx /, ''));
     browser = await startChromium(chromiumPath!);
     for (const port of [ports[8080], ports[8081]])
       await until('a server listens', () =>
@@ -126,11 +97,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
   afterEach(() => expect(complaints.splice(0)).toEqual([]));
   afterAll(async () => {
     await browser?.close();
-    const running = servers.filter(({ exitCode }) => exitCode === null);
-    await Promise.all(running.map((server) => server.kill() && once(server, 'exit')));
-    dev?.child.kill();
-    await dev?.ended;
-    place.remove();
+    await terminal.close();
   });
 
   test('two users create keys, and a utility issues certificates once', async () => {
@@ -154,7 +121,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
       await shows(page, '#balance', /€0\.00/);
       env[name] = await page.locator('#holder').innerText();
     }
-    await follow(block('setUp') + block('issue'));
+    await terminal.paste(block('setUp') + block('issue'));
     await Promise.all([refresh(seller), refresh(buyer)]);
     expect([await meters(seller), await meters(buyer)]).toEqual([['m0', 'm1', 'm2'], []]);
     await shows(seller, '#proved', /verified and complete/);
@@ -170,7 +137,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
     expect([await meters(seller), await meters(buyer)]).toEqual([['m1', 'm2'], ['m0']]);
     await shows(seller, '#balance', /€12\.35/);
     await shows(buyer, '#balance', /€7\.65/);
-    await follow(block('prove'));
+    await terminal.paste(block('prove'));
   });
 
   test('a passkey is found again after the storage is lost', async () => {
@@ -211,7 +178,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
   });
 
   test('a request that the gateway drops is proved to have expired', async () => {
-    const config = JSON.parse(readFileSync(at('registry/wallet/config.json'), 'utf8'));
+    const config = JSON.parse(readFileSync(at('wallet/config.json'), 'utf8'));
     await seller.route('**/config.json', (route) =>
       route.fulfill({ json: { ...config, lifetimeMs: 1 } }),
     );

@@ -1,12 +1,9 @@
 // Goal: running the commands of the pages below inside a clone leaves `git status` clean.
 // Method: check every file or folder that these commands write against .gitignore.
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { parseBlocks, readPage } from '../support/manual/page.ts';
 
-const read = (file: string): string => readFileSync(join(packageRoot, file), 'utf8');
-const ignored = read('.gitignore').split('\n');
+const ignored = readPage('.gitignore').split('\n');
 const isIgnored = (name: string): boolean =>
   [`/${name}`, `/${name}/`, name.replace(/^.*(?=\.[^.]+$)/, '*')].some((line) =>
     ignored.includes(line),
@@ -14,9 +11,9 @@ const isIgnored = (name: string): boolean =>
 
 /** The paths that the commands on a page explicitly write to. */
 function written(page: string): string[] {
-  const blocks = page.matchAll(/^```sh\n([\s\S]*?)^```$/gm);
-  const names = [...blocks].flatMap(([, text]) => [
-    ...text!.matchAll(
+  const blocks = parseBlocks(page).filter(({ language }) => language === 'sh');
+  const names = blocks.flatMap(({ text }) => [
+    ...text.matchAll(
       /(?:^[^#\n]*? > |--(?:out|outFile|receipt|report|data-dir|keep) )([\w./-]+)/gm,
     ),
   ]);
@@ -29,7 +26,7 @@ test.each([
   ['docs/guides/receipts.md', ['audit.html']],
   ['docs/reference/example-programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
 ])('%s', (file, expected) => {
-  const names = written(read(file));
+  const names = written(readPage(file));
   expect(names).toEqual(expect.arrayContaining(expected));
   expect(names.filter((name) => !isIgnored(name))).toEqual([]);
 });

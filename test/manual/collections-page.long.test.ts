@@ -2,95 +2,53 @@
 // two browsers that go offline and reconnect.
 // Method: save the page's files and run its commands in order, on free ports. Open its web page in
 // Chromium.
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { wait } from '../../node/base/async.ts';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
-import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { parseBlocks, parseCommands, readPage } from '../support/manual/page.ts';
+import { Terminal } from '../support/manual/terminal.ts';
 
-const place = newPlace();
-const { directory } = place;
+const terminal = new Terminal();
+afterAll(terminal.close);
 const [peerPort, pagePort] = [await freePort(), await freePort()];
-const read = (name: string) => readFileSync(join(packageRoot, 'docs', name), 'utf8');
+const read = (name: string) => readPage(`docs/${name}`);
 // The folder commands need the server that the collections page starts.
 const page = (read('extras/collections.md') + read('reference/collections.md'))
   .replace('## Folders\n', () => read('extras/folder-sync.md'))
   .replaceAll('26924', `${peerPort}`)
   .replaceAll(':8000', `:${pagePort}`);
-const blocks = [...page.matchAll(/^```\w+\n([\s\S]*?)^```$/gm)].map(([, text]) => text!);
+const blocks = parseBlocks(page).map(({ text }) => text);
 const nameOf = (block: string) => /^(?:\/\/|#|<!--) (\w+\.\w+)/.exec(block)?.[1];
 const commands = blocks
   .filter((block) => nameOf(block) === undefined)
   .flatMap((block) => block.trim().split('\n'));
 const timeLimit = { timeout: 60_000 };
 
-type Shell = { readonly child: ChildProcess; out: string; err: string };
-const running = new Map<string, Shell>();
-
-function start(line: string): Shell {
-  const { INIT_CWD: _, FORCE_COLOR: __, ...inherited } = process.env;
-  const names = ['AUTHOR', 'COMMITTER'].flatMap((who) => [
-    [`GIT_${who}_NAME`, 'Ada'],
-    [`GIT_${who}_EMAIL`, 'ada@example.org'],
-  ]);
-  const env = {
-    ...{ ...inherited, ...Object.fromEntries(names), TMPDIR: place.temporary },
-    PATH: [join(directory, 'node_modules/.bin'), dirname(process.execPath), inherited.PATH].join(
-      delimiter,
-    ),
-    ANWANSI_DATA_DIR: join(directory, 'data'),
-  };
-  const words = line
-    .replace(/collection serve(?! --port)/, `collection serve --port ${peerPort}`)
-    .replace(/collection prove \S+/, '$& --api embedded');
-  const child = spawn('sh', ['-c', words], { cwd: directory, env, detached: true });
-  const shell = { child, out: '', err: '' };
-  child.stdout.on('data', (text) => (shell.out += text));
-  child.stderr.on('data', (text) => (shell.err += text));
-  return shell;
-}
-
-async function stop({ child }: Shell): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  process.kill(-child.pid!, 'SIGTERM');
-  await once(child, 'close');
-}
-
 async function run(line: string): Promise<void> {
-  const [, text = '', told = ''] = /^(.*?)(?: +# (.*))?$/.exec(line)!;
-  const shell = start(text.replace(/ &$/, ''));
-  if (text.endsWith(' &')) {
-    running.set(/gossip|serve (?!.*gossip)|esbuild|watch /.exec(text)![0].trim(), shell);
-    const said = (): string => shell.out + shell.err;
-    for (let turn = 0; !/serving at|Local:|buy milk/.test(said()); turn++) {
-      expect(turn, said()).toBeLessThan(600);
-      await wait(100);
-    }
-    return;
-  }
-  expect((await once(shell.child, 'close'))[0], `${line}\n${shell.err}`).toBe(0);
-  expect(shell.out, line).toContain(told);
+  await terminal.paste(line);
+  const last = terminal.history.at(-1)!;
+  if (line.endsWith(' &'))
+    await expect.poll(() => last.printed, timeLimit).toMatch(/serving at|Local:|buy milk/);
+  else expect(last.out, line).toContain(parseCommands(line)[0]!.comment);
 }
 
 beforeAll(async () => {
-  const modules = join(directory, 'node_modules');
-  mkdirSync(join(modules, '.bin'), { recursive: true });
-  symlinkSync(packageRoot, join(modules, 'anwansi'));
-  symlinkSync(script, join(modules, '.bin/anwansi'));
+  for (const who of ['AUTHOR', 'COMMITTER']) {
+    terminal.env[`GIT_${who}_NAME`] = 'Ada';
+    terminal.env[`GIT_${who}_EMAIL`] = 'ada@example.org';
+  }
+  terminal.adapt = (text) =>
+    text
+      .replace(/collection serve(?! --port)/, `$& --port ${peerPort}`)
+      .replace(/collection prove \S+/, '$& --api embedded');
   for (const name of ['yjs', 'esbuild', '.bin/esbuild'])
-    symlinkSync(join(packageRoot, 'node_modules', name), join(modules, name));
-  for (const block of blocks)
-    if (nameOf(block)) writeFileSync(join(directory, nameOf(block)!), block);
+    symlinkSync(join(packageRoot, 'node_modules', name), terminal.at(`node_modules/${name}`));
+  for (const block of blocks) if (nameOf(block)) terminal.save(nameOf(block)!, block);
   for (const line of commands.slice(0, 3)) await run(line);
-});
-afterAll(async () => {
-  await Promise.all([...running.values()].map(stop));
-  place.remove();
 });
 
 test('two browsers and a second tab share the list, offline and after reconnecting', async (context) => {
@@ -117,7 +75,7 @@ test('two browsers and a second tab share the list, offline and after reconnecti
   await add(a, '<b>tea</b>');
   await shows(b, ['<b>tea</b>'], 'in sync');
 
-  await stop(running.get('serve')!);
+  await terminal.find('collection serve').stop();
   await add(a, 'rice');
   await add(b, 'salt');
   await b.getByText('tea').click();
@@ -133,12 +91,11 @@ test('two browsers and a second tab share the list, offline and after reconnecti
 test('each remaining command prints what its comment says', async () => {
   expect(commands.length).toBeGreaterThan(30);
   for (const line of commands.slice(3)) await run(line);
-  expect(running.get('watch')!.out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
+  expect(terminal.find('collection watch').out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
 });
 
 test('the demo prints estimates, then the exact value, then the proved value and its payout', async () => {
-  const shell = start(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
-  expect((await once(shell.child, 'close'))[0], shell.err).toBe(0);
+  const shell = await terminal.run(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
   expect(
     shell.out
       .trim()

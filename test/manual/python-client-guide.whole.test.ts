@@ -1,40 +1,24 @@
 // Goal: the guide to the Python client works as it is written.
 // Method: run its blocks against `dev` on a free port. Each comment after a command must appear in its output.
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { newPlace, packageRoot, startAnwansi } from '../support/cli/anwansi-process.ts';
-import { codeBlocks, paste } from '../support/cli/pasted.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { codeBlock, devFlags } from '../support/manual/page.ts';
+import { Terminal } from '../support/manual/terminal.ts';
 import { pythonPackageEnvironment, pythonPath } from '../support/python-client.ts';
-import { until } from '../support/until.ts';
 
 const guide = 'docs/guides/python-client.md';
 
 // It needs Python 3.11 with `cryptography`.
 test.skipIf(pythonPath === undefined)('the guide pays once, and verifies the balance', async () => {
-  const place = newPlace();
-  const cwd = place.directory;
-  const dev = startAnwansi('dev --nodes 4 --api-port 0 --json'.split(' '), { place });
-  onTestFinished(async () => {
-    dev.child.kill();
-    await dev.ended;
-    place.remove();
-  });
-  await until('it starts', () => dev.out().includes('"ready"'));
-  const { api } = JSON.parse(dev.out());
-  const [program] = codeBlocks(guide, 'python');
-  writeFileSync(join(cwd, 'pay.py'), program!.replace('http://127.0.0.1:26922', api));
-  symlinkSync(join(packageRoot, 'programs'), join(cwd, 'programs'));
-  mkdirSync(join(cwd, 'bin'));
-  writeFileSync(join(cwd, 'bin/python3'), `#!/bin/sh\nexec "${pythonPath}" "$@"\n`, {
-    mode: 0o755,
-  });
-  const env = {
-    ...pythonPackageEnvironment,
-    ANWANSI_API: api,
-    ANWANSI_DATA_DIR: join(cwd, 'data'),
-  };
-  const blocks = codeBlocks(guide, 'sh');
-  expect(blocks).toHaveLength(3);
-  for (const block of blocks) await paste(block, { cwd, env });
+  const terminal = new Terminal();
+  onTestFinished(terminal.close);
+  await terminal.startDev(devFlags(guide));
+  const { PYTHONPATH, PYTHONDONTWRITEBYTECODE } = pythonPackageEnvironment;
+  Object.assign(terminal.env, { PYTHONPATH, PYTHONDONTWRITEBYTECODE });
+  terminal.adapt = (text) => text.replace(/^python3/m, `"${pythonPath}"`);
+  terminal.save('pay.py', codeBlock(guide, 'python'));
+  symlinkSync(join(packageRoot, 'programs'), terminal.at('programs'));
+  expect(await terminal.follow(guide)).toBe(4);
 });

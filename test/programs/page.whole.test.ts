@@ -16,15 +16,12 @@ import { openProgram } from '../../node/sandbox/executor/program.ts';
 import { programs } from '../../programs/build.ts';
 import { fuelCallMax, valueBytesMax } from '../../protocol/params.ts';
 import { admitProgram } from '../../protocol/wasm/admit.ts';
-import { pageCommands, wordsOf } from '../support/pages/commands.ts';
+import { blocksOf, codeBlock, readPage, wordsOf } from '../support/manual/page.ts';
 import { groundOf, resultOf } from '../support/programs/sandboxed-program.ts';
 
-const page = readFileSync(
-  new URL('../../docs/reference/example-programs.md', import.meta.url),
-  'utf8',
-);
-const source = /^```ts\n([\s\S]*?)^```$/m.exec(page)![1]!;
-const options = /^npx asc (.*)$/m.exec(page)![1]!.split(' ');
+const page = 'docs/reference/example-programs.md';
+const source = codeBlock(page, 'ts');
+const options = /^npx asc (.*)$/m.exec(readPage(page))![1]!.split(' ');
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-page-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -95,14 +92,16 @@ test('a global with a computed initial value adds a start function, and still wo
 });
 
 test('the page has a row for each bundled program, and no other rows', () => {
-  const rows = [...page.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name!);
+  const rows = [...readPage(page).matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name!);
   expect(rows.sort()).toEqual(Object.keys(programs).sort());
 });
 
-const commands = pageCommands('reference/example-programs.md').map((command) => {
-  const name = /anwansi run (\w+)/.exec(command.text)![1]!;
-  return { name, command };
-});
+const commands = blocksOf(page)
+  .filter(({ output }) => output)
+  .map((command) => {
+    const name = /anwansi run (\w+)/.exec(command.text)![1]!;
+    return { name, command };
+  });
 
 test('the page has a complete command for each bundled program except primes', () => {
   expect([...commands.map(({ name }) => name), 'primes'].sort()).toEqual(
@@ -113,7 +112,7 @@ test('the page has a complete command for each bundled program except primes', (
 test.each(commands)(
   'the command for $name gives the result shown on the page',
   async ({ command, name }) => {
-    const words = wordsOf(command, directory);
+    const words = wordsOf(command.text, directory);
     const optionOf = (option: string): string | null =>
       words.includes(option) ? words[words.indexOf(option) + 1]! : null;
     expect(words.slice(0, 2)).toEqual(['run', name]);
@@ -123,7 +122,7 @@ test.each(commands)(
     try {
       const inputPath = input === null ? null : join(directory, input);
       const result = await resultOf(ground, optionOf('--params') ?? '', inputPath);
-      expect(result).toBe(command.expected);
+      expect(result).toBe(command.output!.text.trimEnd());
     } finally {
       await ground.close();
     }

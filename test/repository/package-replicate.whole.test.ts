@@ -2,7 +2,7 @@
 // page.
 // Method: install the output of `npm pack` in a temporary project, and run its README there.
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,6 +10,7 @@ import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { budgets } from '../support/budgets.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { codeBlock } from '../support/manual/page.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'anwansi-replicate-'));
 const source = join(packageRoot, 'packaging/anwansi-replicate');
@@ -29,8 +30,7 @@ afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 test('the README script runs, and the installation is smaller than 15 MB', async () => {
   const installed = join(project, 'node_modules');
-  const readme = readFileSync(join(installed, 'anwansi-replicate/README.md'), 'utf8');
-  write('todos.js', /```js\n(.*?)```/s.exec(readme)![1]!);
+  write('todos.js', codeBlock(join(installed, 'anwansi-replicate/README.md'), 'js'));
   expect(await run(process.execPath, 'todos.js')).toBe('buy milk\n');
   const paths = readdirSync(installed, { recursive: true, encoding: 'utf8' });
   const bytes = paths.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);

@@ -21,7 +21,7 @@ import * as client from '../../node/client/index.ts';
 import * as core from '../../protocol/index.ts';
 import * as verify from '../../protocol/verify.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
-import { countedWords, readmeScript, simulatorPage } from '../support/pages/readme.ts';
+import { codeBlock } from '../support/manual/page.ts';
 
 const execute = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-package-'));
@@ -141,15 +141,17 @@ describe('the command', () => {
 
 describe('the libraries', () => {
   test('run the job of the library guide', async () => {
-    write('count.mjs', readmeScript());
-    expect((await run(process.execPath, 'count.mjs')).stdout).toMatch(countedWords);
+    write('count.mjs', codeBlock('docs/guides/library.md', 'js'));
+    expect((await run(process.execPath, 'count.mjs')).stdout).toMatch(
+      /^\w+ \d of \d\nverified \{"be":2,"not":1,"or":1,"to":2\}\n$/m,
+    );
   });
 
   test('run the simulation of the manual', async () => {
-    const { code, printed } = simulatorPage();
+    const page = 'docs/extras/simulator.md';
     await run('node_modules/.bin/anwansi', 'program', 'new', 'counter', '--machine');
-    write('visits.mjs', code);
-    expect((await run(process.execPath, 'visits.mjs')).stdout).toBe(printed);
+    write('visits.mjs', codeBlock(page, 'js'));
+    expect((await run(process.execPath, 'visits.mjs')).stdout).toBe(codeBlock(page, 'text'));
   });
 
   test('have the same JavaScript exports as the clone', async () => {

@@ -24,8 +24,8 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { commandsOf, wordsOf } from '../../support/manual/page.ts';
 import { type Fleet, startFleet } from '../../support/nodes/process-network.ts';
-import { wordsOf } from '../../support/pages/commands.ts';
 
 const slow = { timeout: 400_000 };
 const place = newPlace();
@@ -47,16 +47,16 @@ const accountOf = (index: number, signal?: AbortSignal) =>
   openAccount({ node: fleet.client(0), keys: devAccount(index), signal });
 
 test('each command on the page prints what its comment says', async () => {
-  const page = readFileSync(join(packageRoot, 'docs/extras/capabilities.md'), 'utf8');
-  const lines = [...page.matchAll(/^(anwansi .*?)( [<>] \S+| &)?(?: +# (.*))?$/gm)];
+  const lines = commandsOf('docs/extras/capabilities.md');
   expect(lines.length).toBeGreaterThan(20);
   cpSync(join(packageRoot, 'programs/machines/lookout'), join(place.directory, 'lookout'), {
     recursive: true,
   });
   const beside = [];
   let saved = '';
-  for (const [, text = '', redirect = '', told = ''] of lines) {
-    const words = wordsOf({ text }, place.directory);
+  for (const { text: line, comment: told } of lines) {
+    const [text = '', redirect = ''] = line.split(/( [<>] \S+| &)$/);
+    const words = wordsOf(text, place.directory);
     // Look up records at a different node from the one that published them.
     const { url } = fleet.client(words[1] === 'find' ? 1 : 0);
     const running = run(words[0] === 'program' ? words : [...words, '--api', url], saved);

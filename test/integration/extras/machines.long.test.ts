@@ -12,18 +12,21 @@ import { latest, openPeer } from '../../../node/extras/collections/index.ts';
 import { cutInput } from '../../../node/extras/collections/prove.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { anwansi, newPlace, packageRoot, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { anwansi, packageRoot } from '../../support/cli/anwansi-process.ts';
+import { startDev } from '../../support/cli/dev-process.ts';
+import { commandsOf, devFlags, readPage } from '../../support/manual/page.ts';
+import { Terminal } from '../../support/manual/terminal.ts';
 import { type Fleet, startFleet } from '../../support/nodes/process-network.ts';
-import { wordsOf } from '../../support/pages/commands.ts';
 
-const place = newPlace();
+const terminal = new Terminal();
+const { place } = terminal;
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startFleet(4, { rules: 3 });
 });
 afterAll(async () => {
   await fleet.remove();
-  place.remove();
+  await terminal.close();
 });
 
 async function run(words: readonly string[], seat: number | string = 0) {
@@ -46,36 +49,28 @@ async function example(name: string): Promise<Uint8Array> {
 }
 
 test('each command on the page prints what its comment says', async ({ onTestFinished }) => {
-  const page = readFileSync(join(packageRoot, 'docs/extras/machines.md'), 'utf8');
-  const lines = [...page.matchAll(/^(anwansi .*?)(?: +# (.*))?$/gm)];
-  expect(lines.length).toBeGreaterThan(20);
-  const [, start = ''] = /`anwansi (dev [^`]*)`/.exec(page)!;
-  const dev = startAnwansi([...start.split(' '), '--api-port', '0', '--json'], { place });
-  onTestFinished(async () => {
-    dev.child.kill();
-    await dev.ended;
-  });
-  await expect.poll(dev.out, { timeout: 120_000 }).toContain('\n');
-  const { api } = JSON.parse(dev.out().split('\n')[0]!);
-  const beside: ReturnType<typeof run>[] = [];
+  const page = 'docs/extras/machines.md';
+  const { api, stop } = await startDev(devFlags(page), { place });
+  onTestFinished(async () => void (await stop()));
+  terminal.env.ANWANSI_API = api;
+  terminal.exitCodes = {
+    'error STEP_': 8,
+    'error MESSAGE_METHOD': 7,
+    'error CAPABILITY_REVOKED': 7,
+  };
   await example('registry');
-  for (const [, text = '', told = ''] of lines) {
-    if (text.endsWith(' &')) {
-      beside.push(run(wordsOf({ text: text.slice(0, -2) }, place.directory), api));
-      continue;
-    }
-    const { exitCode, out, err } = await run(wordsOf({ text }, place.directory), api);
-    const fails = told.startsWith('error');
-    expect(exitCode, `${text}\n${err}`).toBe(told === 'error STEP_' ? 8 : fails ? 7 : 0);
-    if (/^\d+$/.test(told)) expect(out, text).toBe(`${told}\n`);
-    else expect(fails ? err : out, text).toContain(told);
-  }
-  expect(await Promise.all(beside)).toMatchObject([{ exitCode: 0 }]);
+  await terminal.follow(page);
+  expect(terminal.history.length).toBeGreaterThan(20);
+  for (const [at, { text, comment }] of commandsOf(page).entries())
+    if (/^\d+$/.test(comment)) expect(terminal.history[at]!.out, text).toBe(`${comment}\n`);
+  expect(await terminal.find('--files notes').exitCode).toBe(0);
   expect(readFileSync(join(place.directory, 'notes/a.txt'), 'utf8')).toBe('hello');
   expect(
     (await run(['machine', 'ask', 'counter', 'add', '1', '--account', 'dev1'], api)).err,
   ).toContain('CAPABILITY_REVOKED');
-  expect(page).toContain(readFileSync(join(place.directory, 'counter/source/program.ts'), 'utf8'));
+  expect(readPage(page)).toContain(
+    readFileSync(join(place.directory, 'counter/source/program.ts'), 'utf8'),
+  );
   expect((await run(['machine', 'ask', 'counter', 'other'], api)).err).toContain('program.ts:6');
 });
 

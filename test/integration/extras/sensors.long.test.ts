@@ -2,10 +2,8 @@
 // identifies a node that lies.
 // Method: run four nodes, one of which computes wrong results. Run docs/extras/sensors.md in a shell, and put
 // a stub in front of a real API.
-import { execFile } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
   type Client,
@@ -25,18 +23,14 @@ import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
-import {
-  anwansi,
-  documentOf,
-  newPlace,
-  packageRoot,
-  script,
-} from '../../support/cli/anwansi-process.ts';
+import { anwansi, documentOf, packageRoot } from '../../support/cli/anwansi-process.ts';
+import { Terminal } from '../../support/manual/terminal.ts';
 import { testApi } from '../../support/nodes/api.ts';
 import { createMachines, type Machines, primesJob } from '../../support/nodes/in-process.ts';
 
 const polling = { timeout: 120_000 };
-const place = newPlace();
+const terminal = new Terminal();
+const { place } = terminal;
 let machines: Machines;
 let nodes: Awaited<ReturnType<Machines['start']>>;
 let servers: Awaited<ReturnType<typeof startApi>>[];
@@ -66,24 +60,16 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(servers.map((server) => server.stop()));
   await machines.remove();
-  place.remove();
+  await terminal.close();
 });
 
 const built = (name: string) => readFileSync(join(place.directory, name, `${name}.wasm`));
 
 test('the commands on the page pay a sensor', async () => {
-  const page = readFileSync(join(packageRoot, 'docs/extras/sensors.md'), 'utf8');
-  const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, text]) => text).join('');
-  const command = `anwansi() { case "$1 $2" in
-      machine*|data*|account*|'collection input') set -- "$@" --api ${clients[0]!.url};; esac
-      '${process.execPath}' '${script}' "$@"; }`;
-  const env = { PATH: process.env.PATH, ANWANSI_DATA_DIR: 'data', HOME: place.temporary };
-  const { stdout } = await promisify(execFile)('sh', ['-euc', `${command}\n${blocks}`], {
-    cwd: place.directory,
-    env,
-  });
-  const told = [...blocks.matchAll(/ # (.*)$/gm)].map(([, text]) => text);
-  expect(stdout).toMatch(new RegExp(`${told[0]}}\n[^]*\\b${told[1]}\\b`));
+  terminal.env.ANWANSI_API = clients[0]!.url;
+  expect(await terminal.follow('docs/extras/sensors.md')).toBe(2);
+  expect(terminal.find('witness cut').out).toContain('"paid":1}\n');
+  expect(terminal.find('account show').out).toMatch(/\b100\b/);
 });
 
 test('a cut is paid once; a forged, a repeated and a renumbered list are not', async ({

@@ -20,9 +20,9 @@ import {
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 import { testApi } from '../../support/nodes/api.ts';
 import { createMachines, type Machines } from '../../support/nodes/in-process.ts';
-import { countedWords, readmeScript } from '../../support/pages/readme.ts';
 
 let machines: Machines;
 let nodes: readonly AnwansiNode[];
@@ -57,7 +57,7 @@ test('does not suggest reattaching if nothing was submitted', async () => {
 });
 
 test('the library example runs unchanged outside the clone', async () => {
-  const script = readmeScript();
+  const script = codeBlock('docs/guides/library.md', 'js');
   expect(script.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   const folder = join(place.directory, 'script');
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
@@ -65,7 +65,7 @@ test('the library example runs unchanged outside the clone', async () => {
   writeFileSync(join(folder, 'count.mjs'), script);
   const words = ['--no-warnings', 'count.mjs'];
   const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: folder });
-  expect(stdout).toMatch(countedWords);
+  expect(stdout).toMatch(/^\w+ \d of \d\nverified \{"be":2,"not":1,"or":1,"to":2\}\n$/m);
 });
 
 test('job watch --json prints one JSON value per line, with the final document last', async () => {

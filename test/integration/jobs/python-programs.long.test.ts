@@ -29,6 +29,7 @@ import { tableProgram } from '../../../node/program/kind.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { filesOf } from '../../support/manual/page.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
@@ -203,11 +204,7 @@ describe('in the sandbox', () => {
 
 describe('the commands', () => {
   test('run the example of the tutorial on a folder with several items', async () => {
-    const page = readFileSync(
-      new URL('../../../docs/start/first-program.md', import.meta.url),
-      'utf8',
-    );
-    put('totals.py', page.split('```python totals.py\n')[1]!.split('```')[0]!);
+    put('totals.py', filesOf('docs/start/first-program.md')['totals.py']!);
     put('sales/a.csv', `site,amount,note\n${`north,0.10,${'x'.repeat(500)}\n`.repeat(3_000)}`);
     put('sales/b.csv', 'amount,site,note\n20,south,\n');
     const { document, err } = await anwansi('run totals.py --input sales/ --json -v');

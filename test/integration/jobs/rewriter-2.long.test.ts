@@ -19,6 +19,7 @@ import { Writer } from '../../../protocol/wasm/writer.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { repeated } from '../../support/execution/large-programs.ts';
 import { catGuest } from '../../support/execution/wasi-guests.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 import { lacksChromium, pageReports } from '../../support/pages/audit-page.ts';
 
 const place = newPlace();
@@ -143,8 +144,7 @@ test('matmul-masked settles with the product, and re-execution with other noise 
 });
 
 test('the JavaScript example obeys the third law, and a broken variant is refuted', () => {
-  const page = readFileSync(join(packageRoot, 'docs/reference/javascript.md'), 'utf8');
-  const source = /```js\n(const maskOf[^`]*`[^`]*`[^`]*)```/.exec(page)![1]!;
+  const source = codeBlock('docs/reference/javascript.md', 'js', 'const maskOf');
   put({ 'n.txt': '1\n2\n39\n' });
   expect(run('program new sum --lang js')[0]).toBe(0);
   const checked = (text: string) => {

@@ -9,24 +9,19 @@ import type { EpochView } from '../../../node/client/http/http.ts';
 import {
   anwansi,
   newPlace,
-  packageRoot,
   type Started,
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
+import { blocksOf, commandsOf, parseCommands, wordsOf } from '../../support/manual/page.ts';
 import { layCable } from '../../support/network/namespaces.ts';
 
-const page = readFileSync(join(packageRoot, 'docs/operating/first-network.md'), 'utf8');
-const seatsPage = readFileSync(join(packageRoot, 'docs/operating/joining-and-leaving.md'), 'utf8');
-
-const steps = [...page.matchAll(/^```sh (\w+)( running)?\n([\s\S]*?)\n```$/gm)].flatMap(
-  ([, machines, running, block]) =>
-    [...machines!].flatMap((machine) =>
-      block!
-        .replaceAll('\\\n', '')
-        .split('\n')
-        .map((line) => ({ machine, running, line })),
-    ),
-);
+/** The label of a block names its computers, and says whether its command keeps running. */
+const steps = blocksOf('docs/operating/first-network.md').flatMap(({ language, label, text }) => {
+  const [machines = '', running] = language === 'sh' ? label.split(' ') : [];
+  return [...machines].flatMap((machine) =>
+    parseCommands(text).map(({ text: line }) => ({ machine, running, line })),
+  );
+});
 
 const place = newPlace();
 const cable = layCable([...'abcdef']);
@@ -43,14 +38,11 @@ function options(machine: string) {
   return { place, directory, environment, wrapper: cable.wrapper(machine) };
 }
 
-function wordsOf(line: string): string[] {
-  const words = [...line.matchAll(/"([^"]*)"|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain!);
-  expect(words.shift()).toBe('anwansi');
-  return words;
-}
-
 async function on(machine: string, line: string) {
-  const { exitCode, out, err } = await anwansi([...wordsOf(line), '--json'], options(machine));
+  const { exitCode, out, err } = await anwansi(
+    [...wordsOf(line, path()), '--json'],
+    options(machine),
+  );
   expect(exitCode, `${line}: ${err}${Buffer.from(out)}`).toBe(0);
   return JSON.parse(Buffer.from(out).toString()).data;
 }
@@ -62,7 +54,7 @@ async function stop(machine: string): Promise<void> {
 
 async function start(machine: string, line: string): Promise<Started> {
   await stop(machine);
-  const started = startAnwansi(wordsOf(line), options(machine));
+  const started = startAnwansi(wordsOf(line, path()), options(machine));
   nodes.set(machine, started);
   await expect.poll(started.out, { timeout: 120_000 }).toContain('ready network');
   return started;
@@ -83,7 +75,7 @@ describe.skipIf(!cable.real)('the manual', () => {
     for (const machine of 'abcdef') mkdirSync(path(machine));
     writeFileSync(path('b/payroll.csv'), 'dept,pay\nsales,10\nsales,20\n');
     for (const { machine, running, line } of steps) {
-      const command = wordsOf(line).slice(0, 2).join(' ');
+      const command = wordsOf(line, path()).slice(0, 2).join(' ');
       if (running) await start(machine, line);
       else if (command !== 'genesis new') shown[`${machine} ${command}`] = await on(machine, line);
       else {
@@ -110,8 +102,8 @@ describe.skipIf(!cable.real)('the manual', () => {
   });
 
   test('adds a validator, replaces it after a loss, and removes it', async () => {
-    const lines = [...seatsPage.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
-      block!.split('\n'),
+    const lines = commandsOf('docs/operating/joining-and-leaving.md', 'seats').map(
+      ({ text }) => text,
     );
     const unused = new Set(lines);
     const ofPage = (command: string): string => {

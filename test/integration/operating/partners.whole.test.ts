@@ -28,6 +28,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { auditReceipt, formatTrust, parseTrust } from '../../../protocol/verify.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { codeBlock, wordsOf } from '../../support/manual/page.ts';
 import { renewalScene } from '../../support/receipt/renewal-scene.ts';
 import { until } from '../../support/until.ts';
 
@@ -145,10 +146,9 @@ async function followRecipe(paid: string): Promise<void> {
   write('report.sql', "\ufeff-- monthly\r\nselect sum(total) from 'sales.csv';\r\n");
   write('other.sql', "select max(total) from 'sales.csv'");
   await cli(`sql --file report.sql --receipt report.receipt ${paid}`);
-  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/receipts.md'), 'utf8');
-  const recipe = /## Verify in a script.*?```sh\nanwansi (.*?)\n```/s.exec(guide)![1]!;
+  const recipe = codeBlock('docs/guides/receipts.md', 'sh', '$SUBMITTER');
   const verifyWith = (line: string, submitter = 'Acme Bank') => {
-    const words = line.split(/[\s\\]+/).map((word) => word.replace('"$SUBMITTER"', submitter));
+    const words = wordsOf(`SUBMITTER='${submitter}'\n${line}`, directory);
     return runWords(commands, words, { directory });
   };
   const refused = (code: string) => ({ exitCode: 5, out: expect.stringContaining(code) });

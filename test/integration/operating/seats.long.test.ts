@@ -3,7 +3,6 @@
 // Method: run four processes with ten-second epochs and submit jobs continuously. Run each command of
 // docs/operating/joining-and-leaving.md unchanged, then compare the nodes' stores.
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -20,8 +19,8 @@ import {
 import { nodeStart } from '../../../node/cli/node/start.ts';
 import type { EpochView } from '../../../node/client/http/http.ts';
 import { hex } from '../../../protocol/bytes.ts';
-import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { commandsOf } from '../../support/manual/page.ts';
 import { type Fleet, inspect, startFleet } from '../../support/nodes/process-network.ts';
 
 const msMax = 170_000;
@@ -31,10 +30,7 @@ const commands = [
   ...[nodeEntrust, nodeJoin, nodeLeave, nodeOffer, nodeRekey],
 ];
 
-const page = readFileSync(join(packageRoot, 'docs/operating/joining-and-leaving.md'), 'utf8');
-const lines = [...page.matchAll(/^```sh seats\n([\s\S]*?)^```$/gm)].flatMap(([, block]) =>
-  block!.trim().split('\n'),
-);
+const lines = commandsOf('docs/operating/joining-and-leaving.md', 'seats').map(({ text }) => text);
 const used = new Set<string>();
 /** The line on the page that starts with `command`. */
 function lineOf(command: string): string {

@@ -15,6 +15,7 @@ import {
   openProgram,
   render,
 } from '../../../node/sandbox/executor/program.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-javascript-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -255,15 +256,12 @@ test.each([
 
 test('the first program in the documentation gives the documented output', async () => {
   const root = new URL('../../../', import.meta.url);
-  const page = readFileSync(new URL('docs/start/first-program.md', root), 'utf8');
-  const block = (start: string): string => page.split(`\n${start}\n`)[1]!.split('\n```\n')[0]!;
-  const text = `${block('```js')}\n`;
+  const page = 'docs/start/first-program.md';
+  const text = codeBlock(page, 'js');
   expect(text.trim().split('\n')).toHaveLength(13);
   const first = openProgram(await build({ 'program.js': text }));
-  const value = textOf(mapItem(first, bytes(''), bytes(block('```text access.log')), fuel));
-  expect(textOf(render(first, bytes(''), bytes(value), fuel))).toBe(
-    block('```\n{').replace(/^/, '{\n'),
-  );
+  const value = textOf(mapItem(first, bytes(''), bytes(codeBlock(page, 'text')), fuel));
+  expect(textOf(render(first, bytes(''), bytes(value), fuel))).toBe(codeBlock(page, '').trimEnd());
   // It is the `program new` template without its first comment line.
   const template = new URL('programs/templates/js/source/program.js', root);
   expect(readFileSync(template, 'utf8').split('\n').slice(1).join('\n')).toBe(text);

@@ -23,6 +23,7 @@ import { stream } from '../../../protocol/crypto/stream.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-table-programs-'));
 const ends: (() => unknown)[] = [() => rmSync(directory, { recursive: true })];
@@ -270,8 +271,7 @@ test('job, machine and table programs cannot be used in place of one another', a
 });
 
 test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
-  const page = readFileSync(join(packageRoot, 'docs/reference/tables.md'), 'utf8');
-  await project('signed', /```ts\n(import \{ hexToBytes.*?)```/s.exec(page)![1]!);
+  await project('signed', codeBlock('docs/reference/tables.md', 'ts', 'import { hexToBytes'));
   const [own, other] = [1, 2].map((fill) => new Uint8Array(32).fill(fill));
   const key = hex(ed25519.getPublicKey(own!));
   const order = (count: number, secret = own!, table = '0'.repeat(64)) => {

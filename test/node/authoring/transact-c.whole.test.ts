@@ -11,6 +11,7 @@ import { runGroup } from '../../../protocol/table/group.ts';
 import { groupLogCodec } from '../../../protocol/table/order-formats.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { never, openSandbox } from '../../support/execution/sandbox.ts';
+import { filesOf } from '../../support/manual/page.ts';
 import { openKit } from '../../support/programs/project.ts';
 import { groupOf } from '../../support/spec/group-vectors.ts';
 import { viewOfLines } from '../../support/tables/trie-model.ts';
@@ -18,12 +19,10 @@ import { viewOfLines } from '../../support/tables/trie-model.ts';
 const { directory, project, remove, run } = openKit();
 afterAll(remove);
 const { pool, file } = openSandbox();
-const page = readFileSync(new URL('../../../docs/reference/transactions.md', import.meta.url));
 
 test('the program reads, writes, lists, refuses and traps', async (context) => {
   if (!hasClang()) context.skip('clang is missing');
-  const blocks = [...`${page}`.matchAll(/^```\w+ seats\/(\S+)\n(.*?)^```$/gms)];
-  project('seats', null, Object.fromEntries(blocks.map(([, path, text]) => [path, text])));
+  project('seats', null, filesOf('docs/reference/transactions.md', 'seats/'));
   expect(await run('build', 'seats')).toMatchObject({ exitCode: 0 });
   const program = readFileSync(join(directory, 'seats', 'seats.wasm'));
 

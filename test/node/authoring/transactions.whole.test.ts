@@ -13,6 +13,7 @@ import { loadTable } from '../../../node/extras/simulate/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { codeBlock, filesOf, readPage } from '../../support/manual/page.ts';
 import { openKit } from '../../support/programs/project.ts';
 
 const { directory, remove } = openKit();
@@ -107,13 +108,13 @@ test('a copy of `ledger2` has the right types and passes its tests', async () =>
 });
 
 test('the example of the reference has the right types and passes its test', async () => {
-  const page = readFileSync(join(packageRoot, 'docs/reference/transactions.md'), 'utf8');
-  await build('manual', /```ts\n(.*?)```/s.exec(page)![1]!);
-  for (const [, name, text] of page.matchAll(/```jsonl example\.(\w+)\n(.*?)```/gs))
-    writeFileSync(at(`manual/tests/paying.${name}`), text!);
+  const page = 'docs/reference/transactions.md';
+  await build('manual', codeBlock(page, 'ts'));
+  for (const [name, text] of Object.entries(filesOf(page, 'example.')))
+    writeFileSync(at(`manual/tests/paying.${name}`), text);
   expect((await program('test manual')).out).toContain('1 passed, 0 failed');
   expect(typeErrors('manual')).toBe('');
-  expect(page).toContain(`| 2^${Math.log2(Number(transactionFuel))} |`);
+  expect(readPage(page)).toContain(`| 2^${Math.log2(Number(transactionFuel))} |`);
 });
 
 describe('a program with both entry points', () => {
@@ -239,7 +240,7 @@ test('a project of a job is told that it cannot have transact', async () => {
 });
 
 describe('a program with signed requests', () => {
-  const page = readFileSync(join(packageRoot, 'docs/reference/signed-requests.md'), 'utf8');
+  const page = 'docs/reference/signed-requests.md';
   const source = `import { isSigned, runSigned } from 'anwansi:requests';
 import { bytesToHex, hexToBytes } from 'anwansi:crypto';
 export function transact(message: unknown, db: Db, context: Transaction) {
@@ -257,9 +258,9 @@ export function transact(message: unknown, db: Db, context: Transaction) {
   const row = { key: 'gift/<jonas>', value: { '<ama>': 1, '<jonas>': 0 } };
 
   test('in the manual has the right types and passes its test', async () => {
-    await build('votes', /```ts\n(.*?)```/s.exec(page)![1]!);
-    for (const [, name, text] of page.matchAll(/```jsonl example\.(\w+)\n(.*?)```/gs))
-      writeFileSync(at(`votes/tests/paying.${name}`), text!);
+    await build('votes', codeBlock(page, 'ts'));
+    for (const [name, text] of Object.entries(filesOf(page, 'example.')))
+      writeFileSync(at(`votes/tests/paying.${name}`), text);
     expect((await program('test votes')).out).toContain('1 passed, 0 failed');
     expect(typeErrors('votes')).toBe('');
   });

@@ -1,7 +1,7 @@
 // Goal: store settings and credentials are read in their common formats, and mistakes are reported
 // clearly. The command-line client uses the user's settings, and detects invalid answers from a store.
 // Method: files in a temporary folder, the example in the operator's manual, and a mock on loopback.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -12,6 +12,7 @@ import { fileKeys } from '../../../node/object-store/credentials.ts';
 import { settleConfig } from '../../../node/validator/operator/config.ts';
 import { layDevNetwork } from '../../../node/validator/operator/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { codeBlock } from '../../support/manual/page.ts';
 import {
   atFirst,
   type MockStore,
@@ -34,12 +35,9 @@ const profile = (name: string, id: string): string =>
 
 describe('[[stores]]', () => {
   test("from the operator's manual are accepted", async () => {
-    const page = readFileSync(
-      new URL('../../../docs/operating/stores.md', import.meta.url),
-      'utf8',
-    );
+    const example = codeBlock('docs/operating/stores.md', 'toml');
     saved('lake.key', profile('default', 'ID'));
-    const settings = await settled(saved('config.toml', /```toml\n([^`]*)/.exec(page)![1]!));
+    const settings = await settled(saved('config.toml', example));
     expect(await allowedStores(settings!, '/')).toMatchObject([
       { address: 'https://s3.example.org/lake/logs/', bytesPerJob: 2 * 2 ** 40 },
       { address: 'https://data.example.org/open/', submitters: null },

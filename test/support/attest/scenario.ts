@@ -20,10 +20,17 @@ import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { codeBlock, commandsOf } from '../manual/page.ts';
 import { founders, newConsortium } from '../nodes/consortium.ts';
 import { until } from '../until.ts';
-import { guideBlock, guideCommand } from './guide.ts';
 import { typedResult } from './typed-result.ts';
+
+const guide = 'docs/guides/contracts.md';
+/** The guide's first command that contains `part`, without `anwansi`. */
+const guideCommand = (part: string): string =>
+  commandsOf(guide)
+    .find(({ text }) => text.includes(part))!
+    .text.replace('anwansi ', '');
 
 type Signed = { result: AttestedResult; signatures: EvmHex };
 
@@ -66,8 +73,8 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
 
   afterAll(remove);
   beforeAll(async () => {
-    writeFileSync(path('plays.csv'), guideBlock('csv'));
-    writeFileSync(path('payout.sql'), guideBlock('sql'));
+    writeFileSync(path('plays.csv'), codeBlock(guide, 'csv'));
+    writeFileSync(path('payout.sql'), codeBlock(guide, 'sql'));
     await found('--closed --epoch 15s');
     await Promise.all(founders.map((name) => start(name, settings)));
     await signersBecome(...founders);
@@ -141,7 +148,15 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     const envelope = JSON.parse(readFileSync(path('may.dsse.json'), 'utf8'));
     const check = (changes: object, { question, params, data } = may.result) => {
       writeFileSync(path('try.json'), JSON.stringify({ ...envelope, ...changes }));
-      const words = ['-c', guideBlock('python'), 'trust.json', 'try.json', question, params, data];
+      const words = [
+        '-c',
+        codeBlock(guide, 'python'),
+        'trust.json',
+        'try.json',
+        question,
+        params,
+        data,
+      ];
       const { status, stdout, stderr } = spawnSync(python, words, { cwd: path() });
       return `${status} ${stdout}${stderr}`;
     };
@@ -244,7 +259,7 @@ export function attestScenario(startChain: () => Promise<EvmChain>): void {
     const { result, signatures } = await attested(words);
     const compiled = compile('guide', (name) =>
       name === 'guide'
-        ? guideBlock('solidity')
+        ? codeBlock(guide, 'solidity')
         : readFileSync(createRequire(import.meta.url).resolve(name), 'utf8'),
     );
     const balances = await deploy(

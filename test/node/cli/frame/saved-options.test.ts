@@ -1,21 +1,20 @@
 // Goal: saved options fill in omitted flags, and never where that would surprise the user or leak a token.
 // Method: a command that prints its values, with the manual's file in a temporary home folder.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { accountNew } from '../../../../node/cli/account/account.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
 import { sql } from '../../../../node/cli/job/sql.ts';
-import { packageRoot } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
+import { codeBlock } from '../../../support/manual/page.ts';
 
 const HOME = mkdtempSync(join(tmpdir(), 'anwansi-home-'));
 afterAll(() => rmSync(HOME, { recursive: true }));
 const folder = join(HOME, '.config/anwansi');
 mkdirSync(folder, { recursive: true });
-const page = readFileSync(join(packageRoot, 'docs/guides/configuration.md'), 'utf8');
-const example = `${/```toml\n([^`]*)/.exec(page)![1]}token_file = "token"\n`;
+const example = `${codeBlock('docs/guides/configuration.md', 'toml')}token_file = "token"\n`;
 
 const text = { kind: 'text', placeholder: 'TEXT', describe: 'An option.' } as const;
 const show = defineCommand({

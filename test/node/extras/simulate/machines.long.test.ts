@@ -23,7 +23,7 @@ import {
   probesIn,
   recordedSchedule,
 } from '../../../support/machines/batching.ts';
-import { simulatorPage } from '../../../support/pages/readme.ts';
+import { codeBlock } from '../../../support/manual/page.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-simulate-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -192,7 +192,7 @@ test("a machine's message waits for a crashed host, which can then answer it", a
 
 test('the script in the manual prints the documented output', async () => {
   await node(join(packageRoot, 'node/anwansi.mjs'), 'program', 'new', 'counter', '--machine');
-  const { code, printed } = simulatorPage();
-  writeFileSync(join(directory, 'visits.mjs'), code);
-  expect(await node('visits.mjs')).toBe(printed);
+  const page = 'docs/extras/simulator.md';
+  writeFileSync(join(directory, 'visits.mjs'), codeBlock(page, 'js'));
+  expect(await node('visits.mjs')).toBe(codeBlock(page, 'text'));
 });

@@ -1,28 +1,23 @@
 // Goal: docs/operating/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
 // Method: run the page's code blocks in order, with a real nats-server and four nodes on loopback.
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { appendFileSync, cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterAll, expect, test, vi } from 'vitest';
 import { fleetCommands } from '../../../../node/cli/fleet/fleet.ts';
 import { configSchema } from '../../../../node/validator/operator/config.ts';
 import { freePort } from '../../../../node/validator/operator/dev-network.ts';
-import { newPlace, packageRoot, script } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { lacksNats } from '../../../support/fleet/nats.ts';
+import { parseBlocks, parseCommands, readPage } from '../../../support/manual/page.ts';
+import { Terminal } from '../../../support/manual/terminal.ts';
 import { startFleet } from '../../../support/nodes/process-network.ts';
 
-const page = readFileSync(join(packageRoot, 'docs/operating/fleets.md'), 'utf8');
-const blocks = [...page.matchAll(/^```(.+)\n([\s\S]*?)^```$/gm)].map(([, kind, text]) => ({
-  kind: kind!,
-  text: text!,
-}));
+const page = readPage('docs/operating/fleets.md');
+const blocks = parseBlocks(page);
 const patiently = { timeout: 60_000, interval: 300 };
-const place = newPlace();
-const at = (name: string): string => join(place.directory, name);
-afterAll(() => place.remove());
+const terminal = new Terminal();
+afterAll(terminal.close);
+const { at } = terminal;
 
 /** The names in the first column of the table under a heading. */
 function namesUnder(heading: string): string[] {
@@ -36,32 +31,10 @@ test.skipIf(lacksNats)(
   'the commands in docs/operating/fleets.md work as documented',
   async ({ onTestFinished }) => {
     const network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
-    const running: { child: ChildProcess; log: string; ended: Promise<unknown[]> }[] = [];
-    onTestFinished(async () => {
-      for (const { child } of running) child.kill('SIGKILL');
-      await Promise.all([...running.map(({ ended }) => ended), network.remove()]);
-    });
+    onTestFinished(network.remove);
     const { directory, paths, ports } = network.machines[0]!;
     const port = await freePort();
-    symlinkSync(script, at('anwansi'));
-    const options = {
-      cwd: place.directory,
-      env: {
-        ...{ PATH: `${place.directory}:${process.env.PATH}`, TMPDIR: place.temporary },
-        ANWANSI_DATA_DIR: directory,
-      },
-    };
-    const shell = async (text: string) =>
-      (await promisify(execFile)('sh', ['-ec', text], options)).stdout;
-    const start = (line: string): void => {
-      const child = spawn('sh', ['-c', line.replace(/^(cd .* && )?/, '$1exec ')], options);
-      const one = { child, log: '', ended: once(child, 'close') };
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (text) => {
-          one.log += text;
-        });
-      running.push(one);
-    };
+    terminal.env.ANWANSI_DATA_DIR = directory;
 
     let [last, compared] = ['', 0];
     for (const block of blocks) {
@@ -69,18 +42,20 @@ test.skipIf(lacksNats)(
         .replace('--host queue.example.org', `--host 127.0.0.1 --port ${port}`)
         .replace('queue.example.org:4222', `127.0.0.1:${port}`)
         .replace(/^anwansi run .*/, (line) => `${line} --api ${network.client(0).url}`);
-      if (block.kind === 'sh') await shell(text);
-      else if (block.kind === 'sh running') text.trim().split('\n').forEach(start);
-      else if (block.kind === 'text') {
-        await vi.waitFor(async () => expect(await shell(last)).toBe(text), patiently);
+      const kind = `${block.language} ${block.label}`.trim();
+      if (kind === 'sh') await terminal.paste(text);
+      else if (kind === 'sh running')
+        for (const line of parseCommands(text)) terminal.start(line.text);
+      else if (kind === 'text') {
+        await vi.waitFor(async () => expect((await terminal.run(last)).out).toBe(text), patiently);
         compared++;
-      } else if (block.kind === 'toml node') {
+      } else if (kind === 'toml node') {
         for (const name of ['fleet/seat.key', 'fleet/ca.pem'])
           cpSync(at(name), join(directory, name));
         const others = readFileSync(paths.config, 'utf8').replace(/^\[fleet\]$/m, '');
         writeFileSync(paths.config, `${others}\n[fleet]\n${text}`);
         // The page covers stores in a later section. No job refers to an object, so no store is contacted.
-        const stores = blocks.find(({ kind }) => kind === 'toml worker')!.text;
+        const stores = blocks.find(({ label }) => label === 'worker')!.text;
         appendFileSync(at('fleet/rack1.toml'), stores);
         writeFileSync(at('fleet/lake.key'), 'aws_access_key_id = a\naws_secret_access_key = b\n');
         await Promise.all([0, 1, 2, 3].map(network.start));
@@ -89,17 +64,18 @@ test.skipIf(lacksNats)(
     }
     expect(compared).toBe(1);
 
-    const [, kept, removed] = running;
-    expect(await removed!.ended).toEqual([7, null]);
-    expect(removed!.log).toContain('FLEET_DENIED');
+    const kept = terminal.find('--config fleet/rack1');
+    const removed = terminal.find('--config fleet/rack2');
+    expect(await removed.exitCode).toBe(7);
+    expect(removed.printed).toContain('FLEET_DENIED');
     const metrics = await (await fetch(`http://127.0.0.1:${ports.metrics}/metrics`)).text();
     const names = [...metrics.matchAll(/^anwansi_fleet_(\w+) /gm)].map(([, name]) => name);
     expect(namesUnder('Monitor the fleet')).toEqual(names.sort());
     expect(metrics).toMatch(/^anwansi_fleet_done_tasks [1-9]/m);
     expect(metrics).toContain('anwansi_fleet_local_tasks 0\n');
-    kept!.child.kill('SIGTERM');
-    expect(await kept!.ended, kept!.log).toEqual([0, null]);
-    await shell('anwansi fleet add rack2');
+    kept.child.kill('SIGTERM');
+    expect(await kept.exitCode, kept.printed).toBe(0);
+    await terminal.paste('anwansi fleet add rack2');
   },
 );
 
