@@ -68,7 +68,8 @@ test('the library runs jobs, verifies a receipt, and sends tokens from another a
     writeFileSync('sales.receipt', receipt);
     ${otherAccount}
     await writer.close();
-    const [keys, publicKey] = [dev1, dev0.publicKey];
+    const keys = dev1;
+    const { publicKey } = dev0;
     { ${sendTokens} console.log(state); }`,
   );
   expect(await terminal.paste('node jobs.mts')).toMatch(/total: 42 .* 78498 .*\nordered\n/s);

@@ -27,7 +27,9 @@ const place = newPlace();
 const { directory } = place;
 const path = (name: string): string => join(directory, name);
 const rowCount = 3_000;
-let [dev, api, tables] = [] as unknown as [Dev, string, TableAccount];
+let dev: Dev;
+let api: string;
+let tables: TableAccount;
 
 async function anwansi(line: string, query?: string) {
   const [verb, ...words] = line.split(' ');

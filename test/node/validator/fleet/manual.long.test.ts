@@ -14,7 +14,7 @@ import { startFleet } from '../../../support/nodes/process-network.ts';
 
 const page = readPage('docs/operating/fleets.md');
 const blocks = parseBlocks(page);
-const patiently = { timeout: 60_000, interval: 300 };
+const polling = { timeout: 60_000, interval: 300 };
 const terminal = new Terminal();
 afterAll(terminal.close);
 const { at } = terminal;
@@ -47,7 +47,7 @@ test.skipIf(lacksNats)(
       else if (kind === 'sh running')
         for (const line of parseCommands(text)) terminal.start(line.text);
       else if (kind === 'text') {
-        await vi.waitFor(async () => expect((await terminal.run(last)).out).toBe(text), patiently);
+        await vi.waitFor(async () => expect((await terminal.run(last)).out).toBe(text), polling);
         compared++;
       } else if (kind === 'toml node') {
         for (const name of ['fleet/seat.key', 'fleet/ca.pem'])
