@@ -1,7 +1,7 @@
 // Goal: the data directories of release 0.3.0 (commit a4aa3fdc) open with their table pages, their chain
 // continues, and a node still offers every route and field of that release.
 // Method: start the current network on the release's files, and replay the commands recorded with it.
-// Also verify the receipts that release-0.3.test.ts leaves out.
+// Also verify the receipts that release-0.3-files.whole.test.ts leaves out.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { sampledReceipts, sqlReceipts } from '../fixtures/release-0.3/receipts.ts';
 import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.3/unpack.ts';

@@ -54,7 +54,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/validator/network/'],
   [
     /^#job-host$/,
-    'node/client/(jobs/library|verify|tables/tables|tables/statements|attest/attestation).ts',
+    'node/client/(jobs/library|verify|tables/tables|tables/read/statements|attest/attestation).ts',
   ],
   [/^#python-tools$/, 'node/client/verify.ts'],
   [/^classic-level$/, 'node/validator/storage/'],

@@ -1,3 +1,8 @@
+// Goal: a machine's step and an account over HTTP support the same operations with the same results.
+// `send` with `mayAsk` answers reads without a turn, uses one turn for everything else, and never
+// returns an answer from before a write.
+// Method: run a network of four in this process, with its API on loopback. The same suite runs for an
+// account and for a machine that executes commands. The machine's revision counts its turns.
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';

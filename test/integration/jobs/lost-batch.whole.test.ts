@@ -1,3 +1,5 @@
+// Goal: after one batch request is lost, a seat does not fall back to fetching all items one by one.
+// Method: run a network of four in this process, and fail the first batch request to each peer.
 import { expect, test } from 'vitest';
 import type { Network } from '../../../node/base/interfaces.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';

@@ -1,3 +1,6 @@
+// Goal: users can choose the adversary quorum for jobs and tables, and require it when they read. A network
+// with earlier rules refuses it clearly.
+// Method: the library against four nodes in this process, of which one lies.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { run, sql, verify } from '../../../node/client/index.ts';

@@ -1,3 +1,6 @@
+// Goal: a write that is under way while chain time jumps is applied at most once, and is never reported as
+// having no effect if it had one, even if the jump is long enough for its outcome to be removed.
+// Method: four nodes in this process. The client is cut off at a chosen moment, and all clocks then move ahead.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';

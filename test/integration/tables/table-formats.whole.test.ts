@@ -1,3 +1,5 @@
+// Goal: users create tables of format 2 and convert others, and no view shows a conversion as an edit.
+// Method: the commands and the library over HTTP against four nodes in this process, under rules 6.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

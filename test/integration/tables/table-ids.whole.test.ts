@@ -1,3 +1,7 @@
+// Goal: a write with an id is applied once, on any computer and whatever its node says. Errors say
+// whether it can have been applied. A writer serves many callers, and settings are never read stale.
+// Method: use the library and the commands over HTTP against four nodes in this process. The lies are
+// replaced responses, and a held sandbox makes orders wait.
 import { getMaxListeners } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

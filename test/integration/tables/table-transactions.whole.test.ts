@@ -1,3 +1,5 @@
+// Goal: the library and the commands send transactions, and report only the outcomes that are proved.
+// Method: four nodes with rules 6 in this process, over HTTP. Changes are recorded as they are submitted.
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';

@@ -13,7 +13,7 @@ import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-editor-'));
 afterAll(() => rmSync(directory, { recursive: true }));
-const template = join(packageRoot, 'programs', 'template-as', 'source', 'tsconfig.json');
+const template = join(packageRoot, 'programs/templates/as/source/tsconfig.json');
 const byPackage = 'assemblyscript/std/assembly.json';
 
 /** Returns TypeScript's errors for a project, or an empty string if there are none. */

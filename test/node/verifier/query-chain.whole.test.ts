@@ -1,3 +1,6 @@
+// Goal: `verify --next` links a query to the job that read its saved result, in every format, and to no
+// job that read anything else.
+// Method: run the commands on a network of four, with the saved file and with a changed one.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// Goal: as in ledger-limits.test.ts, but also with seats that lie, abstain or are silent. No number of
+// Goal: as in limits.whole.test.ts, but also with seats that lie, abstain or are silent. No number of
 // lanes that are due together can stop the chain.
 // Method: run the same inputs with more seeds, and use a state whose agenda is already crowded.
 import { expect, test } from 'vitest';

@@ -21,7 +21,6 @@ import { runCase } from '../../simulation/campaign.ts';
 import { simulateLane } from '../../simulation/lane.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';
-import { rounds } from '../../support/effort.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replica', linesBut(46, 54));
@@ -276,7 +275,7 @@ describe('after a restart', () => {
 test('seats of later waves open the items that a later beacon picks, and count only then', () => {
   const opened = new Set<Hex>();
   let waves = 0;
-  for (let seed = 0; seed < rounds(6); seed++) {
+  for (let seed = 0; seed < 6; seed++) {
     const { world, violations, ends } = runCase({
       seed,
       seats: 4,

@@ -1,7 +1,7 @@
 // Goal: bounds, plans, draws and beacons follow the specification exactly.
 // Method: compare bounds with counted arrangements. Compare plans with the specified table and, for
 // random inputs, with the accept table. Test draws as laws. For the table itself, see
-// sampling-theorem.test.ts.
+// theorem.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { quorum } from '../../../protocol/consensus/seats.ts';

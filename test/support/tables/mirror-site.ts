@@ -1,3 +1,4 @@
+/** Four nodes in this process with one API, and mirrors of their tables in a folder. */
 import { join } from 'node:path';
 import { createClient, openTables } from '../../../node/client/index.ts';
 import { openSession } from '../../../node/client/tables/tables.ts';

@@ -13,7 +13,7 @@ const streamOverheadBytes = 20 * 1024;
 /** A handshake is read in pieces of this size, because libp2p takes microseconds for each byte of it. */
 const handshakePieceBytes = 1_024;
 
-/** The private members of libp2p's classes that we use. socket-meter.test.ts checks each of them. */
+/** The private members of libp2p's classes that we use. socket-meter.whole.test.ts checks each of them. */
 type ByteList = {
   readonly byteLength: number;
   readonly bufs: readonly Uint8Array[];

@@ -1,3 +1,7 @@
+// Goal: users can send tokens over HTTP and with commands on a running version 2 network, and see the
+// cost or the reason for a rejection. Every response matches the OpenAPI document.
+// Method: an embedded network of four with a real API, and a version 1 network, which has no
+// transactions.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

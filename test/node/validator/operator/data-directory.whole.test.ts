@@ -111,7 +111,7 @@ const kinds: Readonly<Record<string, FileKind>> = {
     except: { deletion: 'serves' },
   },
 };
-/** Only its existence counts, and restarts.test.ts covers that. */
+/** Only its existence counts, and restarts.whole.test.ts covers that. */
 const restoringMark = 'restoring';
 /** It exists only while `node resume` runs. */
 const resumeRequest = 'resume.json';

@@ -1,7 +1,7 @@
 // Goal: a lane accepts valid statements, rejects others with a reason, and accepts nothing too late.
 // Method: drive one lane manually, statement by statement, and test each rule with a case that just
-// misses it. For phases and draws, see aggregation-waves.test.ts. For the guarantees of acceptance, see
-// aggregation-theorem.test.ts.
+// misses it. For phases and draws, see waves.test.ts. For the guarantees of acceptance, see
+// theorem.whole.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { openItem } from '../../../../protocol/algebra/transcript.ts';

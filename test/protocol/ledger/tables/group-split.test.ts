@@ -229,7 +229,9 @@ test.each([
     world.lose();
     world.excuse = null;
     const sent = [bad(1), good(2)];
-    expect([apply(...sent), world.failedJobs()]).toEqual([[failed, other], jobs]);
+    expect(world.step(...sent)).toEqual([null, null]);
+    world.settle(world.table, null, jobs);
+    expect([sent.map(endOfOrder), world.failedJobs()]).toEqual([[failed, other], jobs]);
     expect(world.outcome(...sent[0]!)!.record.outcome).toMatchObject({
       failure: { detail: 'JOB_OUT_OF_WAVES' },
     });
