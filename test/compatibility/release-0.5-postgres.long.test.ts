@@ -2,6 +2,7 @@
 // `demo --json` keeps the fields of that release.
 // Method: restore the release's dump into a new server, and mirror the release's network into it with the
 // current code. Compare with what the release printed.
+// Needs: postgres
 import { execFileSync } from 'node:child_process';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { clockAfter } from '../fixtures/release-0.4/resumed.ts';

@@ -1,5 +1,6 @@
 // Goal: the guide to data sets works as it is written.
 // Method: follow the page against `rclone serve s3`. It relies on temporary networks, which allow the store.
+// Needs: s3
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { blocksOf } from '../support/manual/page.ts';

@@ -1,6 +1,7 @@
 // Goal: the reference pages on programs work as written. They lead from an empty folder to a custom program
 // with a valid receipt, in AssemblyScript, C and Rust.
 // Method: follow the pages in one terminal.
+// Needs: rust
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 // Goal: the specified consensus is safe, its rules are necessary, and the engine follows it.
 // Method: simulate spec/model/consensus.qnt at random, as written and with one rule weakened at a time.
 // Replay fresh traces against the engine, and the stored traces against engines with a planted bug.
+// Needs: quint
 import { expect, test } from 'vitest';
 import { rounds } from '../support/effort.ts';
 import { checkModel } from './check-model.ts';

@@ -1,5 +1,6 @@
 // Goal: spec/model/lane.qnt keeps its invariants, and the lane logic behaves like it.
 // Method: simulate the model with and without weakened rules, replay fresh traces, and plant bugs in the code.
+// Needs: quint
 
 import { expect, test } from 'vitest';
 import { rounds } from '../support/effort.ts';

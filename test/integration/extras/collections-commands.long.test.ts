@@ -1,6 +1,7 @@
 // Goal: the collection, folder and rules commands fail promptly and name the cause.
 // Method: run the commands in this process, with real folders and with servers on free ports that
 // refuse or close connections.
+// Needs: namespaces
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,

@@ -1,5 +1,6 @@
 // Goal: the same as attest.whole.test.ts, on an independent Ethereum node.
 // Method: ANVIL names the program. viem encodes the transactions and sends them over JSON-RPC.
+// Needs: anvil
 import { spawn } from 'node:child_process';
 import { type BaseError, createTestClient, http, publicActions, walletActions } from 'viem';
 import { afterAll, describe } from 'vitest';

@@ -1,5 +1,6 @@
 // Goal: `--data` gives the same result as `--input`, and `--since` neither skips nor repeats work.
 // Method: the real command line against `rclone serve s3`, on four processes.
+// Needs: s3
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';

@@ -1,6 +1,7 @@
 // Goal: `exec` writes files and reports failures, real commands output the same bytes as their native
 // builds, and a program with only a `map` converts files to files.
 // Method: run the real command line on embedded networks. Build the commands with Debian's compilers.
+// Needs: rust
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

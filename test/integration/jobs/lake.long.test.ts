@@ -1,6 +1,7 @@
 // Goal: a query over 5 GB in S3, run by four seats with worker fleets, matches DuckDB's answer even
 // though a worker and then a NATS server are killed.
 // Method: everything runs as real processes, and the seats run no subtasks themselves.
+// Needs: nats, s3
 
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

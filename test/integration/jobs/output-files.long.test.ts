@@ -1,6 +1,7 @@
 // Goal: outputs larger than 16 MiB reach a folder or a store even if seats misbehave.
 // Method: run the real commands on one persistent network, and tamper with the seats' responses. rclone
 // provides the store.
+// Needs: s3
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,6 +1,7 @@
 // Goal: over 100 MB of HTML from pulldown-cmark matches the native build's output, after a detach, a
 // restart and a kill.
 // Method: a development network of processes, and the real command line.
+// Needs: rust
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,6 @@
 // Goal: Python scripts give the output of native CPython despite a lying seat, and fail with clear errors.
 // Method: run the command and the library on one shared network.
+// Needs: cpython
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,6 @@
 // Goal: stages work over data sets in an object store, and on a seat whose fleet runs its items.
 // Method: the command on four processes, against `rclone serve s3` and nats-server.
+// Needs: nats, s3
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

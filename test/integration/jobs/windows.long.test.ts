@@ -1,6 +1,7 @@
 // Goal: a query can be submitted and verified with Node for Windows.
 // Method: run the workflow's smoke test under Wine. WINDOWS_NODE is the node.exe of Node 22, because
 // Node 24 crashes there.
+// Needs: wine
 import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

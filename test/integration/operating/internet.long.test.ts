@@ -2,6 +2,7 @@
 // the network for good. Validators of releases 0.3.0 to 0.6.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
 // fault after another under a workload, and check its history. The logs stay in reports/internet/.
+// Needs: namespaces
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 // Goal: every command in docs/operating/first-network.md and joining-and-leaving.md works as described.
 // Method: give each computer a network namespace and a home folder, and run the shell blocks of the pages
 // through the real command line.
+// Needs: namespaces
 
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

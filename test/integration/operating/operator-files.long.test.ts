@@ -2,6 +2,7 @@
 // container file and the alert rules.
 // Method: start a node with each of these command lines, changing only folders and ports. Compare its
 // metrics with the alert rules.
+// Needs: systemd
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,6 @@
 // Goal: the command line, the library, the feed and the explorer work behind the shipped nginx configuration.
 // Method: Debian's nginx with TLS on loopback, in front of one node of a closed network.
+// Needs: nginx
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -2,6 +2,7 @@
 // out, even if no two of them can reach each other.
 // Method: run real processes in network namespaces behind NAT. The only public node is an observer that
 // executes nothing, so all traffic between seats has to pass through it.
+// Needs: namespaces
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

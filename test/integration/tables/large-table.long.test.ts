@@ -2,6 +2,7 @@
 // thousands of payments keep a validator within the manual's memory plan, and leak no open files.
 // Method: four validator processes, and mirrors in SQLite and PostgreSQL. The tests share the network, and
 // each compares all rows with the payments so far.
+// Needs: postgres
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Started } from '../../support/cli/anwansi-process.ts';

@@ -2,6 +2,7 @@
 // where its user looks. Its SQLite file can be copied and archived.
 // Method: change the database or its file beside a running mirror. Pauses are recorded instead of waited
 // for. test:long adds PostgreSQL.
+// Needs: postgres
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';

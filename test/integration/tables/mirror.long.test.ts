@@ -1,6 +1,7 @@
 // Goal: mirrors in both databases equal a model while they, their node and the database are killed.
 // A firm proves an old balance after its whole network has stopped.
 // Method: real processes on a closed network, and a PostgreSQL server that the test starts.
+// Needs: postgres
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

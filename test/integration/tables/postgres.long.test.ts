@@ -1,6 +1,7 @@
 // Goal: a mirror's database works over sockets, TLS and PgBouncer, with several hosts, and with any settings
 // of its role. A new mirror refuses an unsuitable database, and several can start together.
 // Method: real servers that the test starts, and the mirror's own functions, without a network of validators.
+// Needs: postgres
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';

@@ -2,6 +2,7 @@
 // model: in the table, the feed, a mirror and `verify --reexecute`. Outcomes outlive the seats that made them.
 // Method: nodes in this process with real disks, and orders that are signed without a client. The model takes
 // the sequence and the times from the ledger. test:long adds seven seats, PostgreSQL and the explorer.
+// Needs: postgres
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,6 +1,7 @@
 // Goal: a C or Rust build uses the author's compiler, found through CC or RUSTC, then PATH, then the
 // system folder. The build reports which tools it used, or which are missing and how to install them.
 // Method: folders of fake tools, and a real build with a compiler in a non-standard location.
+// Needs: rust
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';

@@ -1,5 +1,6 @@
 // Goal: the committed crypto.wasm is what the pinned sources of libsodium and BearSSL compile to.
 // Method: rebuild it from the archives in the folder CRYPTO_SOURCES, which `.ci/long` fills from Debian.
+// Needs: libsodium
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -3,6 +3,7 @@
 // its message and line, and a compiler error names the author's file and line.
 // Method: build one program that uses every kind of value, run it in the sandbox on random words, and
 // compare with the same value computed in JavaScript. Then trigger each kind of failure.
+// Needs: rust
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

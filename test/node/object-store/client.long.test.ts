@@ -1,6 +1,7 @@
 // Goal: the client lists, reads and writes the objects of a real S3 server, and reports failures
 // clearly.
 // Method: rclone serves a folder; what the client returns is compared with the files.
+// Needs: s3
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

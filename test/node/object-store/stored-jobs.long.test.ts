@@ -1,6 +1,7 @@
 // Goal: a job whose items are in a store settles with the right result, whichever peer gives the seats
 // its places. If seats cannot read the store, the submitter and the operators are told why.
 // Method: four complete nodes on an in-memory network, with rclone or a mock as their store.
+// Needs: s3
 import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';

@@ -2,6 +2,7 @@
 // skip themselves, and the reference lists the others.
 // Method: run each module in NATIVE_PYTHON and in a sandbox. A test that ends the item counts as failed,
 // and its module is run again without it. The tests are those of Debian's libpython3.11-testsuite.
+// Needs: cpython
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,6 +2,7 @@
 // that names it.
 // Method: run scripts in a real sandbox; rebuild the engine in other surroundings (with the Node that
 // OTHER_NODE names, if it is set); compare the stack use of each function with its depth charge.
+// Needs: cpython
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';

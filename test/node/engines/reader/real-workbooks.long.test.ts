@@ -1,6 +1,7 @@
 // Goal: real workbooks have the values that openpyxl finds in them.
 // Method: compare every cell of every sheet below the folder REAL_WORKBOOKS, which `.ci/long` fills from
 // Debian's packages. Each sheet is read without a header row, and then as a table with inferred types.
+// Needs: cpython, workbooks
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

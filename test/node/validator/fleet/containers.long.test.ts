@@ -1,6 +1,7 @@
 // Goal: the Compose file and the Deployment are valid, and match the image and a fleet's files.
 // Method: Compose and kubectl parse them offline. Their commands then run locally, without containers,
 // with each mount replaced by its source.
+// Needs: containers, nats
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 // Goal: a fleet survives each worker or server failure as docs/operating/fleets.md describes, data of any size
 // arrives intact, and a worker can do only what its NATS user permits.
 // Method: a real nats-server, with the seat and its workers in this process, using fake sandboxes.
+// Needs: nats
 
 import { randomBytes } from 'node:crypto';
 import { statSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,6 @@
 // Goal: docs/operating/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
 // Method: run the page's code blocks in order, with a real nats-server and four nodes on loopback.
+// Needs: nats
 import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';

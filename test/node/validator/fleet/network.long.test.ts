@@ -1,6 +1,7 @@
 // Goal: a seat runs real jobs on its fleet and is paid, even if a worker or the server is killed. A
 // worker that gives wrong results is identified. A node without a fleet loads no fleet code.
 // Method: four nodes, nats-server and workers as processes, and the command line.
+// Needs: nats
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

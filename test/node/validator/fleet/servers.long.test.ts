@@ -1,6 +1,7 @@
 // Goal: a fleet reports an unsuitable server, leaves other streams alone, survives the loss of one server
 // of a cluster, limits the deliveries to workers that die, and removes their folders.
 // Method: real nats-server processes on loopback, with edited configurations.
+// Needs: nats
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
