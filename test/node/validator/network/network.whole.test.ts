@@ -36,7 +36,10 @@ const blobLines = [26, 27, 28, 29, 30, 31, 32, 33, 34, 36, 37, 46, 47].map((line
 const searchLines = [38, 39, 40, 41].map((line) => [`W${line}`, search]);
 const judgeLines = [
   ...['W70', 'W71', 'W72'].map((line) => [line, 'test/node/validator/network/relay.apart.test.ts']),
-  ...[76, 77, 78, 79].map((line) => [`W${line}`, 'test/node/validator/network/directory.test.ts']),
+  ...[76, 77, 78, 79].map((line) => [
+    `W${line}`,
+    'test/node/validator/network/directory.whole.test.ts',
+  ]),
   ['W42', 'test/node/validator/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/validator/network/blob-batch.test.ts']),
   ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/object-store/']),

@@ -32,7 +32,7 @@ reachEveryLine('storage', {
   B21: 'test/node/validator/runtime/machines/machine-index.test.ts',
   B22: 'test/node/validator/runtime/machines/machine-index.test.ts',
   B19: 'test/node/validator/storage/handovers.test.ts',
-  B20: 'test/node/validator/runtime/lanes/execute.test.ts',
+  B20: 'test/node/validator/runtime/lanes/execute.whole.test.ts',
   B23: 'test/integration/tables/table-seats.whole.test.ts',
   B24: 'test/integration/tables/table-seats.whole.test.ts',
   B26: 'test/node/validator/runtime/tables/batch-gate.test.ts',

@@ -1,4 +1,4 @@
-// Goal: each law of laws.test.ts can fail.
+// Goal: each law of laws.whole.test.ts can fail.
 // Method: plant a bug in the rules, and run seeded table lifetimes until one breaks the law.
 import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
