@@ -1,6 +1,6 @@
 // Goal: the guide to mirrors works as it is written, with SQLite and with PostgreSQL.
 // Method: follow the page in a terminal, on a development network, with a database server that the test starts.
-// Needs: containers, postgres, sqlite
+// Needs: postgres, sqlite
 import { spawnSync } from 'node:child_process';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { openDatabase } from '../../node/mirror/database.ts';

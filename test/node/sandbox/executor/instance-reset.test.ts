@@ -1,7 +1,6 @@
 // Goal: a call to a program cannot detect that its instance was used before.
 // Method: programs that modify every kind of state, and random call sequences on the example programs,
 // run once with reused instances and once with a new instance per call.
-// Needs: namespaces
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
