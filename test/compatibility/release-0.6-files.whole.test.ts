@@ -2,6 +2,7 @@
 // the same results. Its programs build to the same bytes, and its fuel prices and Python names stay.
 // Method: give the files that the release made to the current code, and compare with what the release
 // reported. Each check is also tried with a change. No network runs.
+// Needs: postgres
 import { execFileSync } from 'node:child_process';
 import { cpSync, globSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -81,6 +82,7 @@ describe('a mirror proves the versions before and after a conversion, unless it 
 
   test('in SQLite', () => expectMirror(path('bank.db')));
 
+  // It needs Debian's package postgresql.
   test.skipIf(lacksPostgres)('in PostgreSQL', async () => {
     const postgres = await startPostgres();
     onTestFinished(postgres.remove);
@@ -190,6 +192,7 @@ describe('the fuel prices of rules 6', () => {
   });
 });
 
+// It needs a Python with the package cryptography.
 test.skipIf(pythonPath === undefined)(
   'Python has every public name, and a missing one is reported',
   () => {

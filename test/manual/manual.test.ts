@@ -44,7 +44,7 @@ describe('flags in the manual', async () => {
     '--version',
   ];
   /** Flags of other tools that the manual mentions outside their command lines. */
-  const foreignFlags = ['--allow-git', '--fuzz', '--git-dir', '--global', '--userns'];
+  const foreignFlags = ['--allow-git', '--fuzz', '--git-dir', '--global', '--loglevel', '--userns'];
   const foreignTools =
     /^(sudo )?(alias|pip|npm|npx|node|clang|cargo|solcjs|git|docker|kubectl|curl|parallel|nats-server|useradd|systemctl|systemd-run)\b/;
 

@@ -5,7 +5,7 @@
  * survives needs a new test, or an entry in `harmless.json` that says why no test can tell the difference.
  *
  * The first pass runs each sampled mutant against the quick tests of its folder. The second pass,
- * `--all-tests`, runs the survivors against all of `npm test`. Each result is saved at once, and a later
+ * `--all-tests`, runs the survivors against all but the whole tests. Each result is saved at once, and a later
  * run skips the mutants that were killed.
  */
 import { hash } from 'node:crypto';

@@ -45,10 +45,8 @@ test.each([3, 4, 'switch'] as const)(
   'the chain survives all inputs at their limits, under rules %s',
   (rules) => {
     const seen = new Map<string, number>();
-    const [first, worlds] = [
-      Number(process.env.SEED ?? 2),
-      Number(process.env.WORLDS ?? rounds(8, 4)),
-    ];
+    const first = Number(process.env.SEED ?? 2);
+    const worlds = Number(process.env.WORLDS ?? rounds(8, 4));
     for (let seed = first; seed < first + worlds; seed++)
       try {
         playAtLimits(rules, seed, 50, seen);
