@@ -16,6 +16,7 @@ const { values: options } = parseArgs({
   options: {
     suite: { type: 'string', multiple: true },
     'without-wabt': { type: 'boolean', default: false },
+    'one-engine': { type: 'boolean', default: false },
     fuzz: { type: 'string', default: '100000' },
     seed: { type: 'string', default: '1' },
   },
@@ -85,9 +86,10 @@ function onEngines(base: Observed[]): void {
   const node22 = bringNode22();
   if (node22 === null) row('Node 22', 0, ['npm brought no Node 22 for this machine'], 0);
   const nodes = [process.execPath, ...(node22 === null ? [] : [node22])];
-  for (const node of nodes) {
+  const chosen = <T>(all: T[]): T[] => (options['one-engine'] ? all.slice(-1) : all);
+  for (const node of chosen(nodes)) {
     const version = spawnSync(node, ['--version'], { encoding: 'utf8' }).stdout.trim();
-    for (const flags of tiers) {
+    for (const flags of chosen(tiers)) {
       const name = `Node ${version} ${flags[0] ?? 'as it is'}`;
       onEngine(name, node, flags, base);
       vectorsOn(name, node, flags);
