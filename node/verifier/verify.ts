@@ -7,9 +7,9 @@
  * 1. `kinds.ts` recognizes the file.
  * 2. The reader of that kind runs the audits of `protocol/receipt/`, compares the reader's copies, and
  *    returns *evidence* (`evidence.ts`): findings, signed parts, error bounds and dependencies. The
- *    readers are `job.ts` (with `chain.ts` for outputs and later jobs), `state.ts`,
- *    `table.ts`, `table-history.ts` and `answer.ts`. A job's engine describes what the job was asked
- *    (`job-description.ts`).
+ *    readers are `jobs/job.ts` (with `jobs/chain.ts` for outputs and later jobs), `state.ts`,
+ *    `tables/table.ts`, `tables/table-history.ts` and `answer.ts`. A job's engine describes what the job was asked
+ *    (`jobs/job-description.ts`).
  * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
  * 4. `requirements.ts` checks what else the reader requires of a verified file.
  *

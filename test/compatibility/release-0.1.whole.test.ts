@@ -1,6 +1,6 @@
 // Goal: everything that the first release (commit 5f2916b) wrote keeps its meaning: data directories
 // resume, receipts and proofs verify, and commands answer in the same format.
-// Method: run the current commands on the files in fixtures/released. Slow commands are in
+// Method: run the current commands on the files in fixtures/release-0.1. Slow commands are in
 // release-0.1.long.test.ts. Each comparison has a control case that must fail.
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

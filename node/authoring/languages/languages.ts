@@ -6,7 +6,7 @@
  * - `program new` copies `templates/NAME` and `shared-NAME` from `programs/` (or the folders that the
  *   row names).
  * - `entry` is the file in `source/` where an author starts.
- * - Its compiler turns the sources into a WebAssembly module. `build.ts` appends the manifest and
+ * - Its compiler turns the sources into a WebAssembly module. `../build.ts` appends the manifest and
  *   checks that a network would admit the result.
  *
  * This file is kept small because the command line loads it at every start. Compilers are loaded on

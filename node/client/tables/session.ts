@@ -22,7 +22,7 @@ import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import { asWriteError } from './write/write-error.ts';
 
-/** See `order-basis.ts`. Only the head is proved. The times are those of this computer. */
+/** See `write/order-basis.ts`. Only the head is proved. The times are those of this computer. */
 export type OrderBasis = {
   readonly head: TableHead;
   readonly status: Status;
@@ -37,7 +37,7 @@ export type OrderBasis = {
 export type TableEntry = 'transact' | 'step';
 export type KnownProgram = { readonly bytes: Uint8Array; readonly entries: readonly TableEntry[] };
 
-/** Runs a search for source lines, or skips it. See `sources.ts`. */
+/** Runs a search for source lines, or skips it. See `local/sources.ts`. */
 export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
 
 /** What verified reads need. It has no account. */

@@ -108,10 +108,10 @@ export async function createHost(
       ),
     ],
     connectionManager: {
-      // The library would refuse a seat before it knows who calls. `connection-slots.ts` replaces these.
+      // The library would refuse a seat before it knows who calls. `peers/connection-slots.ts` replaces these.
       maxConnections: Infinity,
       maxIncomingPendingConnections: Infinity,
-      // Dials of silent addresses that strangers have reported must not delay a seat's. `dial-peers.ts`
+      // Dials of silent addresses that strangers have reported must not delay a seat's. `peers/dial-peers.ts`
       // limits their number.
       maxParallelDials: Infinity,
       maxDialQueueLength: Infinity,
@@ -121,7 +121,7 @@ export async function createHost(
       addressDialTimeout: dialMsMax,
       inboundUpgradeTimeout: dialMsMax,
     },
-    // It closes a connection whose ping is late, even while data arrives. `line.ts` replaces it.
+    // It closes a connection whose ping is late, even while data arrives. `requests/line.ts` replaces it.
     connectionMonitor: { enabled: false },
     peerStore: {
       maxAddresses: foundAddressCountMax,

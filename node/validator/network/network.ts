@@ -4,19 +4,19 @@
  * It implements the interface `Network` of `node/base/interfaces.ts`: publish on a topic, send a request to a
  * peer, and answer requests.
  *
- * - *Gossip* (`gossip.ts`) has six topics: jobs, proposals, votes, statements, rules, presence. Each
+ * - *Gossip* (`gossip/gossip.ts`) has six topics: jobs, proposals, votes, statements, rules, presence. Each
  *   message is validated before it is relayed; a peer that sends invalid ones loses score. The same
  *   streams carry *direct frames*, which go to one peer.
- * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
- * - *Slow lines*: `line.ts` measures a connection, `pacer.ts` keeps bulk data from delaying votes, and
- *   `silence.ts` times out a transfer. `compression.ts` shrinks the answers.
- * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
- *   `ban-and-repair.ts` bans peers with a low score. `address-book.ts` remembers peers across restarts.
- * - `peer-budget.ts` bounds what any peer can make this node hold or do, and keeps room for the seats.
- * - In a *closed* network, `closed.ts` refuses everyone but members and guests before any protocol starts.
- * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
- * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
- * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
+ * - *Requests* (`requests/requests.ts`, `requests/responses.ts`) fetch blocks and blobs over streams that stay open.
+ * - *Slow lines*: `requests/line.ts` measures a connection, `requests/pacer.ts` keeps bulk data from delaying votes, and
+ *   `requests/silence.ts` times out a transfer. `requests/compression.ts` shrinks the answers.
+ * - *Peers*: `peers/dial-peers.ts` redials known peers with backoff, `peers/discovery.ts` finds new ones, and
+ *   `gossip/ban-and-repair.ts` bans peers with a low score. `peers/address-book.ts` remembers peers across restarts.
+ * - `peers/peer-budget.ts` bounds what any peer can make this node hold or do, and keeps room for the seats.
+ * - In a *closed* network, `peers/closed.ts` refuses everyone but members and guests before any protocol starts.
+ * - *Blobs* (`fetch/blob-fetch.ts`) come from several peers at once; `fetch/peer-choice.ts` picks the peers.
+ * - `peers/directory.ts` stores and finds address records. `peers/name-exchange.ts` spreads the names of validators.
+ * - `requests/relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `requests/relay-quota.ts`
  *   limits these requests and reserves capacity for seats.
  * - `patches/` has every change that we make to libp2p, and the order in which gossip is checked.
  *

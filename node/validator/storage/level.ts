@@ -9,9 +9,9 @@
  * checksum (`checksum.ts`) and batches are numbered; damage is reported as `STORE_CORRUPT`, a full
  * disk as `STORE_NO_SPACE`. After a failed write nothing more is written.
  *
- * - `records.ts` converts what a replica wants stored; `recovery.ts` reads it back at a start.
- * - `blobs.ts` keeps programs, inputs and results as files, within a quota (`quota.ts`).
- *   `retention.ts` protects those that open jobs need.
+ * - `chain/records.ts` converts what a replica wants stored; `chain/recovery.ts` reads it back at a start.
+ * - `blobs/blobs.ts` keeps programs, inputs and results as files, within a quota (`blobs/quota.ts`).
+ *   `blobs/retention.ts` protects those that open jobs need.
  *
  * The rules are in spec/protocol/storage.md.
  */

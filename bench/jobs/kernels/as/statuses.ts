@@ -1,5 +1,5 @@
 /** Counts the requests in an access log by status, with the standard library. */
-import { allocate, result } from '../../../programs/template-as/source/memory';
+import { allocate, result } from '../../../../programs/templates/as/source/memory';
 
 export function anw_abi_v1(): void {}
 

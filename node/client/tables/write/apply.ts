@@ -2,25 +2,25 @@
  * Takes a batch from its writer to its transition record. The public API is in `../tables.ts`.
  *
  * 1. `node/verifier/tables/batch.ts` checks every line, and `request.ts` the options, before anything is paid.
- * 2. `sample.ts` runs a few messages locally, and `budget.ts` derives fuel and budget from them.
+ * 2. `../local/sample.ts` runs a few messages locally, and `budget.ts` derives fuel and budget from them.
  * 3. `bulk.ts` uploads the batch and orders it with a random *tag*. Before sending the transaction, it
  *    issues a *ticket* with that tag, so an interrupted writer can find out if the batch was applied.
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none. `result.ts` reads it.
  *
  * From rules 5, a small batch skips steps 2 and 3: `order.ts` sends it inside its transaction, as an
  * *order*. It takes those steps, as a *bulk batch*, only after a proof that it was too big for an order.
- * In table format 2, a *large order* comes between the two. `large-size.ts` chooses the fuel that it declares.
+ * In table format 2, a *large order* comes between the two. `../writer/large-size.ts` chooses the fuel that it declares.
  *
  * `entry.ts` decides whether the lines are *transactions*. Those always go as a large order, never in bulk.
- * On request, `pieces.ts` sends a long batch of them in several. `sources.ts` finds where they have failed.
+ * On request, `pieces.ts` sends a long batch of them in several. `../local/sources.ts` finds where they have failed.
  *
- * `ids.ts` derives an order's tags from an idempotency key, and `writer.ts` packs many callers' messages
+ * `ids.ts` derives an order's tags from an idempotency key, and `../writer/writer.ts` packs many callers' messages
  * into orders. `tickets.ts` stops a retry that differs from its first attempt. `write-deadline.ts` limits
  * the wait, and `write-error.ts` makes each error say whether the batch can have been applied.
  *
- * `dry-run.ts` runs a whole batch locally instead. `audit.ts` checks how past versions were made.
- * `read.ts` audits every row and result that is returned. Lists and status are not verified.
- * `endpoints.ts` has the requests, `session.ts` the shared state, and `text.ts` the display strings.
+ * `../local/dry-run.ts` runs a whole batch locally instead. `../read/audit.ts` checks how past versions were made.
+ * `../read/read.ts` audits every row and result that is returned. Lists and status are not verified.
+ * `../endpoints.ts` has the requests, `../session.ts` the shared state, and `../text.ts` the display strings.
  *
  * The rules are in spec/protocol/table.md.
  */

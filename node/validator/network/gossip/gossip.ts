@@ -118,7 +118,7 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     seenTTL: seenMs,
     fallbackToFloodsub: false,
     ...meshShape(0),
-    // One copy to each peer of the mesh, encoded once; `patches/gossip-direct.ts` may choose all peers.
+    // One copy to each peer of the mesh, encoded once; `../patches/gossip-direct.ts` may choose all peers.
     floodPublish: false,
     batchPublish: true,
     mcacheGossip: lazyHeartbeatCount,

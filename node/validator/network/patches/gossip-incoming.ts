@@ -52,7 +52,7 @@ export function screenGossip(inside: GossipInternals, checks: GossipChecks): voi
     if (checks.isExcessReplay(peer, message.topic, data)) return;
     // 9. An author is removed. The library would penalize the honest node of 0.1 that has relayed it.
     if (author !== undefined) mark('W44');
-    // 10. The library rejects signed messages, drops duplicates, and calls the validator in `gossip.ts`.
+    // 10. The library rejects signed messages, drops duplicates, and calls the validator in `../gossip/gossip.ts`.
     await handle(from, { ...message, data: new Uint8Array(data) });
   });
 }

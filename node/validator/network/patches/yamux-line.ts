@@ -1,4 +1,4 @@
-/** Gives `line.ts` the pings and the partial frames of a Yamux connection. */
+/** Gives `../requests/line.ts` the pings and the partial frames of a Yamux connection. */
 import type { Connection } from '@libp2p/interface';
 import { awakeMs } from '../../../base/awake.ts';
 import { patch } from './patches.ts';

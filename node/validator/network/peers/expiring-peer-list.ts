@@ -1,4 +1,4 @@
-/** The list of temporarily banned peers; `ban-and-repair.ts` decides whom to ban. */
+/** The list of temporarily banned peers; `../gossip/ban-and-repair.ts` decides whom to ban. */
 import { banCountMax, banMs } from '../limits.ts';
 
 export type BanList = {

@@ -6,7 +6,7 @@
  *
  * - *Time*: a socket is read only while its share has time left (`time-share.ts`). Each preferred peer
  *   has a share. All strangers have one together, because peer ids are free.
- * - *Held bytes* are those that wait to be sent, or to become a whole message (`patches/socket-meter.ts`).
+ * - *Held bytes* are those that wait to be sent, or to become a whole message (`../patches/socket-meter.ts`).
  * - *Messages* and *new streams* are counted per second. A new connection counts as many streams.
  * - *Connections* and handshakes have slots (`connection-slots.ts`).
  *

@@ -174,7 +174,7 @@ export type RetiredLimits = { readonly bytesMax: number; readonly countMax: numb
 /** A lease that has expired, or that must go early because of a limit. */
 type EndedLease = { readonly lease: Lease; readonly limit: keyof RetiredLimits | null };
 
-/** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
+/** Omits the checksums of `../level.ts`: pages are verified by hash, and other holders have lost ones. */
 export class PageLeases {
   readonly tables = new Map<Hex, TableLeases>();
   /** For each file: the leases of its pages, and their total size. */
