@@ -32,7 +32,7 @@ import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/write-files.ts';
-import { chosenTemplate, templateOptions } from './templates.ts';
+import { chosenTemplate, templateOptions } from './template-options.ts';
 
 export const programNew = defineCommand({
   name: 'program new',
