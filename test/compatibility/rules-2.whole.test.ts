@@ -18,7 +18,7 @@ test.each(['early.receipt', 'late.receipt', 'members.proof'])('%s is verified', 
   const exitWith = async (trust: string): Promise<number> =>
     (await runWords([verify], ['verify', file, '--trust', trust], { directory })).exitCode;
   expect(await exitWith('trust.json')).toBe(0);
-  expect(await exitWith('../released/trust.json')).toBe(5);
+  expect(await exitWith('../release-0.1/trust.json')).toBe(5);
 });
 
 test('the validators resume and settle the open job, and a new node applies all their blocks', async () => {

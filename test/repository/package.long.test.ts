@@ -235,7 +235,7 @@ test('a global install from a git repository needs npm pack first, and says so',
   await expect(refused).rejects.toThrow('npm pack --allow-git=all git+URL && npm install -g');
   await run('npm', 'pack', '--allow-git=all', repository);
   await run('npm', 'install', ...all, ...readdirSync(project).filter((name) => /tgz$/.test(name)));
-  await compareWithLock('../../global/lib/node_modules/anwansi');
+  await compareWithLock('../global/lib/node_modules/anwansi');
   expect((await run('../global/bin/anwansi', 'quote')).stdout).toMatch(/^seats/);
 });
 

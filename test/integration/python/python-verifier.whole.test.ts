@@ -96,7 +96,7 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     rows = tableScene();
     parts = partScene();
     const fixtures = join(packageRoot, 'test/fixtures');
-    for (const release of readdirSync(fixtures).filter((name) => /^(released|rules-)/.test(name))) {
+    for (const release of readdirSync(fixtures).filter((name) => /^(release|rules)-/.test(name))) {
       const from = join(fixtures, release);
       const to = join(directory, release);
       mkdirSync(to);

@@ -264,7 +264,7 @@ describe('the acceptance walk', () => {
         expect(acceptableClaims(lane, rules)).toEqual(byDefinition);
         some += byDefinition.length;
       }),
-      { numRuns: rounds(300) },
+      { numRuns: 300 },
     );
     expect(some).toBeGreaterThan(20);
   });
