@@ -82,9 +82,9 @@ function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
-/** A hidden option has a replacement, or exists only to print a hint about a mistaken flag. */
+/** Options without a description exist only to print a hint about a mistaken flag. */
 function optionsOf(command: Command): Option[] {
-  return command.options.filter(({ hidden }) => !hidden);
+  return command.options.filter(({ description }) => description !== '');
 }
 
 /** For each flag, its most common definition, if enough commands use it. Sorted by flag. */
