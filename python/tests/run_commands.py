@@ -1,4 +1,4 @@
-"""Runs many command lines in one process, for test/integration/python/python-verifier.whole.test.ts.
+"""Runs many command lines in one process, for python-verifier.whole.test.ts.
 
 Reads a JSON list of argument lists, and prints the exit code, the output and the report of each.
 """

@@ -1,6 +1,6 @@
 """Goal: `verify` proves only what is verified, and the command ends cleanly on any input.
 
-Method: use released files. test/integration/python/python-verifier.whole.test.ts compares the two verifiers.
+Method: use released files. python-verifier.whole.test.ts compares the two verifiers.
 """
 
 import os

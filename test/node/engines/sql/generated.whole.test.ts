@@ -11,16 +11,19 @@ const linked = linkedTables(drawing(0));
 const program = await openEngine(linked);
 const seeds = Array.from({ length: 300 }, (_, seed) => seed);
 
-test.each(seedsUpTo(rounds(10, 1)))('generated queries match SQLite: tables %i', async (round) => {
-  const tables = linkedTables(drawing(round));
-  const engine = await openEngine(tables);
-  const trials = Array.from({ length: rounds(1_000) }, (_, at) =>
-    tryQuery(engine, tables, 1_000 * round + at),
-  );
-  expect(trials.flatMap(({ fault }) => fault ?? []).slice(0, 2)).toEqual([]);
-  for (const way of ['direct', 'groups', 'rows', 'whole'])
-    expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);
-});
+test.each([0, ...seedsUpTo(rounds(10, 0))])(
+  'generated queries match SQLite: tables %i',
+  async (round) => {
+    const tables = linkedTables(drawing(round));
+    const engine = await openEngine(tables);
+    const trials = Array.from({ length: rounds(1_000, 300) }, (_, at) =>
+      tryQuery(engine, tables, 1_000 * round + at),
+    );
+    expect(trials.flatMap(({ fault }) => fault ?? []).slice(0, 2)).toEqual([]);
+    for (const way of ['direct', 'groups', 'rows', 'whole'])
+      expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);
+  },
+);
 
 test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])(
   'the injected fault %j is detected',
