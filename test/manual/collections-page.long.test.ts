@@ -11,6 +11,7 @@ import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { parseBlocks, parseCommands, readPage } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
+import { until } from '../support/until.ts';
 
 const terminal = new Terminal();
 afterAll(terminal.close);
@@ -31,8 +32,7 @@ const timeLimit = { timeout: 60_000 };
 async function run(line: string): Promise<void> {
   await terminal.paste(line);
   const last = terminal.history.at(-1)!;
-  if (line.endsWith(' &'))
-    await expect.poll(() => last.printed, timeLimit).toMatch(/serving at|Local:|buy milk/);
+  if (line.endsWith(' &')) await until(line, () => /serving at|Local:|buy milk/.test(last.printed));
   else expect(last.out, line).toContain(parseCommands(line)[0]!.comment);
 }
 
