@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { descendants, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
+import { until } from '../../support/until.ts';
 
 // Only Linux lists the descendants of a process.
 test.runIf(process.platform === 'linux').each([1, 8])(
@@ -21,6 +22,9 @@ test.runIf(process.platform === 'linux').each([1, 8])(
       const script = join(import.meta.dirname, '../../support/nodes/sleeping-job.ts');
       const { child, ended, says } = startAnwansi([`${request}`, ...words], { place, script });
       await says('asleep');
+      // If the test stopped it first, it would stop itself again after the sleep.
+      const status = () => readFileSync(`/proc/${child.pid}/status`, 'latin1');
+      await until('it has stopped itself', () => /^State:\s+T/m.test(status()));
       // A stopped parent cannot reap a child between the listing and the signal.
       const family = descendants(child.pid!);
       for (const pid of family) process.kill(pid, 'SIGSTOP');
