@@ -1,27 +1,36 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
 import { createHash } from 'node:crypto';
-import { createReadStream, readFileSync } from 'node:fs';
+import { createReadStream, globSync, readFileSync } from 'node:fs';
 import { readFile, rename, rm, stat } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { AuthoringError } from '../program/error.ts';
 import { exportsTransact } from '../sandbox/executor/program.ts';
+import { isJavaScript } from './languages/languages.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
 import { sourceFiles } from './source-files.ts';
 
-/** Hashes of a module, its sources and the runtime of its transactions, in hexadecimal. */
+/** Hashes of a module, its sources, their other imports and its runtime, in hexadecimal. */
 const stampSchema = z.strictObject({
   module: z.string(),
   sources: z.string(),
+  imports: z.string().optional(),
   runtime: z.string().optional(),
 });
 
-/** The other runtimes of JavaScript programs are released, and never change. */
-function runtimeHash(): string {
-  const path = new URL('../../programs/runtime/transactions/transact.js', import.meta.url);
-  return sha256(readFileSync(path));
+/** What a module is built from. `imports` is empty if the program imports only its own sources. */
+export type SourceHashes = { readonly sources: string; readonly imports?: string };
+
+/** Tells a runtime from its drafts before its release. */
+function runtimeHash({ recipe }: Project): string {
+  const cwd = join(runtimesFolder, recipe.runtime === 2 ? 'javascript-2' : 'transactions');
+  const files = globSync('**/*.js', { cwd }).sort();
+  return sha256(Buffer.concat(files.map((file) => readFileSync(join(cwd, file)))));
 }
+
+const runtimesFolder = fileURLToPath(new URL('../../programs/runtime/', import.meta.url));
 
 /** The stamp file of a project, next to its module. */
 export function stampPath({ target }: Project): string {
@@ -34,9 +43,14 @@ export function asidePath({ target }: Project): string {
 }
 
 /** The content of a stamp file. */
-export function stampText({ recipe }: Project, module: Uint8Array, sources: string): string {
-  const hasRuntime = ['ts', 'js'].includes(recipe.language) && exportsTransact(module);
-  const stamp = { module: sha256(module), sources, ...(hasRuntime && { runtime: runtimeHash() }) };
+export function stampText(project: Project, module: Uint8Array, hashes: SourceHashes): string {
+  const { language, runtime } = project.recipe;
+  const hasRuntime = runtime === 2 || (isJavaScript(language) && exportsTransact(module));
+  const stamp = {
+    module: sha256(module),
+    ...hashes,
+    ...(hasRuntime && { runtime: runtimeHash(project) }),
+  };
   return `${JSON.stringify(stamp, null, 2)}\n`;
 }
 
@@ -44,8 +58,16 @@ function sha256(bytes: Uint8Array): string {
   return createHash('sha256').update(bytes).digest('hex');
 }
 
-/** A hash of everything that a module is built from: program.json and the files in source/. */
-export async function sourcesHash(project: Project): Promise<string> {
+export async function sourceHashes(project: Project): Promise<SourceHashes> {
+  const sources = await sourcesHash(project);
+  if (!isJavaScript(project.recipe.language)) return { sources };
+  const { importsHash } = await import('./javascript/imports.ts');
+  // If the imports cannot be resolved, the build says why.
+  return { sources, imports: await importsHash(project).catch(() => 'unresolved') };
+}
+
+/** A hash of program.json and the files in source/. */
+async function sourcesHash(project: Project): Promise<string> {
   const hash = createHash('sha256');
   for (const { name, path, isFile, bytes } of await sourceFiles(
     project.folder,
@@ -72,17 +94,26 @@ async function staleness(project: Project): Promise<string | null> {
   const text = await readFile(stampPath(project), 'utf8').catch(() => '');
   const stamp = stampSchema.safeParse(parsed(text)).data;
   if (stamp !== undefined && stamp.module === sha256(await readFile(project.target))) {
-    if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash())
-      return 'it was built by a release with another runtime for transactions';
-    return stamp.sources === (await sourcesHash(project))
-      ? null
-      : `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
+    if (stamp.sources !== (await sourcesHash(project)))
+      return `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
+    if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash(project))
+      return 'it was built by a release with another runtime';
+    return importStaleness(project, stamp.imports);
   }
   // Without a valid stamp, compare modification times, as `make` does.
   const { mtimeMs: builtAt } = await stat(project.target);
   for (const { name, mtimeMs } of await sourceFiles(project.folder, project.recipe.sources[0]))
     if (mtimeMs > builtAt) return `${name} was written after it`;
-  return null;
+  return importStaleness(project);
+}
+
+async function importStaleness(project: Project, stamped?: string): Promise<string | null> {
+  if (!isJavaScript(project.recipe.language) || stamped === '') return null;
+  // The bundler is loaded on demand.
+  const { haveImportsChanged } = await import('./javascript/imports.ts');
+  return (await haveImportsChanged(project, stamped))
+    ? 'a file or package that it imports was changed since it was built'
+    : null;
 }
 
 /** The module of a project if it exists and is up to date. @throws AuthoringError */

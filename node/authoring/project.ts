@@ -31,7 +31,8 @@ import { nameKey } from '../engines/reader/column-names.ts';
 import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { BuildSettings } from './build.ts';
-import { type Language, languageNames, languages } from './languages/languages.ts';
+import { newestRuntime, runtimeVersions } from './languages/compiler.ts';
+import { isJavaScript, type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
 const namePattern = /^[a-z][a-z0-9-]*$/;
@@ -75,6 +76,12 @@ const projectSchema = z.strictObject({
   name: z.string().max(programNameMax).regex(namePattern),
   version: z.string().max(programVersionMax),
   language: z.enum(languageNames),
+  runtime: z
+    .literal(
+      runtimeVersions,
+      `expected ${runtimeVersions.join(' or ')}; a later runtime needs a later release`,
+    )
+    .optional(),
   cut: z.discriminatedUnion('kind', [
     z.strictObject({ kind: z.literal('lines') }),
     z.strictObject({ kind: z.literal('fixed'), bytes: z.int().min(1).max(itemBytesMax) }),
@@ -120,6 +127,8 @@ export async function openProject(folder: string): Promise<Project> {
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   if (project.table && (project.machine || project.input !== undefined))
     throw wrong(`${projectFile}: the program of a table cannot have "machine" or "input"`);
+  if (project.runtime !== undefined && !isJavaScript(project.language))
+    throw wrong(`${projectFile}: only JavaScript and TypeScript have a "runtime"`);
   if (project.language === 'python' && (project.table || project.machine))
     throw pythonUnsupported(project.name);
   const source = join(folder, 'source');
@@ -208,7 +217,14 @@ export async function beginProject(
       await cp(join(shared, file), join(draft, 'source', file), { force: false });
     const { prepare } = await languages[language].compiler();
     await prepare?.(join(draft, 'source'));
-    const manifest = { name, version: '0.1.0', language, cut: { kind: 'lines' }, ...reads[kind] };
+    const manifest = {
+      name,
+      version: '0.1.0',
+      language,
+      ...(isJavaScript(language) && { runtime: newestRuntime }),
+      cut: { kind: 'lines' },
+      ...reads[kind],
+    };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
     await rename(draft, folder);
   } finally {

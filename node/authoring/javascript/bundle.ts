@@ -1,14 +1,30 @@
 /** Bundles the author's files into one script, and records the source line of each part. */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { join, relative, resolve } from 'node:path';
 import { type BuildOptions, build, type Message, type Plugin } from 'esbuild';
-import { buildFailed, sourceless } from '../languages/compiler.ts';
+import {
+  buildFailed,
+  type ProgramSources,
+  type RuntimeVersion,
+  sourceless,
+} from '../languages/compiler.ts';
+import { portablePaths, shownPath } from './portable-paths.ts';
+import { providedModules } from './provided-modules.ts';
 
 type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
 
-export type Bundle = {
+/** What is needed to bundle a program's files. */
+type BundlePlan = {
+  readonly folder: string;
+  readonly start: BundleStart;
+  readonly runtime: RuntimeVersion;
+  /** The files that the `browser` field of a package replaces with nothing. Only runtime 2 needs them. */
+  readonly disabled: ReadonlySet<string>;
+};
+
+export type Bundle = BundlePlan & {
   /** An ES module without imports. */
   readonly code: string;
   readonly exports: readonly string[];
@@ -21,15 +37,36 @@ export type Bundle = {
    */
   readonly pieces: readonly number[];
   readonly sourceMap: string;
-  readonly folder: string;
-  readonly start: BundleStart;
+  /** The bytes of `code` that come from each file that was read. */
+  readonly bytesByFile: ReadonlyMap<string, number>;
 };
 
-/** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
-export async function bundle(source: string, entry: string, isTable = false): Promise<Bundle> {
+/** Bundles a program with the real paths of its files, as runtime 1 does. */
+export async function plainBundle({ sources: [source], entry }: ProgramSources): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
-  const folder = resolve(source);
-  const plain = await rebundle({ folder, start: { entryPoints: [`./${entry}`] } });
+  const start = { entryPoints: [`./${entry}`] };
+  return rebundle({ folder: resolve(source), start, runtime: 1, disabled: new Set() });
+}
+
+/** The same files for runtime 2. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
+function portableBundle({ folder, start, bytesByFile }: Bundle): Promise<Bundle> {
+  const real = realpathSync(folder);
+  const marked = [...bytesByFile.keys()].flatMap(
+    (path) => /^\(disabled\):(.*)/.exec(path)?.[1] ?? [],
+  );
+  return rebundle({
+    folder: real,
+    start,
+    runtime: 2,
+    disabled: new Set(marked.map((path) => resolve(real, path))),
+  });
+}
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
+export async function bundle(recipe: ProgramSources): Promise<Bundle> {
+  const { entry, isTable = false, runtime = 1 } = recipe;
+  const first = await plainBundle(recipe);
+  const plain = runtime === 1 ? first : await portableBundle(first);
   if (isTable && !plain.exports.includes('step') && !plain.exports.includes('transact'))
     throw buildFailed(
       `the build of ${entry}`,
@@ -51,7 +88,7 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
     export const render = ${hasKinds ? 'checkedRenderOf' : 'renderOf'}(program);
     export function map() { throw new Error('this is a machine: use anwansi machine create'); }
     export { map as combine };`;
-  return rebundle({ folder, start: startOf(contents, folder) });
+  return rebundle({ ...plain, start: startOf(contents, plain.folder) });
 }
 
 const machineLibrary = new URL('../../../programs/runtime/javascript/machine.js', import.meta.url);
@@ -70,31 +107,18 @@ export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle 
   if (whole.start.stdin !== undefined || !exports.includes('combine')) return null;
   const names = ['combine', 'combine as map', ...exports.filter((name) => name === 'render')];
   const start = startOf(`export { ${names.join()} } from './${entry}';`, folder);
-  const made = await rebundle({ folder, start }, { plugins: [ownFiles({ sideEffects: false })] });
+  const made = await rebundle({ ...whole, start }, {}, { sideEffects: false });
   return made.hasBareImport ? null : made;
+}
+
+/** The package that a file belongs to, if any. */
+export function packageOfFile(path: string): string | undefined {
+  return /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/m.exec(path)?.[1];
 }
 
 export function isOfPackage(path: string): boolean {
   return /(^|[\\/])node_modules[\\/]|^anwansi:/.test(path);
 }
-
-export const cryptoModule = 'anwansi:crypto';
-
-/** Resolves the modules that come with Anwansi. Their paths stay out of the program. */
-const providedModules: Plugin = {
-  name: 'provided modules',
-  setup: (bundler) => {
-    bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, ({ path }) => ({
-      namespace: 'anwansi',
-      path: path.slice('anwansi:'.length),
-      sideEffects: false,
-    }));
-    bundler.onLoad({ filter: /./, namespace: 'anwansi' }, async ({ path }) => ({
-      contents: await readFile(new URL(`${path}.js`, providedFolder), 'utf8'),
-    }));
-  },
-};
-const providedFolder = new URL('../../../programs/runtime/signatures/', import.meta.url);
 
 /**
  * Prevents `sideEffects` and `type` in a package.json above the author's files from changing the
@@ -133,11 +157,12 @@ function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
  * @throws AuthoringError PROGRAM_BUILD_FAILED
  */
 export async function rebundle(
-  { folder, start }: Pick<Bundle, 'folder' | 'start'>,
+  { folder, start, runtime, disabled }: BundlePlan,
   more: Pick<
     BuildOptions,
-    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted' | 'plugins'
+    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted'
   > = {},
+  ofPackages?: { readonly sideEffects: boolean },
 ): Promise<Bundle & { readonly hasBareImport: boolean }> {
   try {
     const { outputFiles, metafile, warnings } = await build({
@@ -168,50 +193,70 @@ export async function rebundle(
       tsconfigRaw: {},
       logLevel: 'silent',
       ...more,
-      plugins: [providedModules, ...(more.plugins ?? [ownFiles()])],
+      plugins: [
+        providedModules(runtime),
+        runtime === 1 ? ownFiles(ofPackages) : portablePaths(disabled, ofPackages),
+      ],
       define: { 'process.env.NODE_ENV': '"production"', ...more.define },
     });
     const map = outputFiles.find(({ path }) => path.endsWith('.map'));
     const code = outputFiles.at(-1);
-    const { sources: files, mappings } = JSON.parse(map!.text) as {
+    const sourceMap = JSON.parse(map!.text) as {
       readonly sources: readonly string[];
       readonly mappings: string;
     };
+    const files = sourceMap.sources.map(shownPath);
+    const kept = Object.values(metafile.outputs).at(-1)!.inputs;
+    const sizes = Object.keys(metafile.inputs).map(
+      (path) => [shownPath(path), kept[path]?.bytesInOutput ?? 0] as const,
+    );
     return {
       folder,
       start,
+      runtime,
+      disabled,
+      bytesByFile: new Map(sizes),
       files,
       code: code!.text,
-      sourceMap: map!.text,
+      sourceMap: JSON.stringify({ ...sourceMap, sources: files }),
       exports: Object.values(metafile.outputs).flatMap((output) => output.exports),
-      pieces: piecesOf(mappings, files.map(isOfPackage)),
+      pieces: piecesOf(sourceMap.mappings, files.map(isOfPackage)),
       hasBareImport: warnings.some(({ id }) => id === 'ignored-bare-import'),
     };
   } catch (error) {
     const { errors } = error as { readonly errors?: readonly Message[] };
     if (errors === undefined) throw error;
-    throw buildFailed('esbuild', errors.map((one) => messageText(one, folder)).join('\n'));
+    throw buildFailed('esbuild', errors.map((one) => messageText(one, folder)).join('\n'), error);
   }
 }
+
+/** Whether bundling has failed only because packages are not installed. */
+export function lacksPackages(error: unknown): boolean {
+  const { errors } = ((error as Error).cause ?? {}) as { readonly errors?: readonly Message[] };
+  return errors?.every(({ text }) => isInstallable(unresolvedIn(text))) === true;
+}
+
+/** The errors of esbuild have no codes. */
+const unresolvedIn = (text: string): string => /^Could not resolve "(.*)"/.exec(text)?.[1] ?? '';
+const isInstallable = (name: string): boolean => /^[@\w][^:]*$/.test(name) && !isBuiltin(name);
 
 /** Formats an esbuild message with its location. Rewords it if it suggests options that authors lack. */
 function messageText({ text, location }: Message, folder: string): string {
   const explanation = reworded(text);
   if (location === null) return explanation;
-  const file = relative(folder, resolve(folder, location.file));
+  const file = relative(folder, resolve(folder, shownPath(location.file)));
   const mark = `${' '.repeat(location.column)}^`;
   return `${file}:${location.line}: ${explanation}\n  ${location.lineText}\n  ${mark}`;
 }
 
 function reworded(text: string): string {
   if (text.startsWith('Top-level await')) return 'programs are synchronous: remove await';
-  const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
+  const missing = unresolvedIn(text);
   if (missing.startsWith('anwansi:'))
     return `there is no ${missing}, only anwansi:crypto, anwansi:private and anwansi:requests`;
   if (isBuiltin(missing))
     return `there is no ${missing}: a program has no files, no network and no clock`;
-  const isInstallable = /^[@\w]/.test(missing);
-  return isInstallable
+  return isInstallable(missing)
     ? `${text}: run npm install ${packageOf(missing)} in the folder of the program`
     : text;
 }

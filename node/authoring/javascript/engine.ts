@@ -12,6 +12,7 @@ import { type DataPiece, sectionIds, word } from '../../program/linker/sections.
 import { generous } from '../../program/linker/tree.ts';
 import { type Exports, engine as host } from '../../sandbox/executor/engine.ts';
 import { openCrypto, withCrypto } from './crypto.ts';
+import { withPromiseWatch } from './promises.ts';
 import { withReadImport } from './read-rows.ts';
 
 /** QuickJS as WebAssembly, with the C functions through which quickjs-emscripten calls it. */
@@ -43,6 +44,7 @@ export type EngineFeatures = {
   /** Makes the engine's host function call the import of transactions. */
   readonly readsRows: boolean;
   readonly hasCrypto: boolean;
+  readonly watchesPromises: boolean;
 };
 
 /** Stubs that replace imports. */
@@ -68,12 +70,16 @@ const opened = new Map<string, Promise<OpenedEngine>>();
 
 /** @throws Error if the package is missing or is not the expected version. */
 export function openEngine(features: EngineFeatures): Promise<OpenedEngine> {
-  const key = `${features.readsRows} ${features.hasCrypto}`;
+  const key = `${features.readsRows} ${features.hasCrypto} ${features.watchesPromises}`;
   if (!opened.has(key)) opened.set(key, readEngine(features));
   return opened.get(key)!;
 }
 
-async function readEngine({ readsRows, hasCrypto }: EngineFeatures): Promise<OpenedEngine> {
+async function readEngine({
+  readsRows,
+  hasCrypto,
+  watchesPromises,
+}: EngineFeatures): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
@@ -125,7 +131,8 @@ async function readEngine({ readsRows, hasCrypto }: EngineFeatures): Promise<Ope
   const dataBytes = stackAlignment * Math.ceil((crypto?.data.length ?? 0) / stackAlignment);
   const { smaller, heapAt } = shrinkStack(bytes, dataBytes + stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
-  const plain = prepareEngine(smaller, code);
+  const prepared = prepareEngine(smaller, code);
+  const plain = watchesPromises ? withPromiseWatch(prepared, functions) : prepared;
   const reading = readsRows ? withReadImport(plain, functions) : plain;
   const dataAt = heapAt - stackBytes - dataBytes;
   const linkable = crypto === null ? reading : withCrypto(reading, functions, crypto, dataAt);

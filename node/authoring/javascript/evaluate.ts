@@ -7,11 +7,14 @@ import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { link, pageBytes } from '../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
 import { programImports } from '../../sandbox/executor/read-import.ts';
-import { buildFailed } from '../languages/compiler.ts';
-import { type Bundle, cryptoModule } from './bundle.ts';
+import { buildFailed, type RuntimeVersion } from '../languages/compiler.ts';
+import type { Bundle } from './bundle.ts';
 import { cryptoReference } from './crypto.ts';
 import type { OpenedEngine } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
+import { promiseWatch } from './promises.ts';
+import { cryptoModule } from './provided-modules.ts';
+import { secondRuntimeScript } from './runtime-2.ts';
 
 /**
  * `now` is evaluated during the build, and `later` during calls. If both are set, `now` provides
@@ -21,6 +24,7 @@ export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | nu
 
 export type ScriptSetting = {
   readonly entry: string;
+  readonly runtime: RuntimeVersion;
   /** Whether `map` gets rows with named cells. */
   readonly takesRows: boolean;
   /** Whether an item is a file with its path. */
@@ -42,10 +46,14 @@ export type Evaluated = {
   /** The used globals that do not exist, each with a reason or an empty string. */
   readonly missing: Readonly<Record<string, string>>;
   readonly warnings: readonly string[];
+  /** The fuel that it took to parse `now` and run its top-level statements. */
+  readonly startFuel: bigint;
 };
 
 /** Fuel for the top-level statements: a few seconds of work. */
 const evaluationFuel = 2n ** 34n;
+/** Fuel to find a source line. */
+const placeFuel = 2n ** 28n;
 
 /**
  * Free pages available to a call. Each costs 2,000 units of fuel at the start of every call, but
@@ -90,8 +98,8 @@ function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
   const memory = exports.memory as Memory;
   const fuel = exports[fuelExport] as Global;
   const depth = exports[depthExport] as Global;
-  const refuel = (): void => {
-    fuel.value = evaluationFuel;
+  const refuel = (amount = evaluationFuel): void => {
+    fuel.value = amount;
     depth.value = depthLimit;
   };
   refuel();
@@ -114,30 +122,16 @@ function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
     const bytes = new Uint8Array(memory.buffer);
     return Buffer.from(bytes.subarray(at, bytes.indexOf(0, at))).toString();
   };
-  const isOutOfFuel = (): boolean => BigInt(fuel.value) < 0n;
-  return { c, memory, refuel, isOutOfFuel, keepText, withText, readText };
+  const fuelLeft = (): bigint => BigInt(fuel.value);
+  return { c, memory, refuel, fuelLeft, keepText, withText, readText };
 }
 
-/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
-export async function evaluate(
-  engine: OpenedEngine,
-  { now, later }: Scripts,
-  {
-    entry,
-    takesRows,
-    takesFiles,
-    steps,
-    transacts,
-    encodes,
-    polyfills,
-    used,
-    needed,
-  }: ScriptSetting,
-): Promise<Evaluated> {
-  const { c, memory, refuel, isOutOfFuel, keepText, withText, readText } = instantiate(engine);
-  const { heapAt, stackBytes, cryptoData } = engine;
+/** Creates a context in a new engine, and gives access to its values, which are addresses. */
+function openContext(engine: OpenedEngine) {
+  const instance = instantiate(engine);
+  const { c, memory, withText } = instance;
   const runtime = c.QTS_NewRuntime!();
-  c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
+  c.QTS_RuntimeSetMaxStackSize!(runtime, engine.stackBytes - stackReserveBytes);
   const context = c.QTS_NewContext!(runtime, intrinsics);
   const operands = c.malloc!(12);
   const nothing = c.QTS_GetUndefined!();
@@ -161,38 +155,104 @@ export async function evaluate(
     );
     return [result, c.QTS_ResolveException!(context, result)];
   };
+  return { ...instance, runtime, context, operands, nothing, newText, property, call, run };
+}
 
+type EngineContext = ReturnType<typeof openContext>;
+
+/** Evaluates the runtime, and returns the object with its functions. Every allocation shows in a program's id. */
+async function loadRuntime(
+  { c, memory, context, withText, property, call, run }: EngineContext,
+  { cryptoData }: OpenedEngine,
+  { runtime, polyfills, steps, transacts, takesFiles, encodes }: ScriptSetting,
+): Promise<number> {
   // Run these before the prelude removes `Math.random`, which polyfills use to name their own keys.
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
   const extended = async (name: string, ...given: readonly number[]) =>
     call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], ...given)[0];
-  const extension = steps ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
+  const extension =
+    steps && runtime === 1 ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
   const inner = extension === null ? plainKit : await extended(extension, plainKit);
   const hostFunction = (name: string, reference: number): number =>
     withText(name, (at) => c.QTS_NewFunction!(context, at, 1, 0, reference));
-  const kit = transacts
-    ? await extended('../transactions/transact.js', inner, hostFunction('read', 1))
-    : inner;
+  const read = transacts ? [hostFunction('read', 1)] : [];
+  let kit = inner;
+  if (runtime === 2) {
+    const [extend] = run('runtime.js', await secondRuntimeScript({ steps, transacts }), false);
+    const flag = c.QTS_NewArrayBuffer!(context, promiseWatch.flagAt, 1);
+    const [made, thrown] = call(extend, inner, flag, ...read);
+    assert(thrown === 0, 'the runtime is right');
+    kit = made;
+    const listener = property(kit, 'promiseError');
+    new DataView(memory.buffer).setUint32(promiseWatch.listenerAt, listener, true);
+  } else if (transacts) kit = await extended('../transactions/transact.js', inner, ...read);
   if (cryptoData !== null) {
     new Uint8Array(memory.buffer).set(cryptoData.bytes, cryptoData.at);
     const provide = `(compiled) => { globalThis[Symbol.for('${cryptoModule}')] = compiled; }`;
     call(run('crypto.js', provide, false)[0], hostFunction('compiled', cryptoReference));
   }
-  const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
+  return kit;
+}
+
+/** An engine that is ready to evaluate these scripts. */
+async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: ScriptSetting) {
+  const opened = openContext(engine);
+  const { c, context, readText, newText, property, call } = opened;
+  const kit = await loadRuntime(opened, engine, setting);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
+  const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
+    one === null ? [] : [[title, { files: one.files, pieces: one.pieces }]],
+  );
+  const { entry, takesRows, needed } = setting;
+  const told = { entry, takesRows, needed, places: Object.fromEntries(places) };
+  call(property(kit, 'prepare'), newText(JSON.stringify(told)));
+  return { ...opened, kit, textOf };
+}
+
+/** Where a script's top-level statements are after this much fuel; empty if it is still being parsed. */
+export async function placeAfter(
+  fuel: bigint,
+  engine: OpenedEngine,
+  script: Bundle,
+  setting: ScriptSetting,
+): Promise<string> {
+  const { refuel, run, textOf } = await prepared(engine, { now: script, later: null }, setting);
+  const unlessTrapped = <T>(work: () => T): T | null => {
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof host.RuntimeError) return null;
+      throw error;
+    }
+  };
+  refuel(fuel);
+  unlessTrapped(() => run(nowTitle, script.code, true));
+  refuel(placeFuel);
+  // The engine may have been stopped in its allocator.
+  return unlessTrapped(() => textOf('where')) ?? '';
+}
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
+export async function evaluate(
+  engine: OpenedEngine,
+  { now, later }: Scripts,
+  setting: ScriptSetting,
+): Promise<Evaluated> {
+  const { entry, steps, transacts, encodes, used } = setting;
+  const { heapAt, stackBytes } = engine;
+  const ready = await prepared(engine, { now, later }, setting);
+  const { c, memory, runtime, context, nothing, operands, kit } = ready;
+  const { refuel, fuelLeft, keepText, newText, property, call, run, textOf } = ready;
+  const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   /** Returns the result, or throws the author's exception as a build error. */
   const orFail = ([value, thrown]: readonly [number, number]): number => {
     if (thrown === 0) return value;
     throw failed(textOf('explain', thrown));
   };
-  const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
-    one === null ? [] : [[title, { files: one.files, pieces: one.pieces }]],
-  );
-  const setting = { entry, takesRows, needed, places: Object.fromEntries(places) };
-  call(property(kit, 'prepare'), newText(JSON.stringify(setting)));
+  const fuelBefore = fuelLeft();
   let hidden = '';
   try {
     if (now !== null) {
@@ -202,7 +262,7 @@ export async function evaluate(
     }
   } catch (error) {
     if (!(error instanceof host.RuntimeError)) throw error;
-    const isEndless = isOutOfFuel();
+    const isEndless = fuelLeft() < 0n;
     refuel();
     const where = textOf('where');
     throw failed(
@@ -211,6 +271,10 @@ export async function evaluate(
         : `${error.message} ${where}`,
     );
   }
+  const startFuel = fuelBefore - fuelLeft();
+  const warnings = hidden === '' ? [] : [`a top-level catch hid this error: ${hidden}`];
+  if (c.QTS_IsJobPending!(runtime) !== 0)
+    warnings.push('the top-level statements leave asynchronous work, which never runs');
   const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
   const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
   const calls = transacts
@@ -242,6 +306,7 @@ export async function evaluate(
     memory: image,
     addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
     missing,
-    warnings: hidden === '' ? [] : [`a top-level catch hid this error: ${hidden}`],
+    warnings,
+    startFuel,
   };
 }

@@ -14,6 +14,7 @@ export const store = (address: number, value: Instructions): Instructions => [
 ];
 export const add: Instructions = [0x6a];
 export const subtract: Instructions = [0x6b];
+export const drop: Instructions = [0x1a];
 export const unreachable: Instructions = [0x00];
 /** Runs `then` if the value on the stack is not 0, or `otherwise` if it is 0. */
 export const when = (then: Instructions): Instructions => [0x04, 0x40, ...then, 0x0b];

@@ -22,6 +22,10 @@
  * reads reach the host through `read-rows.ts`. A script that imports one of the `anwansi:` modules
  * gets compiled code from `programs/runtime/signatures/`, through `crypto.ts`.
  *
+ * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-2.ts`) replaces `table.js` and
+ * `transact.js` with `programs/runtime/javascript-2/`. It also fails a call that uses a promise
+ * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`).
+ *
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
  */
@@ -35,7 +39,7 @@ import { scriptModule } from './module.ts';
 
 export const javaScript: Compiler = {
   compile: async (recipe, target, options) => {
-    const bundled = await bundle(recipe.sources[0], recipe.entry, recipe.isTable);
+    const bundled = await bundle(recipe);
     const { input = { kind: 'bytes' } } = recipe;
     const { exports } = bundled;
     const makesFiles =

@@ -1,15 +1,17 @@
 /** Builds the WebAssembly module for a script: the engine, with the evaluated script in its memory. */
 import { isRowsForm } from '../../../protocol/input/form.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
+import { transactionFuel } from '../../base/defaults.ts';
 import { dataPieces, link, pageBytes } from '../../program/linker/link.ts';
 import { reusedPageCountMax } from '../../sandbox/executor/instance-reset.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
-import { type Bundle, cryptoModule, rebundle, valueBundle } from './bundle.ts';
+import { type Bundle, packageOfFile, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
-import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
+import { type Evaluated, evaluate, placeAfter, type Scripts } from './evaluate.ts';
 import { glue } from './glue.ts';
 import { nameWarnings, neededNames, usedNames } from './names.ts';
 import { polyfillScript } from './polyfills.ts';
+import { cryptoModule } from './provided-modules.ts';
 
 /** Leaves room for the manifest and the form of the input. */
 const moduleBytesMax = programBytesMax - 1_024;
@@ -26,10 +28,16 @@ export async function scriptModule(
 ): Promise<Uint8Array> {
   const transacts = isTable && bundled.exports.includes('transact');
   const hasCrypto = bundled.files.includes(cryptoModule);
-  const engine = await openEngine({ readsRows: transacts, hasCrypto });
+  const { runtime } = bundled;
+  const engine = await openEngine({
+    readsRows: transacts,
+    hasCrypto,
+    watchesPromises: runtime > 1,
+  });
   const used = await usedNames(bundled);
   const setting = {
     entry,
+    runtime,
     takesRows: isRowsForm(input),
     takesFiles: input?.kind === 'files',
     steps: isTable && bundled.exports.includes('step'),
@@ -70,12 +78,42 @@ export async function scriptModule(
   const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
   const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
   const repeated = transacts ? 'each message' : isMixed ? 'each item' : 'every call';
-  if (deferred.length <= moduleBytesMax)
-    warn(
-      'the program is too large to be stored ready to run, so its top-level statements run ' +
-        `again for ${repeated}; \`program ${isTable ? 'check' : 'bench'}\` shows the fuel`,
-    );
+  if (deferred.length > moduleBytesMax) return deferred;
+  warn(
+    'the program is too large to be stored ready to run, so its top-level statements run ' +
+      `again for ${repeated}; \`program ${isTable ? 'check' : 'bench'}\` shows the fuel`,
+  );
+  if (transacts && whole.startFuel >= transactionFuel) {
+    // Whatever takes most of the fuel is running when half of it is used.
+    const halfway = await placeAfter(whole.startFuel / 2n, engine, bundled, setting);
+    warn(slowStartWarning(bundled, whole.startFuel, halfway));
+  }
   return deferred;
+}
+
+/** @param halfway - A place in the script, or the empty string if parsing takes most of the fuel. */
+function slowStartWarning(bundled: Bundle, fuel: bigint, halfway: string): string {
+  const owner = halfway === '' ? largestPackage(bundled) : packageOfFile(halfway);
+  const cause = owner === undefined ? `your own code ${halfway}`.trim() : `the package ${owner}`;
+  const advice =
+    owner === 'zod'
+      ? "write `import * as z from 'zod'`, which leaves out its unused parts"
+      : 'import less, or keep large data in rows';
+  const millions = (units: bigint): string => `${units / 1_000_000n} million`;
+  return (
+    `every message will run out of fuel: starting the program takes about ${millions(fuel)}, and the ` +
+    `default limit is ${millions(transactionFuel)}. The main cause is ${cause}: ${advice}`
+  );
+}
+
+/** The package with the most code; undefined if the author's own files have more. */
+function largestPackage({ bytesByFile }: Bundle): string | undefined {
+  const sums = new Map<string | undefined, number>();
+  for (const [file, bytes] of bytesByFile) {
+    const owner = packageOfFile(file);
+    sums.set(owner, (sums.get(owner) ?? 0) + bytes);
+  }
+  return [...sums].sort((a, b) => b[1] - a[1])[0]![0];
 }
 
 /** @throws AuthoringError PROGRAM_BUILD_FAILED */

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { SourceMap } from 'node:module';
 import { join } from 'node:path';
-import { type Bundle, isOfPackage, rebundle } from './bundle.ts';
+import { type Bundle, isOfPackage, packageOfFile, rebundle } from './bundle.ts';
 import { polyfillNames } from './polyfills.ts';
 
 /** Node and browser globals that are searched for in packages as well as in the author's files. */
@@ -103,7 +103,7 @@ export function nameWarnings(
   const packages = new Map<string, Set<string>>();
   for (const { name, file, line } of unguarded) {
     if (!Object.hasOwn(missing, name)) continue;
-    const [, owner] = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/m.exec(file) ?? [];
+    const owner = packageOfFile(file);
     const why = missing[name] === '' ? '' : ` (${missing[name]})`;
     if (owner === undefined) warnings.push(`${file}:${line}: there is no ${name}${why}`);
     else if (hostNames.includes(name))

@@ -8,6 +8,11 @@ import { AuthoringError } from '../../program/error.ts';
 
 const run = promisify(execFile);
 
+/** The versions of the code that is linked into JavaScript programs. A released one never changes. */
+export const runtimeVersions = [1, 2] as const;
+export type RuntimeVersion = (typeof runtimeVersions)[number];
+export const newestRuntime: RuntimeVersion = 2;
+
 /** The sources of a program. */
 export type ProgramSources = {
   /** Source folders; the first contains the entry file. */
@@ -23,6 +28,8 @@ export type ProgramSources = {
   readonly input?: InputForm | undefined;
   /** Whether it is the program of a table. */
   readonly isTable?: boolean;
+  /** For JavaScript and TypeScript. The default is 1. */
+  readonly runtime?: RuntimeVersion | undefined;
 };
 
 export type BuildOptions = {
@@ -100,12 +107,15 @@ export function isExecutable(path: string): boolean {
 /** Maximum length kept of a failed compiler's output. */
 const outputLengthMax = 8_192;
 
-export function buildFailed(compiler: string, said: string): AuthoringError {
-  return new AuthoringError({
-    code: 'PROGRAM_BUILD_FAILED',
-    compiler,
-    said: said.slice(0, outputLengthMax),
-  });
+export function buildFailed(compiler: string, said: string, cause?: unknown): AuthoringError {
+  return new AuthoringError(
+    {
+      code: 'PROGRAM_BUILD_FAILED',
+      compiler,
+      said: said.slice(0, outputLengthMax),
+    },
+    { cause },
+  );
 }
 
 export function sourceless(source: string, what: string): AuthoringError {

@@ -57,3 +57,7 @@ export const languages = {
 export type Language = keyof typeof languages;
 
 export const languageNames = Object.keys(languages) as [Language, ...Language[]];
+
+export function isJavaScript(language: Language): boolean {
+  return language === 'ts' || language === 'js';
+}

@@ -12,12 +12,12 @@ import {
   asidePath,
   builtModule,
   setAside,
-  sourcesHash,
+  sourceHashes,
   stampPath,
   stampText,
 } from '../../authoring/build-stamp.ts';
 import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
-import { languageNames, languages } from '../../authoring/languages/languages.ts';
+import { isJavaScript, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { testLaws } from '../../authoring/laws-test.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import { testMachine } from '../../authoring/machine-test.ts';
@@ -100,6 +100,11 @@ export const programNew = defineCommand({
   },
 });
 
+const upgradeNote =
+  'program.json names no runtime, so this build uses runtime 1 and keeps its id. That runtime silently ' +
+  'drops asynchronous work, and changes values such as dates. To make those errors, add "runtime": 2, ' +
+  'which gives the program a new id. "runtime": 1 hides this note.';
+
 export const programBuild = defineCommand({
   name: 'program build',
   summary: 'Build a program and check that a network would admit it.',
@@ -112,7 +117,7 @@ export const programBuild = defineCommand({
     const project = await openProject(folder);
     const { recipe, target } = project;
     // Hash the sources before the compiler reads them, because later changes are not in the module.
-    const sources = await sourcesHash(project);
+    const sources = await sourceHashes(project);
     const options = { environment, signal, tell: output.detail, warn: output.warn };
     const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
       const isToolless =
@@ -127,6 +132,7 @@ export const programBuild = defineCommand({
     await writeTarget(target, bytes);
     await writeTarget(stampPath(project), Buffer.from(stampText(project, bytes, sources)));
     await rm(asidePath(project), { force: true });
+    if (isJavaScript(recipe.language) && recipe.runtime === undefined) output.note(upgradeNote);
     const cid = formatCid(blobCid(bytes));
     output.note(`${bytes.length} bytes, ${cid}`);
     output.result({ file: target, bytes: bytes.length, cid }, target);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import {
   builtModule,
-  sourcesHash,
+  sourceHashes,
   stampPath,
   stampText,
 } from '../../../node/authoring/build-stamp.ts';
@@ -31,7 +31,7 @@ beforeEach(() => {
 
 const stamped = async (): Promise<string> => {
   const opened = await openProject(folder);
-  writeFileSync(stampPath(opened), stampText(opened, module, await sourcesHash(opened)));
+  writeFileSync(stampPath(opened), stampText(opened, module, await sourceHashes(opened)));
   return builtModule(opened);
 };
 const now = async () => builtModule(await openProject(folder));

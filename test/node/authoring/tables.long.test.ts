@@ -165,8 +165,8 @@ describe('a step in the sandbox', () => {
   test.each([
     ['nothing', 'TABLE_STEP_THREW', 'step returned undefined: return the row'],
     ['nan', 'TABLE_STEP_THREW', 'step returned NaN at a.1'],
-    ['promise', 'TABLE_STEP_THREW', 'a Promise: a step cannot wait'],
-    ['map', 'TABLE_STEP_THREW', 'a Map at m'],
+    ['promise', 'TABLE_STEP_THREW', 'used a promise'],
+    ['map', 'TABLE_STEP_THREW', 'an instance of Map at m'],
     ['large', 'TABLE_STEP_THREW', 'beyond 2^53 - 1'],
     ['long', 'TABLE_STEP_THREW', 'more than 16384 bytes'],
     ['throwing', 'TABLE_STEP_THREW', 'in throwing (program.ts:20)'],

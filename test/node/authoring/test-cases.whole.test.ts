@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { sourcesHash, stampPath, stampText } from '../../../node/authoring/build-stamp.ts';
+import { sourceHashes, stampPath, stampText } from '../../../node/authoring/build-stamp.ts';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
@@ -179,7 +179,7 @@ describe('a module that is older than its sources', () => {
     project(name, bytes, files);
     const folder = join(directory, name);
     const opened = await openProject(folder);
-    writeFileSync(stampPath(opened), stampText(opened, bytes, await sourcesHash(opened)));
+    writeFileSync(stampPath(opened), stampText(opened, bytes, await sourceHashes(opened)));
     return { opened, source: join(folder, 'source', 'program.ts') };
   }
   const stale = async (name: string): Promise<string | null> => {

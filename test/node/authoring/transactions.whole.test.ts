@@ -84,14 +84,13 @@ describe('the template', () => {
     const stamp = JSON.parse(readFileSync(at('shop/shop.wasm.stamp'), 'utf8'));
     expect(stamp.runtime).toMatch(/^\w{64}$/);
     writeFileSync(at('shop/shop.wasm.stamp'), JSON.stringify({ ...stamp, runtime: '0' }));
-    expect((await program('test shop')).err).toContain('another runtime for transactions');
+    expect((await program('test shop')).err).toContain('another runtime');
   });
 
-  test('with a step has no transact, and keeps the stamp of earlier releases', async () => {
+  test('with a step has no transact', async () => {
     expect((await program('new old --for-table-step')).err).not.toContain('rules 6');
     await program('build old');
     expect(existsSync(at('old/source/transact.d.ts'))).toBe(false);
-    expect(readFileSync(at('old/old.wasm.stamp'), 'utf8')).not.toContain('runtime');
     expect((await program('test old')).out).toMatch(/^ok +paying: [^\n]*\n1 passed/);
     expect((await program('new two --for-table --for-table-step')).exitCode).toBe(2);
   });

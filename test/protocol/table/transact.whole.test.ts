@@ -74,7 +74,8 @@ beforeAll(async () => {
   const stepOnly = 'export const step = (row) => row;';
   const sources = { scripted: scriptedSource, evaluating: evaluatingSource, placed: placedSource };
   for (const [name, source] of Object.entries({ ...sources, stepOnly })) {
-    const bytes = await buildTableProgram(source);
+    // Runtime 1 lets values through that only the host refuses.
+    const bytes = await buildTableProgram(source, 1);
     const built = { inThread: await thread.files.write(bytes), inChild: file(bytes) };
     Object.assign(programs, { [name]: built });
   }

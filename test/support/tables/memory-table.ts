@@ -67,7 +67,8 @@ export async function memoryTable(
         onTransactions: (outcome) => void notes.push(...outcome.notes),
       });
       const { failure } = result.results[0]!;
-      if (failure !== null) throw new Error(`the order failed with ${failure.code}`);
+      if (failure !== null)
+        throw new Error(`the order failed with ${failure.code}: ${failure.detail}`);
       table.root = result.root;
       const outcomes = groupLogCodec.decode(blobs.get(result.log.cid)!).outcomes?.[0];
       return linesOfBytes(outcomes ?? new Uint8Array(0)).map((line, at) => ({

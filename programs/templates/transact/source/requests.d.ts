@@ -11,7 +11,7 @@ declare module 'anwansi:requests' {
 
   export interface RequestOptions {
     /** The site whose passkeys are accepted. Without it, passkeys are refused. */
-    readonly passkeys?: { readonly relyingParty: string; readonly origins: readonly string[] };
+    readonly passkeys?: { readonly relyingParty: string; readonly origins: readonly string[] } | null;
   }
 
   /** Whether a message claims to be a signed request. Only `runSigned` checks it. */

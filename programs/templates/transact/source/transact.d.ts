@@ -5,7 +5,7 @@
 interface Db {
   /** Returns a copy of the row, or null if there is none. The type is not checked. */
   get<Row = unknown>(key: string): Row | null;
-  /** Creates or replaces a row. */
+  /** Creates or replaces a row. Throws for what is not plain data, such as a Date. */
   set(key: string, value: unknown): void;
   delete(key: string): void;
   /**
@@ -14,7 +14,7 @@ interface Db {
    */
   range<Row = unknown>(
     prefix: string,
-    options: { limit: number; from?: string },
+    options: { limit: number; from?: string | null },
   ): { key: string; value: Row }[];
 }
 
@@ -32,7 +32,7 @@ interface Transaction {
   /** The chain's time when the table was created. */
   readonly createdMs: number;
   /** Ends the message and undoes its writes. Write `return refuse(…)`, so that types are narrowed. */
-  refuse(reason: string): never;
+  refuse(reason: unknown): never;
 }
 
 /** `program test` shows what a transaction logs. Validators ignore it. */

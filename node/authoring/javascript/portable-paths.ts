@@ -1,0 +1,128 @@
+/**
+ * Hides from the bundler where files lie, so that a program of runtime 2 cannot depend on it.
+ *
+ * The bundler sees only *names*. A package's file is named like `node_modules/zod@4.1.0/index.js`, and any
+ * other file by the relative imports that lead to it. So hoisted, nested, linked and duplicated packages
+ * all give the same script.
+ */
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { basename, dirname, join, posix, relative, sep } from 'node:path';
+import type { OnResolveArgs, PartialMessage, Plugin, PluginBuild } from 'esbuild';
+
+const namespace = 'portable';
+/** Outside the file system, only this extension tells the bundler that a package has `"type": "module"`. */
+const moduleMark = '.module.mjs';
+/** Overrides a file's own source map, which would bring real paths back. */
+const noSourceMap = '\n//# sourceMappingURL=none:\n';
+
+type Import = Pick<OnResolveArgs, 'path' | 'kind'>;
+type Located = { readonly name: string; readonly file: string; readonly sideEffects: boolean };
+
+/** The path that messages show for a source of the bundler. */
+export function shownPath(source: string): string {
+  if (!source.startsWith(`${namespace}:`)) return source;
+  const name = source.slice(namespace.length + 1).replace(moduleMark, '');
+  return name.replace(/^(node_modules\/@?[^@]+)@[^/]*/, '$1');
+}
+
+const withSlashes = (path: string): string => path.replaceAll(sep, '/');
+
+/** The installed package that a path is in, if any. */
+function packageAt(path: string): { readonly root: string; readonly name: string } | null {
+  const [root, name] = /^.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(withSlashes(path)) ?? [];
+  return root === undefined ? null : { root, name: name! };
+}
+
+/** The nearest package.json at or above a folder, but not above its package. */
+function manifestAt(folder: string): { readonly version?: string; readonly type?: string } {
+  if (basename(folder) === 'node_modules' || dirname(folder) === folder) return {};
+  const file = join(folder, 'package.json');
+  if (!existsSync(file)) return manifestAt(dirname(folder));
+  // The bundler has already parsed it. `trim` also removes a byte-order mark.
+  return JSON.parse(readFileSync(file, 'utf8').trim());
+}
+
+/** Resolves an import of the file named `importer`, which really lies in `resolveDir`. */
+async function locate(
+  bundler: PluginBuild,
+  { path, kind }: Import,
+  importer: string,
+  resolveDir: string,
+): Promise<Located | null> {
+  const found = await bundler.resolve(path, { kind, resolveDir, pluginData: 'asked' });
+  if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
+  const owner = packageAt(found.path);
+  const entersPackage = owner !== null && owner.root !== packageAt(resolveDir)?.root;
+  const name = entersPackage
+    ? `node_modules/${owner.name}@${manifestAt(owner.root).version ?? ''}${withSlashes(found.path).slice(owner.root.length)}`
+    : posix.join(posix.dirname(importer), withSlashes(relative(resolveDir, found.path)));
+  const file = realpathSync(found.path);
+  // A package.json above the author's own files must not change the program.
+  if (!name.startsWith('node_modules/')) return { name, file, sideEffects: true };
+  const isModule = name.endsWith('.js') && manifestAt(dirname(file)).type === 'module';
+  return { name: isModule ? name + moduleMark : name, file, sideEffects: found.sideEffects };
+}
+
+/**
+ * @param disabled - The files that the `browser` field of a package replaces with nothing.
+ * @param ofPackages - What to assume about the packages that the author's files import.
+ */
+export function portablePaths(
+  disabled: ReadonlySet<string>,
+  ofPackages?: { readonly sideEffects: boolean },
+): Plugin {
+  const setup = (bundler: PluginBuild): void => {
+    // A link into node_modules must keep its package's name.
+    bundler.initialOptions.preserveSymlinks = true;
+    /** For each name, the file that is bundled, and where its imports lead. */
+    const bundled = new Map<string, { file: string; imports: [Import, string | undefined][] }>();
+    /** Other files that have one of those names. */
+    const copies = new Map<string, string>();
+    const register = ({ name, file }: Located): void => {
+      if (!bundled.has(name)) bundled.set(name, { file, imports: [] });
+      else if (bundled.get(name)!.file !== file) copies.set(file, name);
+    };
+
+    bundler.onResolve({ filter: /./ }, async (asked) => {
+      if (asked.pluginData === 'asked') return null;
+      const importer = asked.namespace === namespace ? asked.importer : '';
+      const found = await locate(bundler, asked, importer, asked.resolveDir);
+      bundled.get(importer)?.imports.push([asked, found?.name]);
+      if (found === null) return null;
+      register(found);
+      const { name, sideEffects } = found;
+      const isDirect = name.startsWith('node_modules/') && !importer.startsWith('node_modules/');
+      return { namespace, path: name, sideEffects, ...(isDirect && ofPackages) };
+    });
+
+    bundler.onLoad({ filter: /./, namespace }, ({ path }) => {
+      const { file } = bundled.get(path)!;
+      if (disabled.has(file)) return { contents: '', loader: 'empty' };
+      const ending = /\.[cm]?[jt]sx?$/.test(path) ? noSourceMap : '';
+      const contents = Buffer.concat([readFileSync(file), Buffer.from(ending)]);
+      return { contents, loader: 'default', resolveDir: dirname(file) };
+    });
+
+    // Only an import whose path is a pattern bypasses `onResolve`.
+    bundler.onLoad({ filter: /./, namespace: 'file' }, () => ({
+      errors: [{ text: 'the path of an import cannot be computed: import each file by its name' }],
+    }));
+
+    // Which copy was found first is a matter of chance, so they must be interchangeable.
+    bundler.onEnd(async (): Promise<{ errors: PartialMessage[] }> => {
+      for (const [copy, name] of copies) {
+        const { file, imports } = bundled.get(name)!;
+        let isSame = readFileSync(copy).equals(readFileSync(file));
+        for (const [asked, expected] of imports) {
+          const found = await locate(bundler, asked, name, dirname(copy));
+          if (found !== null) register(found);
+          isSame &&= found?.name === expected;
+        }
+        const text = `${file} and ${copy} should be copies, but differ in content or dependencies: run npm dedupe`;
+        if (!isSame) return { errors: [{ text }] };
+      }
+      return { errors: [] };
+    });
+  };
+  return { name: 'portable paths', setup };
+}

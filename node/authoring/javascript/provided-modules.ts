@@ -1,0 +1,33 @@
+/** Resolves the `anwansi:` modules, which come with Anwansi. Their paths stay out of the program. */
+import { readFile } from 'node:fs/promises';
+import { posix } from 'node:path';
+import type { Plugin } from 'esbuild';
+import type { RuntimeVersion } from '../languages/compiler.ts';
+
+export const cryptoModule = 'anwansi:crypto';
+
+const namespace = 'anwansi';
+const runtimes = new URL('../../../programs/runtime/', import.meta.url);
+
+/** The modules of runtime 1 are named like `crypto`, and those of runtime 2 by their files. */
+export function providedModules(runtime: RuntimeVersion): Plugin {
+  const provided = (path: string) => ({ namespace, path, sideEffects: false });
+  return {
+    name: 'provided modules',
+    setup: (bundler) => {
+      bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, (asked) => {
+        const name = asked.path.slice('anwansi:'.length);
+        // The modules of runtime 2 import those of runtime 1.
+        const isFirst = runtime === 1 || asked.namespace === namespace;
+        return provided(isFirst ? name : `javascript-2/modules/${name}.js`);
+      });
+      bundler.onResolve({ filter: /^\./, namespace }, ({ path, importer }) =>
+        provided(posix.join(importer, '..', path)),
+      );
+      bundler.onLoad({ filter: /./, namespace }, async ({ path }) => {
+        const file = path.endsWith('.js') ? path : `signatures/${path}.js`;
+        return { contents: await readFile(new URL(file, runtimes), 'utf8') };
+      });
+    },
+  };
+}

@@ -1,0 +1,35 @@
+/** Bundles the parts of `programs/runtime/javascript-2/` that a program needs into one script. */
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+const folder = fileURLToPath(new URL('../../../programs/runtime/javascript-2/', import.meta.url));
+
+/** The script's value is a function that extends the prelude's functions. */
+export async function secondRuntimeScript({
+  steps,
+  transacts,
+}: {
+  readonly steps: boolean;
+  readonly transacts: boolean;
+}): Promise<string> {
+  const contents = `import { synchronous } from './synchronous.js';
+    ${steps ? "import { withStep } from './step.js';" : ''}
+    ${transacts ? "import { withTransact } from './transact.js';" : ''}
+    kit = synchronous(kit, flag);
+    ${steps ? 'kit = withStep(kit);' : ''}
+    ${transacts ? 'kit = withTransact(kit, read);' : ''}`;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: folder },
+    absWorkingDir: folder,
+    bundle: true,
+    write: false,
+    format: 'esm',
+    target: 'es2023',
+    charset: 'ascii',
+    // Neither this installation's package.json nor its tsconfig may change a program.
+    ignoreAnnotations: true,
+    tsconfigRaw: {},
+    logLevel: 'silent',
+  });
+  return `(kit, flag, read) => {\n'use strict';\n${outputFiles[0]!.text}return kit;\n}`;
+}

@@ -1,0 +1,80 @@
+// The `db` of a transaction: the host's rows, overlaid with the message's own writes.
+import { optionsOf, taking } from './arguments.js';
+import { shown } from './show.js';
+import { checkedText, forReading, isKey, keyBytesMax, textOf } from './values.js';
+
+const { parse, stringify } = JSON;
+/** The host's limit is higher, because the message's own deletions can hide rows. */
+const rangeRowsMax = 1000;
+/** Only `anwansi:requests` writes these rows, so that no other code can revive a used request. */
+export const markerPrefix = 'signed-request/';
+export const reservedReason = `keys that begin with ${markerPrefix} are reserved for signed requests`;
+
+function checkedKey(key, what = 'a key') {
+  if (isKey(key)) return key;
+  throw new TypeError(`${what} must be a string of 1 to ${keyBytesMax} bytes, not ${shown(key)}`);
+}
+
+function writableKey(key) {
+  if (!checkedKey(key).startsWith(markerPrefix)) return key;
+  throw new TypeError(reservedReason);
+}
+
+/** The order of UTF-8, in which `<` would put U+1F600 before U+FF5E. */
+function compareKeys(a, b) {
+  for (let at = 0; at < a.length && at < b.length; at++)
+    if (a[at] !== b[at]) return a.codePointAt(at) - b.codePointAt(at);
+  return a.length - b.length;
+}
+
+/** A written row as later messages will read it, with its fields sorted. */
+const readBack = (text) => parse(textOf(parse(text), forReading));
+
+function checkedRange(prefix, options, separator) {
+  const { from: given, limit } = optionsOf('db.range', options, ['limit', 'from']);
+  checkedKey(prefix, 'a prefix');
+  const from = checkedKey(given ?? prefix, '"from"');
+  if (separator === null)
+    throw new TypeError(
+      'db.range needs a table that was created with a separator: create it again with --separator, or begin a test with {"separator":"/"}',
+    );
+  if (!prefix.includes(separator))
+    throw new TypeError(`the prefix must contain the table's separator, ${stringify(separator)}`);
+  if (!from.startsWith(prefix)) throw new TypeError('"from" must begin with the prefix');
+  if (!Number.isInteger(limit) || limit < 1 || limit > rangeRowsMax)
+    throw new RangeError(`db.range needs { limit } from 1 to ${rangeRowsMax}`);
+  return { from, limit };
+}
+
+/**
+ * @param read - The host's function, from a request to its answer.
+ * @param writes - Collects the message's writes, as JSON by key.
+ */
+export function databaseOf(read, writes, separatorOf) {
+  const get = (key) => {
+    const own = writes.get(key);
+    return own === undefined ? parse(read(stringify(checkedKey(key)))) : readBack(own);
+  };
+  const set = (key, value) => void writes.set(writableKey(key), checkedText(value, 'a row'));
+  const range = (prefix, options) => {
+    const { from, limit } = checkedRange(prefix, options, separatorOf());
+    const own = [...writes].filter(
+      ([key]) => key.startsWith(prefix) && compareKeys(key, from) >= 0,
+    );
+    const kept = own.filter(([, text]) => text !== 'null');
+    const stored = parse(read(stringify([prefix, from, limit + own.length - kept.length])));
+    if (own.length === 0) return stored.map((row) => ({ key: row[0], value: row[1] }));
+    return stored
+      .filter((row) => !writes.has(row[0]))
+      .concat(kept)
+      .sort((a, b) => compareKeys(a[0], b[0]))
+      .slice(0, limit)
+      .map(([key, value]) => ({ key, value: writes.has(key) ? readBack(value) : value }));
+  };
+  return {
+    get: taking(1, 'db.get', get),
+    set: taking(2, 'db.set', set),
+    delete: taking(1, 'db.delete', (key) => set(key, null)),
+    range: taking(2, 'db.range', range),
+  };
+}

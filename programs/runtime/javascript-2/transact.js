@@ -1,0 +1,163 @@
+// Stands between the ABI of spec/protocol/transactions.md and the author's `transact`. Each call has a
+// fresh copy of this state.
+import { databaseOf, markerPrefix, reservedReason } from './rows.js';
+import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from './show.js';
+import { notAJob } from './step.js';
+import { checkedText, forHost } from './values.js';
+
+const { parse, stringify } = JSON;
+/** As in protocol/table/transact/message.ts. */
+const reasonLengthMax = 200;
+/** Requests read the oldest markers, so large ones would make others pay. A marker adds one level. */
+const forMarker = { ...forHost, bytesMax: 1024, depth: 1 };
+
+let kit;
+let db;
+let transact;
+let separator;
+const writes = new Map();
+/** An Error that was created where the message was refused or has failed. */
+let ending = null;
+let refusal = null;
+let log = '';
+let hasRequest = false;
+/** The output of a message that `anwansi:requests` has ended, whatever the program does afterward. */
+let finalOutput = null;
+
+function refuse(...parts) {
+  refusal ??= reasonOf(parts);
+  ending ??= new Error('the message is refused');
+  throw ending;
+}
+
+function write(...parts) {
+  if (log.length < shownLengthMax) log += `${parts.map(sentenceOf).join(' ')}\n`;
+}
+
+/**
+ * Decides the outcome of a handler: `{ reply }` as JSON, `{ refused }` or `{ failed }`. The program cannot
+ * undo a promise, a refusal or the use of a missing API by catching an exception.
+ */
+function outcomeOf(handle, form) {
+  let outcome;
+  try {
+    // Getters in the reply are the author's code too, so they run before the checks.
+    outcome = { reply: checkedText(handle() ?? null, 'a reply', form) };
+  } catch (thrown) {
+    outcome = { thrown };
+  }
+  if (finalOutput !== null) return outcome;
+  const promiseError = kit.promiseError();
+  if (promiseError === null && refusal !== null) return { refused: refusal };
+  if (promiseError !== null || outcome.reply === undefined) {
+    ending = promiseError ?? outcome.thrown;
+    return { failed: failureOf(kit, ending, false) };
+  }
+  return kit.hidden() === ''
+    ? outcome
+    : { failed: 'a catch hid the use of something that programs lack' };
+}
+
+function successOf(replyText) {
+  let output = '';
+  writes.forEach((text, key) => {
+    output += '=[' + stringify(key) + ',' + text + ']\n';
+  });
+  return output + '<' + replyText + '\n';
+}
+
+function end(replyText) {
+  finalOutput = successOf(replyText);
+  throw 'a signed request has ended the message';
+}
+
+/** The writes before a request's handler take effect even if the handler fails, so they must be sound. */
+function checkNotEnded() {
+  if (refusal !== null) throw ending;
+  if (kit.promiseError() !== null) throw kit.promiseError();
+  if (kit.hidden() !== '') throw new Error(`a catch hid this: ${kit.hidden()}`);
+}
+
+/** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
+function attempt(signer, handle) {
+  checkNotEnded();
+  const before = [...writes];
+  const { reply, refused, failed } = outcomeOf(handle, forMarker);
+  if (reply !== undefined) return `{"signer":"${signer}","reply":${reply}}`;
+  if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
+  writes.clear();
+  for (const [key, text] of before) writes.set(key, text);
+  const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();
+  return stringify({ signer, refused: cut(refused), failed: cut(failed) });
+}
+
+/** Gives `anwansi:requests` access to the markers. */
+function openRequest() {
+  checkNotEnded();
+  if (hasRequest) throw new Error('a message can have only one signed request');
+  if (separator !== '/')
+    throw new TypeError(
+      'signed requests need a table with the separator /: create it again with --separator /, or begin a test with {"separator":"/"}',
+    );
+  hasRequest = true;
+  return {
+    remove: (marker) => writes.set(marker, 'null'),
+    check: (body) => checkedText(body, 'a body'),
+    repeat: (outcome) => {
+      writes.clear();
+      end(stringify({ ...outcome, repeated: true }));
+    },
+    run: (marker, signer, handle) => {
+      const text = attempt(signer, handle);
+      writes.set(marker, text);
+      end(text);
+    },
+  };
+}
+
+function run(text) {
+  const input = parse(text);
+  const { table, key, writer, owners, timeMs, createdMs, message } = input;
+  separator = input.separator;
+  const context = { table, key, from: { writer }, owners, timeMs, createdMs, refuse };
+  const { reply, refused, failed } = outcomeOf(() => transact(message, db, context), forHost);
+  if (finalOutput !== null) return finalOutput;
+  if (reply !== undefined) return successOf(reply);
+  return refused === undefined ? `?${stringify(failed)}\n` : `!${stringify(refused)}\n`;
+}
+
+function where() {
+  if (!(ending instanceof Error)) return kit.hidden() || kit.where();
+  const bare = Object.assign(new Error(), { name: '', message: '', stack: ending.stack });
+  return kit.explain(bare).slice(': , '.length);
+}
+
+function connect(module) {
+  if (typeof module.transact !== 'function')
+    throw new TypeError(`the export transact is not a function, but ${shown(module.transact)}`);
+  transact = module.transact;
+  log = '';
+  // A batch for each row passes over markers. What another row sends must not vanish.
+  const step = (row, message, context) => {
+    if (!context.key.startsWith(markerPrefix)) return module.step(row, message, context);
+    return context.round === 1 ? row : context.refuse(reservedReason);
+  };
+  kit.connect({ map: notAJob, combine: notAJob, step });
+}
+
+/** Extends a kit of `synchronous.js` or `step.js`. */
+export function withTransact(inner, read) {
+  kit = inner;
+  db = databaseOf(read, writes, () => separator);
+  db[Symbol.for('anwansi:requests')] = openRequest;
+  for (const name of ['log', 'info', 'warn', 'error', 'debug', 'trace', 'dir', 'table'])
+    console[name] = write;
+  console.assert = (holds, ...parts) => void (holds || write('Assertion failed:', ...parts));
+  return {
+    ...kit,
+    transact: run,
+    log: () => sentenceOf(log).replaceAll('\0', ' '),
+    where,
+    connect,
+  };
+}

@@ -1,0 +1,135 @@
+// Checks the keys and values of a table, and writes values as JSON. Each part of a value is read once, so
+// what is checked is what is stored.
+import { classOf } from './show.js';
+
+const { stringify } = JSON;
+const { getPrototypeOf, keys, prototype: objectPrototype } = Object;
+const { isArray, prototype: arrayPrototype } = Array;
+const { ownKeys } = Reflect;
+
+// As in protocol/table/row.ts.
+export const keyBytesMax = 200;
+const valueBytesMax = 16_384;
+const depthMax = 32;
+const numberMax = 2 ** 53 - 1;
+/** The names of a path that a message shows. */
+const pathLengthMax = 8;
+
+/** A part of a value that would not be read back as it is. It is not an Error, which would record a stack. */
+export class Flaw {
+  constructor(what, advice) {
+    this.what = what;
+    this.advice = advice;
+    this.path = [];
+  }
+
+  toString() {
+    const place =
+      this.path.length === 0 ? '' : ` at ${this.path.slice(0, pathLengthMax).join('.')}`;
+    return `${this.what}${place}${this.advice ? `: ${this.advice}` : ''}`;
+  }
+}
+
+const adviceByClass = {
+  __proto__: null,
+  Date: 'use its getTime() or toISOString()',
+  Map: 'use Object.fromEntries(it)',
+  Set: 'use [...it]',
+};
+
+/** `encodeURI` writes three characters for each byte outside ASCII. */
+function isLonger(text, bytes) {
+  if (text.length > bytes) return true;
+  const wide = text.match(/[\u0080-\uffff]+/g)?.join('') ?? '';
+  return text.length - wide.length + encodeURI(wide).length / 3 > bytes;
+}
+
+export function isKey(key) {
+  if (typeof key !== 'string' || key === '' || !key.isWellFormed()) return false;
+  return 3 * key.length <= keyBytesMax || !isLonger(key, keyBytesMax);
+}
+
+function scalarText(value) {
+  if (typeof value === 'string') {
+    if (value.isWellFormed()) return stringify(value);
+    throw new Flaw('half a character');
+  }
+  if (typeof value === 'number') {
+    if (value <= numberMax && value >= -numberMax) return `${value}`;
+    throw new Flaw(Number.isFinite(value) ? `${value}, a number beyond 2^53 - 1` : `${value}`);
+  }
+  if (typeof value === 'boolean' || value === null) return `${value}`;
+  throw new Flaw(value === undefined ? 'undefined' : `a ${typeof value}`);
+}
+
+/** The names of fields as JSON, with their colons. Rows have few different names. */
+const labels = { __proto__: null };
+
+function written(value, depth, isSorted) {
+  if (typeof value !== 'object' || value === null) return scalarText(value);
+  if (depth === depthMax) throw new Flaw(`more than ${depthMax} levels`);
+  const prototype = getPrototypeOf(value);
+  const isList = isArray(value);
+  const isPlain = isList
+    ? prototype === arrayPrototype
+    : prototype === objectPrototype || prototype === null;
+  if (!isPlain) {
+    const name = classOf(value);
+    throw new Flaw(`an instance of ${name}`, adviceByClass[name] ?? 'convert it to plain data');
+  }
+  const all = ownKeys(value);
+  let text = '';
+  let name;
+  try {
+    if (isList) {
+      const { length } = value;
+      for (name = 0; name < length; name++)
+        text += (name === 0 ? '' : ',') + written(value[name], depth + 1, isSorted);
+      // An array's own keys are its indexes, `length`, and then any others.
+      name = all[length + 1];
+      if (name !== undefined) throw new Flaw('a named field of an array', 'use [...it]');
+      return '[' + text + ']';
+    }
+    const names = isSorted ? keys(value).sort() : keys(value);
+    if (all.length !== names.length) {
+      name = firstMissing(all, names);
+      throw new Flaw('a field that is not enumerable or is named by a symbol');
+    }
+    for (let at = 0; at < names.length; at++) {
+      name = names[at];
+      const part = value[name];
+      if (part === undefined) continue;
+      const label = (labels[name] ??= scalarText(name) + ':');
+      const isSmall = typeof part === 'number' && (part | 0) === part;
+      text +=
+        (text === '' ? '{' : ',') + label + (isSmall ? part : written(part, depth + 1, isSorted));
+    }
+    return text === '' ? '{}' : text + '}';
+  } catch (thrown) {
+    if (thrown instanceof Flaw) thrown.path.unshift(String(name).toWellFormed());
+    throw thrown;
+  }
+}
+
+const firstMissing = (all, names) => all.find((name) => !names.includes(name));
+
+/** The host sorts fields anyway, so only a text that the program reads again needs to be sorted. */
+export const forHost = { isSorted: false, bytesMax: valueBytesMax, depth: 0 };
+export const forReading = { ...forHost, isSorted: true };
+
+/** @throws Flaw */
+export function textOf(value, { isSorted, bytesMax, depth }) {
+  const text = written(value, depth, isSorted);
+  if (3 * text.length > bytesMax && isLonger(text, bytesMax))
+    throw new Flaw(`more than ${bytesMax} bytes`);
+  return text;
+}
+
+/** Like `textOf`, but throws an error that has the author's source line. */
+export function checkedText(value, what, form = forHost) {
+  try {
+    return textOf(value, form);
+  } catch (thrown) {
+    throw thrown instanceof Flaw ? new TypeError(`${what} cannot have ${thrown}`) : thrown;
+  }
+}
