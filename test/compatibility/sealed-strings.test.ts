@@ -303,7 +303,7 @@ describe('released programs', () => {
   // a new version of its program, with a new pin there and here.
   test.each([
     ['runtime/javascript', '3de9afdc16c54f85c7f392b3d763580b'],
-    ['runtime/transactions', 'x'],
+    ['runtime/transactions', '33861806d8c2ab8b22e32d3da36ccde2'],
     ['jobs/matmul/source', '0406b404580860eb7235eaf83422e7a6'],
     ['jobs/matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
     ['jobs/mean/source', 'de3cd66b3ddbbfe21839abc80cb1cd47'],

@@ -20,8 +20,8 @@ type BundlePlan = {
   readonly folder: string;
   readonly start: BundleStart;
   readonly runtime: RuntimeVersion;
-  /** The files that the `browser` field of a package replaces with nothing. Only runtime 2 needs them. */
-  readonly disabled: ReadonlySet<string>;
+  /** The files that the `browser` field of a package replaces with nothing; null to bundle by real paths. */
+  readonly disabled: ReadonlySet<string> | null;
 };
 
 export type Bundle = BundlePlan & {
@@ -41,11 +41,15 @@ export type Bundle = BundlePlan & {
   readonly bytesByFile: ReadonlyMap<string, number>;
 };
 
-/** Bundles a program with the real paths of its files, as runtime 1 does. */
-export async function plainBundle({ sources: [source], entry }: ProgramSources): Promise<Bundle> {
+/** Bundles a program with the real paths of its files. */
+export async function plainBundle({
+  sources: [source],
+  entry,
+  runtime = 1,
+}: ProgramSources): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const start = { entryPoints: [`./${entry}`] };
-  return rebundle({ folder: resolve(source), start, runtime: 1, disabled: new Set() });
+  return rebundle({ folder: resolve(source), start, runtime, disabled: null });
 }
 
 /** The same files for runtime 2. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
@@ -195,7 +199,8 @@ export async function rebundle(
       ...more,
       plugins: [
         providedModules(runtime),
-        runtime === 1 ? ownFiles(ofPackages) : portablePaths(disabled, ofPackages),
+        ...(runtime === 1 ? [ownFiles(ofPackages)] : []),
+        ...(disabled === null ? [] : [portablePaths(disabled, ofPackages)]),
       ],
       define: { 'process.env.NODE_ENV': '"production"', ...more.define },
     });

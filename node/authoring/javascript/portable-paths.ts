@@ -7,7 +7,7 @@
  */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, posix, relative, sep } from 'node:path';
-import type { OnResolveArgs, PartialMessage, Plugin, PluginBuild } from 'esbuild';
+import type { OnResolveArgs, Plugin, PluginBuild } from 'esbuild';
 
 const namespace = 'portable';
 /** Outside the file system, only this extension tells the bundler that a package has `"type": "module"`. */
@@ -63,6 +63,64 @@ async function locate(
   return { name: isModule ? name + moduleMark : name, file, sideEffects: found.sideEffects };
 }
 
+/** An import, and the name that it leads to. */
+type Link = Import & { readonly target: string | undefined };
+/**
+ * For each name, the file that is bundled, its links, and other files with that name. Which file is found
+ * first is a matter of chance, so every copy must have the same content and links. The next three functions
+ * check that, and return a conflict or null.
+ */
+type Names = Map<
+  string,
+  { readonly file: string; readonly links: Link[]; readonly copies: string[] }
+>;
+
+async function addFile(
+  bundler: PluginBuild,
+  names: Names,
+  found: Located | null,
+): Promise<string | null> {
+  if (found === null) return null;
+  const { name, file } = found;
+  if (!names.has(name)) names.set(name, { file, links: [], copies: [] });
+  const known = names.get(name)!;
+  if (known.file === file || known.copies.includes(file)) return null;
+  known.copies.push(file);
+  return checkCopies(bundler, names, name, [file], known.links);
+}
+
+async function addImport(
+  bundler: PluginBuild,
+  names: Names,
+  name: string,
+  link: Link,
+): Promise<string | null> {
+  const known = names.get(name);
+  if (known === undefined) return null;
+  known.links.push(link);
+  return checkCopies(bundler, names, name, known.copies, [link]);
+}
+
+async function checkCopies(
+  bundler: PluginBuild,
+  names: Names,
+  name: string,
+  copies: readonly string[],
+  links: readonly Link[],
+): Promise<string | null> {
+  const { file } = names.get(name)!;
+  for (const copy of copies) {
+    const differs = `${file} and ${copy} should be copies, but differ in content or dependencies: run npm dedupe`;
+    if (!readFileSync(copy).equals(readFileSync(file))) return differs;
+    for (const link of links) {
+      const found = await locate(bundler, link, name, dirname(copy));
+      const conflict = found?.name === link.target ? await addFile(bundler, names, found) : differs;
+      if (conflict !== null) return conflict;
+    }
+  }
+  return null;
+}
+
 /**
  * @param disabled - The files that the `browser` field of a package replaces with nothing.
  * @param ofPackages - What to assume about the packages that the author's files import.
@@ -74,29 +132,24 @@ export function portablePaths(
   const setup = (bundler: PluginBuild): void => {
     // A link into node_modules must keep its package's name.
     bundler.initialOptions.preserveSymlinks = true;
-    /** For each name, the file that is bundled, and where its imports lead. */
-    const bundled = new Map<string, { file: string; imports: [Import, string | undefined][] }>();
-    /** Other files that have one of those names. */
-    const copies = new Map<string, string>();
-    const register = ({ name, file }: Located): void => {
-      if (!bundled.has(name)) bundled.set(name, { file, imports: [] });
-      else if (bundled.get(name)!.file !== file) copies.set(file, name);
-    };
+    const names: Names = new Map();
 
     bundler.onResolve({ filter: /./ }, async (asked) => {
       if (asked.pluginData === 'asked') return null;
       const importer = asked.namespace === namespace ? asked.importer : '';
       const found = await locate(bundler, asked, importer, asked.resolveDir);
-      bundled.get(importer)?.imports.push([asked, found?.name]);
+      const conflict =
+        (await addImport(bundler, names, importer, { ...asked, target: found?.name })) ??
+        (await addFile(bundler, names, found));
+      if (conflict !== null) return { errors: [{ text: conflict }] };
       if (found === null) return null;
-      register(found);
       const { name, sideEffects } = found;
       const isDirect = name.startsWith('node_modules/') && !importer.startsWith('node_modules/');
       return { namespace, path: name, sideEffects, ...(isDirect && ofPackages) };
     });
 
     bundler.onLoad({ filter: /./, namespace }, ({ path }) => {
-      const { file } = bundled.get(path)!;
+      const { file } = names.get(path)!;
       if (disabled.has(file)) return { contents: '', loader: 'empty' };
       const ending = /\.[cm]?[jt]sx?$/.test(path) ? noSourceMap : '';
       const contents = Buffer.concat([readFileSync(file), Buffer.from(ending)]);
@@ -107,22 +160,6 @@ export function portablePaths(
     bundler.onLoad({ filter: /./, namespace: 'file' }, () => ({
       errors: [{ text: 'the path of an import cannot be computed: import each file by its name' }],
     }));
-
-    // Which copy was found first is a matter of chance, so they must be interchangeable.
-    bundler.onEnd(async (): Promise<{ errors: PartialMessage[] }> => {
-      for (const [copy, name] of copies) {
-        const { file, imports } = bundled.get(name)!;
-        let isSame = readFileSync(copy).equals(readFileSync(file));
-        for (const [asked, expected] of imports) {
-          const found = await locate(bundler, asked, name, dirname(copy));
-          if (found !== null) register(found);
-          isSame &&= found?.name === expected;
-        }
-        const text = `${file} and ${copy} should be copies, but differ in content or dependencies: run npm dedupe`;
-        if (!isSame) return { errors: [{ text }] };
-      }
-      return { errors: [] };
-    });
   };
   return { name: 'portable paths', setup };
 }

@@ -10,7 +10,7 @@ export function taking(count, name, call) {
 
 function checkSurplus(count, name, given) {
   // As in `keys.map(db.get)`, which also passes an index and the array.
-  const [item, index, array] = given;
+  const { 0: item, 1: index, 2: array } = given;
   const isCallback = given.length === 3 && Array.isArray(array) && array[index] === item;
   if ((count === 1 && isCallback) || given.slice(count).every((one) => one == null)) return;
   const expected = count === 1 ? '1 argument' : `${count} arguments`;

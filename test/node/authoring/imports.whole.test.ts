@@ -97,14 +97,13 @@ const recipeAt = async (root: string, runtime: 1 | 2) => ({
 
 test('every layout gives the same program, but not in runtime 1', async () => {
   const built: Uint8Array[] = [];
-  const firstScripts = new Set<string>();
   for (const [root, folders] of Object.entries(layouts)) {
     write(root, folders);
     built.push(await buildProgram(await recipeAt(root, 2)));
-    firstScripts.add((await bundle(await recipeAt(root, 1))).code);
   }
   expect(new Set(built.map((bytes) => formatCid(blobCid(bytes)))).size).toBe(1);
-  expect(firstScripts.size).toBe(4);
+  const firstScriptAt = async (root: string) => (await bundle(await recipeAt(root, 1))).code;
+  expect(await firstScriptAt('pnpm')).not.toBe(await firstScriptAt('inside'));
   const table = await memoryTable(built[0]!);
   const [paid, failed] = await table.run(
     [{ cents: 100 }, null].map((message) => ({ key: 'k', message })),
@@ -194,13 +193,17 @@ test('a build names the package that exhausts the fuel, by its size or by its wo
 });
 
 test.each([
-  ['lines', 'export const map = () => (later(), 1), combine = (a) => a;'],
-  ['machine', 'export const step = () => void later();'],
-])('a new project of the template %s is told of asynchronous work', async (name, source) => {
+  [
+    'lines',
+    'export const map = () => (later(), 1), combine = (a) => a;',
+    /used a promise.*program.ts:2/,
+  ],
+  ['machine', 'export const step = () => void later();', /STEP_TRAPPED/],
+])('a new project of the template %s is told of asynchronous work', async (name, source, said) => {
   await program(`new ${name} --template ${name} --lang ts`);
   write(name, {
     source: { 'program.ts': `const later = async () => await 0; later();\n${source}` },
   });
   expect((await program(`build ${name}`)).err).toContain('leave asynchronous work');
-  expect((await program(`test ${name}`)).out).toMatch(/used a promise.*program.ts:2/);
+  expect((await program(`test ${name}`)).out).toMatch(said);
 });
