@@ -88,10 +88,17 @@ const builtExamples = new Map<string, Promise<Program>>();
 /** The content ids of table examples in earlier releases. Rows are never removed. */
 const earlierTableExamples: Readonly<Record<string, readonly string[]>> = {
   bank: ['bafyreif5fc6glflcv55h6utylqgha222djdkfpphhohpkfynwsuh2ifydm'],
+  certificates: ['bafyreiergawkthu7etfla6mbhz762s627tiq36hhyyoosojf3rjfk4eaze'],
+  deals: ['bafyreih4jshqudude5e42kl74e56ngeto7wnmitf6l2klifsfeiyebznza'],
+  ledger: ['bafyreignaayvugvqwboseeanl3o5pejihqmcsejbm4xlr2ghpo5zp5mgti'],
+  ledger2: ['bafyreidk6ih6lvkpmn4k24cwsqumtct3vdbylqhj7f6veg7r7i6m55u3f4'],
 };
 
 /** In a check, the name of a table example also stands for these builds, which tables may still run. */
-export function earlierBuildsOf({ name, bundled }: Program): readonly string[] {
+export function earlierBuildsOf({
+  name,
+  bundled,
+}: Pick<Program, 'name' | 'bundled'>): readonly string[] {
   return (bundled && earlierTableExamples[name]) || [];
 }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { buildProgram } from '../../node/authoring/build.ts';
 import { builtModule } from '../../node/authoring/build-stamp.ts';
-import { buildExample } from '../../node/authoring/load-program.ts';
+import { buildExample, earlierBuildsOf } from '../../node/authoring/load-program.ts';
 import { openProject } from '../../node/authoring/project.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
@@ -163,9 +163,15 @@ describe('programs', () => {
     await expect(builtModule(project)).rejects.toMatchObject({ code: 'PROGRAM_STALE' });
   });
 
-  test.each(Object.entries(examples))('the example %s keeps its content id', async (name, id) => {
-    expect(idOf(await buildExample(name))).toBe(id);
-  });
+  test.each(Object.entries(examples))(
+    'the name %s still stands for its released build',
+    async (name, id) => {
+      expect([
+        idOf(await buildExample(name)),
+        ...earlierBuildsOf({ name, bundled: true }),
+      ]).toContain(id);
+    },
+  );
 });
 
 // `UPDATE_VECTORS` rewrites spec/vectors, but not these copies. A new price needs new rules.

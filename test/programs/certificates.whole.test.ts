@@ -116,6 +116,21 @@ test('the setting reaches every meter, and a day is issued once', async () => {
   expect(await issued(25)).toEqual(Object.fromEntries(reduced));
 });
 
+test.each([
+  [null, 0],
+  ['2025-06-22', 0],
+  ['2025-06-21', 1],
+])('a meter with the first day %s earns %i certificates for June 21', async (firstDay, count) => {
+  const [{ key, message }] = generate('meters', '1', utility);
+  const results = await run([
+    { key: `utility:${utility}`, message: { name: 'Volta' } },
+    { key, message: { ...message, firstDay } },
+    { entry: 'step', writer: utility },
+    ...generate('readings', '1', '2025-06-21'),
+  ]);
+  expect(certificatesIn(results.at(-1)!.rows)).toHaveLength(count);
+});
+
 test('a malformed message is refused, and changes nothing', async () => {
   const [ama, kofi] = users as [User, User];
   const id = `${day}.m0`;

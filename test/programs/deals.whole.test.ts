@@ -65,13 +65,19 @@ test('a buyer accepts only the price that it has read', async () => {
     [0, jonas, key, accept(low), 'only the buyer can accept'],
     [0, ama, key, offer(low), 'offered'],
     [0, mei, key, offer(low), 'the deal has another seller'],
+    [0, ama, key, offer({ hash: low.hash }), 'this hash was offered with another box'],
+    [0, ama, key, offer(high), 'offered'],
+    [0, ama, key, offer({ ...low, box: high.box }), 'this hash was offered with another box'],
     [0, ama, key, offer(high), 'offered'],
     [0, jonas, key, accept(low), 'the offer has another price'],
     [0, mei, key, accept(high), 'only the buyer can accept'],
     [0, jonas, key, accept(high), 'accepted'],
     [0, ama, key, offer(low), 'the deal has been accepted'],
   ]);
-  expect(rows).toEqual({ [key]: { seller: ama, buyer: jonas, price: high, isAccepted: true } });
+  expect(rows).toEqual({
+    [key]: { seller: ama, buyer: jonas, price: high, isAccepted: true },
+    [`${key}/${low.hash}`]: { box: low.box },
+  });
 });
 
 test('the highest bid that its own bidder opens in time wins', async () => {

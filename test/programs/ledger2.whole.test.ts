@@ -103,13 +103,13 @@ const stories: Record<string, Story> = {
         await gets(one, 'transfer/1', { ...payment, createdMs }, refused('with another createdMs'));
       for (const other of [{ memo: '' }, { legs: [leg('a', 'b', 31)] }, { expiresMs: startMs + 1 }])
         await gets(one, 'transfer/1', { ...payment, ...other }, refused('for another transfer'));
-      await gets(two, 'transfer/1', payment, refused('for another transfer'));
+      await gets(two, 'transfer/1', payment, refused('another writer has sent'));
       expect(funds('b')).toEqual([30, 0]);
     },
     mutants: [
       ['[createdMs, expiresMs, parts, memo]', '[expiresMs, parts, memo]'],
       ['[createdMs, expiresMs, parts, memo]', '[createdMs, parts, memo]'],
-      ['row.writer === from.writer && textOf', 'textOf'],
+      ['return controlsTransfer(from.writer, row, db)', 'return true'],
     ],
   },
   'only its writer debits an account, and nobody else opens it again': {
@@ -165,11 +165,46 @@ const stories: Record<string, Story> = {
       await gets(one, 'transfer/1', payment, refused('older than the lifetime'));
     },
     mutants: [
-      ['row.writer === from.writer &&\n', ''],
+      ['controlsTransfer(from.writer, row, db) &&', ''],
       ["row.state !== 'held'", 'true'],
       ['isTooOld(row.createdMs, db, context)', 'true'],
       ['createdMs < horizonMs', 'createdMs <= horizonMs'],
       ['return isTooOld(createdMs, db, context)', 'return false'],
+    ],
+  },
+  'a new key repeats and retires the transfers of its account': {
+    run: async (books) => {
+      const { gets, funds } = books;
+      await gets(one, 'transfer/1', payment, settled);
+      await gets(one, 'change/1', handOver('a', two), applied);
+      for (const writer of [one, two]) await gets(writer, 'transfer/1', payment, settled);
+      expect(funds('b')).toEqual([30, 0]);
+      books.timeMs += 91 * dayMs;
+      await gets(two, 'transfer/1', retire, { retired: true });
+    },
+    mutants: [
+      ['|| controlsPayer(writer, transfer.legs, db)', ''],
+      ['transfer.writer === writer ||', ''],
+    ],
+  },
+  'null means absent except for amounts, and a memo counts characters': {
+    run: async ({ gets, funds }) => {
+      const { legs } = payment;
+      await gets(
+        one,
+        'transfer/1',
+        { legs, memo: null, createdMs: null, expiresMs: null },
+        settled,
+      );
+      await gets(one, 'transfer/1', { legs }, settled);
+      await gets(one, 'transfer/h', { ...hold, memo: '🎂'.repeat(141) }, refused('140 characters'));
+      await gets(one, 'transfer/h', { ...hold, memo: '🎂'.repeat(140) }, held);
+      await gets(one, 'transfer/h', { ...commit, amounts: null }, refused('omit it'));
+      expect(funds('a')).toEqual([70, 70]);
+    },
+    mutants: [
+      ['dropNulls(message);', ''],
+      ['[...value].length', 'value.length'],
     ],
   },
   'a longer lifetime does not bring a retired id back': {
@@ -301,7 +336,7 @@ const stories: Record<string, Story> = {
         'account.overdraft ? null : account.writer',
         'account.overdraft ? null : context.from.writer',
       ],
-      ['payer.writer === from.writer', 'hold.writer === from.writer'],
+      ['controlsPayer(from.writer, hold.legs, db)', 'hold.writer === from.writer'],
     ],
   },
   'an empty account closes for good, and a hold for it can only be voided': {
@@ -533,6 +568,12 @@ test.each(seeds(2))(
       switched.timeMs = old.timeMs;
       sent.push(draw());
       const [writer, key, message] = sent.at(-1)!;
+      // Only `ledger2` lets a payer's writer act on a transfer that another key has sent.
+      const row = old.rows[key];
+      const isPayer = row?.legs?.some(
+        ({ from }: Json) => old.rows[`account/${from}`]?.writer === writer,
+      );
+      if (turn > 60 && isPayer && row.writer !== writer) continue;
       if (turn <= 60) switched.rows = old.rows;
       const reason = (await old.send(writer, key, message))?.refused;
       if (turn < 60) continue;

@@ -22,6 +22,7 @@ function meter(number) {
     holder: holder && number < 3 ? holder : seededBytes(`holder ${number}`, 32).toString('hex'),
     latitude: 5 + (number % 45),
     watts: wattsOf(number),
+    firstDay: '2025-01-01',
   };
 }
 

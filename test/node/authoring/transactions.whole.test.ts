@@ -15,6 +15,7 @@ import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { codeBlock, filesOf, readPage } from '../../support/manual/page.ts';
 import { openKit } from '../../support/programs/project.ts';
+import { memoryTable } from '../../support/tables/memory-table.ts';
 
 const { directory, remove } = openKit();
 afterAll(remove);
@@ -52,7 +53,20 @@ describe('the template', () => {
     const { out, exitCode } = await program('test shop');
     expect(exitCode, out).toBe(0);
     expect(out).toMatch(/line 7, "ama": reply \{"left":70\}\n +log: ama has paid jonas\n/);
-    expect(out).toContain('line 8, "ama": refused: not enough money, in transact (program.ts:30)');
+    expect(out).toContain('line 8, "ama": refused: not enough money, in transact (program.ts:31)');
+  });
+
+  test('lists all payments, page by page', async () => {
+    const table = await memoryTable(readFileSync(at('shop/shop.wasm')));
+    const send = async (message: object, key = 'ama') => (await table.send({ key, message }))[1];
+    for (const key of ['ama', 'jonas']) await send({ kind: 'open', cents: 999, holder: null }, key);
+    for (let cents = 1; cents <= 21; cents++) await send({ kind: 'pay', to: 'jonas', cents });
+    const { payments, next } = await send({ kind: 'payments', from: null });
+    expect(payments).toHaveLength(20);
+    expect(await send({ kind: 'payments', from: next })).toMatchObject({
+      payments: [{ cents: 21 }],
+      next: null,
+    });
   });
 
   test('has its fuel measured, unless no transaction ends', async () => {

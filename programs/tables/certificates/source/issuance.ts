@@ -9,18 +9,17 @@ import { plausibleWh, readingCount } from './energy.ts';
 import {
   type Certificate,
   certificateKey,
+  dayMs,
   fieldsOf,
+  isDay,
   isWhole,
   type Meter,
-  matches,
   type Setting,
   settingKeys,
 } from './rows.ts';
 
 /** What one row sends to the next. */
 type Claim = { holder: string; id: string; wh: number };
-
-const dayMs = 86_400_000;
 
 export function step(row: unknown, message: unknown, context: Step): unknown {
   // Any writer can send anything to any row in round 1. Later messages come from this program.
@@ -57,10 +56,6 @@ function settingKeyOf(meterKey: string): string {
   for (const letter of meterKey) hash = (hash * 31 + letter.charCodeAt(0)) % 65_521;
   return settingKeys[hash % settingKeys.length]!;
 }
-
-/** `toJSON` gives null or another day for a date that does not exist. */
-const isDay = (value: unknown): value is string =>
-  matches(value, /^\d{4}-\d\d-\d\d$/) && new Date(value).toJSON() === `${value}T00:00:00.000Z`;
 
 const areReadings = (value: unknown): value is number[] =>
   Array.isArray(value) && value.length === readingCount && value.every((wh) => isWhole(wh, 0, 1e9));

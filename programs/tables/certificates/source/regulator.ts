@@ -1,7 +1,21 @@
 /** The regulator's messages. The key says what a message is about. */
-import { addMoney, centsMax, fieldsOf, isId, isWhole, type Meter, matches, settingKeys, walletKey } from './rows.ts';
+import {
+  addMoney,
+  centsMax,
+  dayMs,
+  fieldsOf,
+  isDay,
+  isId,
+  isWhole,
+  type Meter,
+  matches,
+  settingKeys,
+  walletKey,
+} from './rows.ts';
 
-export function regulate(message: unknown, db: Db, { key, from, owners, refuse }: Transaction): unknown {
+const dayBefore = (timeMs: number): string => new Date(timeMs - dayMs).toISOString().slice(0, 10);
+
+export function regulate(message: unknown, db: Db, { key, from, owners, timeMs, refuse }: Transaction): unknown {
   if (!owners.includes(from.writer)) return refuse('only the regulator can send an unsigned message');
   const fields = fieldsOf(message);
 
@@ -22,12 +36,13 @@ export function regulate(message: unknown, db: Db, { key, from, owners, refuse }
     return db.set(key, { name: fields.name });
   }
   if (/^meter:[\w-]{1,32}$/.test(key)) {
-    const { utility, holder, latitude, watts } = fields;
+    const { utility, holder, latitude, watts, firstDay = null } = fields;
     if (!isId(utility) || db.get(`utility:${utility}`) === null) return refuse('the utility is not registered');
     if (!isId(holder)) return refuse('expected the id of a holder');
     if (!isWhole(latitude, -90, 90) || !isWhole(watts, 1, 1e9)) return refuse('expected a latitude and watts');
+    if (firstDay !== null && !isDay(firstDay)) return refuse('expected firstDay as YYYY-MM-DD');
     // A meter that is registered again must not issue its past days again.
-    const lastDay = db.get<Meter>(key)?.lastDay ?? '';
+    const lastDay = db.get<Meter>(key)?.lastDay || dayBefore(firstDay === null ? timeMs : Date.parse(firstDay));
     return db.set(key, { utility, holder, latitude, watts, lastDay });
   }
   if (/^holder:[0-9a-f]{64}$/.test(key)) {

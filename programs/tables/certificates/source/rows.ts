@@ -5,7 +5,7 @@
  * settings have no `/`, so that a bulk batch can divide them among the validators.
  */
 
-/** The row `meter:NAME`. Certificates have been issued up to `lastDay`. */
+/** The row `meter:NAME`. Only a day after `lastDay` can earn a certificate. */
 export type Meter = { utility: string; holder: string; latitude: number; watts: number; lastDay: string };
 /** The share of the energy that is lost in the grid, and earns no certificate. */
 export type Setting = { lossPercent: number };
@@ -23,6 +23,7 @@ export const offerKey = (id: string) => `offer/${id}`;
 /** Equal copies of the setting. All messages to one row run one after another, so meters share many rows. */
 export const settingKeys = Array.from({ length: 64 }, (_, copy) => `setting:${copy}`);
 
+export const dayMs = 86_400_000;
 export const centsMax = 1_000_000_000;
 
 export type Fields = Record<string, unknown>;
@@ -36,6 +37,10 @@ export const isWhole = (value: unknown, min: number, max: number): value is numb
 
 export const matches = (value: unknown, pattern: RegExp): value is string =>
   typeof value === 'string' && pattern.test(value);
+
+/** `toJSON` gives null or another day for a date that does not exist. */
+export const isDay = (value: unknown): value is string =>
+  matches(value, /^\d{4}-\d\d-\d\d$/) && new Date(value).toJSON() === `${value}T00:00:00.000Z`;
 
 /** A utility's account, or the id of a holder's key. */
 export const isId = (value: unknown): value is string => matches(value, /^[0-9a-f]{64}$/);

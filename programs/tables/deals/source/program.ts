@@ -2,6 +2,7 @@
  * Deals with a hidden price, and auctions with sealed bids.
  *
  * - `deal/ID` is a deal. Its seller offers a private `price`, and its buyer accepts that field's hash.
+ * - `deal/ID/HASH` has the box of a price that the seller has replaced.
  * - `auction/ID` is an auction. It takes bids until `closesMs`, and their openings until `endsMs`.
  * - `auction/ID/BIDDER` is a bid, whose `cents` are only committed. A field is bound to its row, and the
  *   row's key names the bidder, so nobody can open a copy of someone else's bid.
@@ -38,6 +39,11 @@ function runDeal(message: Message, db: Db, { key, from, refuse }: Transaction) {
     if (deal?.isAccepted) return refuse('the deal has been accepted');
     if (typeof buyer !== 'string' || !/^[0-9a-f]{64}$/.test(buyer) || !isPrivateField(price))
       return refuse('expected the account of a buyer, and a private price');
+    // The buyer accepts a hash, so a hash must keep the box that the buyer may have read.
+    const isSameHash = deal?.price.hash === price.hash;
+    const earlier = isSameHash ? deal.price : db.get<{ box?: string }>(`${key}/${price.hash}`);
+    if (earlier !== null && earlier.box !== price.box) return refuse('this hash was offered with another box');
+    if (deal !== null && !isSameHash) db.set(`${key}/${deal.price.hash}`, { box: deal.price.box });
     db.set(key, { seller: from.writer, buyer, price, isAccepted: false });
     return 'offered';
   }

@@ -13,7 +13,7 @@
  * version, and every debit of a batch precedes every credit, so nobody can spend what is taken back.
  */
 import { type Account, amountMax, type Leg, type Transfer, type TransferRequest } from './rows.ts';
-import { hasOnly, isAccount, isCurrency, isName, isTransfer, requestFlaw } from './validation.ts';
+import { dropNulls, hasOnly, isAccount, isCurrency, isName, isTransfer, requestFlaw } from './validation.ts';
 
 /** An id counts for this long after its `createdMs`. Later, its transfer is refused and its row may go. */
 const idLifeMs = 90 * 86_400_000;
@@ -53,13 +53,14 @@ function open(row: unknown, message: unknown, { from, refuse }: Step): Account {
 
 function begin(row: unknown, message: unknown, context: Step): Transfer {
   const { key, from, timeMs, send, refuse } = context;
+  dropNulls(message);
   const flaw = requestFlaw(message);
   if (flaw !== null) return refuse(flaw);
   const request = message as TransferRequest;
   const { createdMs, legs, memo } = request;
   if (row !== null) {
-    const isRepeat = isTransfer(row) && row.writer === from.writer && textOf(row) === textOf(request);
-    if (isRepeat) return row;
+    if (isTransfer(row) && textOf(row) === textOf(request))
+      return row.writer === from.writer ? row : refuse('another writer has sent this transfer: read its row');
     const hasOtherTime = isTransfer(row) && row.createdMs !== createdMs;
     return refuse(`the id was used ${hasOtherTime ? 'with another createdMs' : 'for another transfer'}`);
   }

@@ -5,6 +5,7 @@ const namePattern = /^[\w.:@-]{1,64}$/;
 const currencyPattern = /^[A-Z0-9]{3,12}$/;
 const memoLengthMax = 140;
 const requestFields = ['createdMs', 'legs', 'memo'];
+const optionalFields = ['createdMs', 'memo'];
 const legFields = ['from', 'to', 'amount', 'currency'];
 
 type Fields = Record<string, unknown>;
@@ -20,6 +21,16 @@ export const isName = (value: unknown): value is string =>
 
 export const isCurrency = (value: unknown): value is string =>
   typeof value === 'string' && currencyPattern.test(value);
+
+/** `length` counts an emoji twice. */
+const isMemo = (value: unknown): boolean =>
+  typeof value === 'string' && (value.length <= memoLengthMax || [...value].length <= memoLengthMax);
+
+/** Many serializers write null for a field that is not set. */
+export function dropNulls(message: unknown): void {
+  if (!isObject(message)) return;
+  for (const name of optionalFields) if (message[name] === null) delete message[name];
+}
 
 export function hasOnly(value: unknown, names: readonly string[]): value is Fields {
   if (!isObject(value)) return false;
@@ -51,7 +62,7 @@ export function requestFlaw(message: unknown): string | null {
 
 function contentFlaw({ createdMs = 0, legs, memo }: Fields): string | null {
   if (!isWhole(createdMs, 0, amountMax)) return 'createdMs must be milliseconds since 1970';
-  if (memo !== undefined && !(typeof memo === 'string' && memo.length <= memoLengthMax))
+  if (memo !== undefined && !isMemo(memo))
     return `a memo is a string of up to ${memoLengthMax} characters`;
   if (!Array.isArray(legs) || legs.length < 1 || legs.length > legCountMax)
     return `a transfer has 1 to ${legCountMax} legs`;

@@ -1,5 +1,5 @@
 /** Opens accounts, and moves and reserves their money. */
-import { type Account, amountMax, type Leg } from './rows.ts';
+import { type Account, amountMax, type Leg, type Transfer } from './rows.ts';
 import { hasOnly, isAccount, isCurrency } from './validation.ts';
 
 export const availableIn = ({ balance, overdraft, heldAmount }: Account): number =>
@@ -67,6 +67,18 @@ function debitFlaw(payer: Account, { amount, currency }: Leg, writer: string): s
   if (payer.writer !== writer) return 'the account belongs to another writer';
   if (payer.currency !== currency) return `the account is in ${payer.currency}`;
   return amount > availableIn(payer) ? 'not enough money' : null;
+}
+
+export function controlsPayer(writer: string, legs: Leg[], db: Db): boolean {
+  return legs.some((leg) => {
+    const payer = db.get(`account/${leg.from}`);
+    return isAccount(payer) && payer.writer === writer;
+  });
+}
+
+/** Whether a key may repeat or retire a transfer. An account that is handed over takes its transfers along. */
+export function controlsTransfer(writer: string, transfer: Transfer, db: Db): boolean {
+  return transfer.writer === writer || controlsPayer(writer, transfer.legs, db);
 }
 
 /** Frees what the legs have reserved. This never fails, even if an edit has replaced a payer's row. */

@@ -4,6 +4,7 @@
  * The *horizon* is the earliest `createdMs` that a new transfer can have. Only rows from before the horizon
  * are deleted, and the horizon never moves back, so a deleted id is never accepted again.
  */
+import { controlsTransfer } from './accounts.ts';
 import type { IdSettings } from './rows.ts';
 import { isObject, isTransfer, isWhole } from './validation.ts';
 
@@ -46,7 +47,7 @@ export function retire(db: Db, context: Transaction): { retired: boolean } {
   const row = db.get(key);
   const canRetire =
     isTransfer(row) &&
-    row.writer === from.writer &&
+    controlsTransfer(from.writer, row, db) &&
     row.state !== 'held' &&
     row.createdMs !== undefined &&
     isTooOld(row.createdMs, db, context);

@@ -16,12 +16,13 @@ import { open } from './accounts.ts';
 import { change } from './changes.ts';
 import { retire } from './ids.ts';
 import { endHold, transfer } from './transfers.ts';
-import { hasOnly, isObject } from './validation.ts';
+import { dropNulls, hasOnly, isObject } from './validation.ts';
 
 const keyPattern = /^(?:account|transfer|change)\/[\w.:@-]{1,64}$/;
 
 export function transact(message: unknown, db: Db, context: Transaction): unknown {
   const { key, refuse } = context;
+  dropNulls(message);
   const kind = isObject(message) ? message.kind : undefined;
   if (kind === 'retire' && hasOnly(message, ['kind'])) return retire(db, context);
   if (!keyPattern.test(key))

@@ -4,10 +4,10 @@
  * A program has no timer, so a hold keeps its money until a message ends it. From `expiresMs` on, the hold
  * can no longer pay, and any writer can end it.
  */
-import { post, release } from './accounts.ts';
+import { controlsPayer, controlsTransfer, post, release } from './accounts.ts';
 import { ageFlaw } from './ids.ts';
 import type { Leg, Transfer, TransferRequest } from './rows.ts';
-import { hasOnly, isAccount, isTransfer, isWhole, requestFlaw } from './validation.ts';
+import { hasOnly, isTransfer, isWhole, requestFlaw } from './validation.ts';
 
 /** `amounts` is what each leg of a committed hold has paid. */
 type Reply = Pick<Transfer, 'state' | 'reason'> & { amounts?: number[] | undefined };
@@ -26,9 +26,10 @@ export function transfer(message: unknown, db: Db, context: Transaction): Reply 
   const { createdMs, expiresMs, legs, memo } = request;
   const row = db.get(key);
   if (row !== null) {
-    const isRepeat =
-      isTransfer(row) && row.writer === from.writer && textOf(row) === textOf(request);
-    if (isRepeat) return replyOf(row);
+    if (isTransfer(row) && textOf(row) === textOf(request))
+      return controlsTransfer(from.writer, row, db)
+        ? replyOf(row)
+        : refuse('another writer has sent this transfer: read its row');
     const hasOtherTime = isTransfer(row) && row.createdMs !== createdMs;
     return refuse(
       `the id was used ${hasOtherTime ? 'with another createdMs' : 'for another transfer'}`,
@@ -97,6 +98,8 @@ export function endHold(message: unknown, db: Db, context: Transaction): Reply {
 function amountsToPay(given: unknown, hold: Transfer, { refuse }: Transaction): number[] {
   const held = hold.heldAmounts ?? amountsOf(hold.legs);
   if (given === undefined) return held;
+  // Null may be an amount that was lost, so it must not pay everything.
+  if (given === null) return refuse('expected one amount for each leg, not null: omit it to pay all');
   const isValid =
     Array.isArray(given) &&
     given.length === held.length &&
@@ -121,9 +124,7 @@ function committed(
 
 /** The writer of one payer is enough, because no other key could commit the hold. */
 function voided(hold: Transfer, db: Db, { from, refuse }: Transaction): Transfer {
-  const payers = hold.legs.map((leg) => db.get(`account/${leg.from}`));
-  const isPayer = payers.some((payer) => isAccount(payer) && payer.writer === from.writer);
-  return isPayer
+  return controlsPayer(from.writer, hold.legs, db)
     ? { ...hold, state: 'voided' }
     : refuse("only a payer's writer can void a hold before it expires");
 }

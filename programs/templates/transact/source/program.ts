@@ -4,7 +4,7 @@ type Payment = { to: string; cents: number; timeMs: number };
 type Message =
   | { kind: 'open'; cents: number; holder?: string }
   | { kind: 'pay'; to: string; cents: number }
-  | { kind: 'payments' };
+  | { kind: 'payments'; from?: string };
 
 /** Runs one message as a transaction. What it returns is the reply. */
 export function transact(message: Message, db: Db, context: Transaction) {
@@ -14,7 +14,8 @@ export function transact(message: Message, db: Db, context: Transaction) {
   const account = db.get<Account>(key);
   switch (message?.kind) {
     case 'open': {
-      const { cents, holder = from.writer } = message;
+      const { cents } = message;
+      const holder = message.holder ?? from.writer;
       if (!owners.includes(from.writer)) return refuse('only an owner can open an account');
       if (account !== null) return refuse('the account exists');
       if (!isCents(cents) || typeof holder !== 'string') return refuse('expected cents and a holder');
@@ -36,12 +37,17 @@ export function transact(message: Message, db: Db, context: Transaction) {
       console.log(key, 'has paid', to);
       return { left: account.cents - cents };
     }
-    case 'payments':
-      return db.range<Payment>(`${key}/`, { limit: 20 }).map(({ value }) => value);
+    case 'payments': {
+      // One more row shows whether there is another page. To get it, send `next` as `from`.
+      const rows = db.range<Payment>(`${key}/`, { from: message.from, limit: pageSize + 1 });
+      return { payments: rows.slice(0, pageSize).map(({ value }) => value), next: rows[pageSize]?.key ?? null };
+    }
     default:
       return refuse('expected the kind open, pay or payments');
   }
 }
+
+const pageSize = 20;
 
 function isName(name: unknown): boolean {
   return typeof name === 'string' && /^[\w-]{1,64}$/.test(name);
