@@ -2,6 +2,8 @@
 // ids, ticket and signed requests, and the release's interface still exists.
 // Method: start the current code on the release's files, with the clock set to shortly after they were made,
 // and replay the commands recorded with the release.
+import { cpSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { clockAfter } from '../fixtures/release-0.4/resumed.ts';
@@ -10,18 +12,19 @@ import { type Resumed, resume } from '../fixtures/release-0.6/resumed.ts';
 import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.6/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { expectSurface } from '../support/released/checks.ts';
-import { commandLine } from '../support/released/command-line.ts';
+import { type CommandLine, commandLine } from '../support/released/command-line.ts';
 import { type Answer, askInProcess, changed } from '../support/released/released.ts';
 
 const { directory, remove } = newPlace();
 const { stoppedMs, resumed: was, history } = releasedAnswers(directory);
 const ask = askInProcess(tableCommands, '', { directory });
+let current: CommandLine;
 let is: Resumed;
 let api: string;
 let close: (() => Promise<void>) | undefined;
 beforeAll(async () => {
   unpackRelease(directory);
-  const current = commandLine(packageRoot, directory, clockAfter(stoppedMs));
+  current = commandLine(packageRoot, directory, clockAfter(stoppedMs));
   ({ api, close } = await current.dev('net'));
   is = await resume(current, api);
 });
@@ -74,6 +77,25 @@ test('runs each request that the release signed once, and refuses an altered one
   const replies = [{ reply: { repeated: true } }, counted, counted];
   const refusals = [{ line: 2, reason: expect.stringContaining('the signature is wrong') }];
   expectAsReleased('votes', { replies, refusals });
+});
+
+test("the source of the release's project passes both audits of its table, and other source does not", async () => {
+  const verdictsOn = async (folder: string): Promise<unknown[]> => {
+    const flags = ['--program', folder, '--trust', 'net/trust.json'];
+    return [
+      await current.ask(['verify', 'votes.receipt', ...flags]),
+      await current.ask(['table', 'audit', 'poll', '--since', '0', '--api', api, ...flags]),
+    ].map((answer) => dataOf(answer)?.verdict ?? codeOf(answer));
+  };
+  expect(await verdictsOn('projects/poll')).toEqual(['verified', 'verified']);
+
+  const copy = join(directory, 'published');
+  cpSync(join(directory, 'projects/poll'), copy, { recursive: true });
+  // Without a stamp, a module that is newer than its source counts as current.
+  rmSync(join(copy, 'poll.wasm.stamp'));
+  writeFileSync(join(copy, 'source/program.ts'), 'export function transact() {}');
+  utimesSync(join(copy, 'poll.wasm'), 2 ** 32, 2 ** 32);
+  expect(await verdictsOn('published')).toEqual(['cannot-tell', 'refuted']);
 });
 
 test('offers every export, command, flag, code, route and field of the release', () =>

@@ -1,13 +1,16 @@
 /** The command `table audit`: proves that only programs changed a table. */
 
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { earlierBuildsOf, loadStepProgram } from '../../authoring/load-program.ts';
+import { projectFile } from '../../authoring/project-folder.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { writeWhole } from '../../base/files.ts';
 import { oneLine } from '../../base/text.ts';
 import type { AuditedTable } from '../../client/tables/read/audit.ts';
+import { admittedProgram } from '../../program/admitted.ts';
 import { tableProgram } from '../../program/kind.ts';
 import type { Fact } from '../../verifier/evidence.ts';
 import { withEscapedWords } from '../../verifier/look-alikes.ts';
@@ -41,7 +44,7 @@ export const tableAudit = defineCommand({
       kind: 'repeated',
       placeholder: 'PROGRAM',
       describe:
-        'An allowed program: a folder, .wasm file or content id. Can be repeated. Default: the program must not change.',
+        'An allowed program: a source folder to build, a .wasm file or a content id. Can be repeated. Default: the program must not change.',
     },
     save: fileOption('File for the evidence. If it exists, the audit continues from it.'),
   },
@@ -76,9 +79,16 @@ export const tableAudit = defineCommand({
   },
 });
 
-async function programIds(given: string, { resolvePath }: Context): Promise<Uint8Array[]> {
+async function programIds(given: string, context: Context): Promise<Uint8Array[]> {
   const id = parseCid(given);
   if (id !== null) return [id];
+  const { resolvePath } = context;
+  // The module in a folder need not come from the source beside it.
+  if (existsSync(join(resolvePath(given), projectFile))) {
+    const { programCopy } = await import('../verify/program-copy.ts');
+    const { bytes } = await programCopy(given, new Uint8Array(), (module) => module, context);
+    return [blobCid(tableProgram({ ...admittedProgram(bytes), name: given }))];
+  }
   const program = await loadStepProgram(given, resolvePath);
   return [blobCid(tableProgram(program)), ...earlierBuildsOf(program).map((one) => parseCid(one)!)];
 }
