@@ -22,6 +22,7 @@ export { AttestError } from '../../protocol/attest/error.ts';
 export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
+export type { SignedOutcome } from '../../protocol/receipt/table/signed-outcome.ts';
 export type { Freshness } from '../api-schema/freshness.ts';
 export { SqlError } from '../base/sql-error.ts';
 export { PythonError } from '../engines/python/error.ts';

@@ -101,8 +101,8 @@ export type ReaderCopies = {
   readonly reexecute?: Reexecution | undefined;
 };
 
-/** A job or transition succeeded; all its inputs were compared; the report has no warning. */
-export type VerifyCondition = 'success' | 'inputs' | 'no-warnings';
+/** A job or transition succeeded; no message was refused; all inputs were compared; the report has no warning. */
+export type VerifyCondition = 'success' | 'no-refusals' | 'inputs' | 'no-warnings';
 
 /** What a file must show besides being valid. If it does not, the verdict is `cannot-tell`. */
 export type Requirements = {

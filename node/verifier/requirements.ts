@@ -1,8 +1,8 @@
 /** Checks what a reader requires of a file that is otherwise verified. */
 
 import { unreachable } from '../../protocol/assert.ts';
+import { signedOutcomeText } from '../../protocol/receipt/table/signed-outcome.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../protocol/receipt/verdict.ts';
-import { isTrieRoot } from '../../protocol/table/trie/node.ts';
 import { bareDigits } from '../base/saved-text.ts';
 import { oneLine, spanText } from '../base/text.ts';
 import { plannerFeatures } from '../engines/sql/features.ts';
@@ -12,12 +12,23 @@ import { type Dependency, type ReportFinding, reportFinding } from './evidence.t
 import type { JobReport } from './jobs/chain.ts';
 import { remainingWarnings } from './report.ts';
 import type { Requirements, VerifyCondition, VerifyRequest } from './request.ts';
+import {
+  mayHaveTransactions,
+  receiptLimitText,
+  refusalObjection,
+  successObjection,
+} from './tables/refusals.ts';
 import { checkRowKey, checkTableName } from './tables/table-requirements.ts';
 import { dateText } from './text.ts';
 
 const conditions: Readonly<
   Record<VerifyCondition, (report: VerifyReport, request: VerifyRequest) => CheckOutcome<true>>
-> = { success: checkSuccess, inputs: checkInputs, 'no-warnings': checkWarnings };
+> = {
+  success: checkSuccess,
+  'no-refusals': checkRefusals,
+  inputs: checkInputs,
+  'no-warnings': checkWarnings,
+};
 
 /** An empty variable in a script must not switch a requirement off. @throws VerifyError */
 export function validateRequirements(given: Requirements): void {
@@ -154,23 +165,35 @@ function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome
     : cannotTell('AUDIT_TOO_OLD', `it is from ${date}, more than ${limit} ago`);
 }
 
-function checkSuccess(report: VerifyReport): CheckOutcome<true> {
-  if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', 'the file proves a failure');
+function failureText(report: VerifyReport): string {
   const proved = report.kind === 'table-proof' ? report.proved! : null;
-  if (proved?.kind === 'transition' && proved.record.refused > 0) {
-    const { order, record } = proved;
-    // The receipt of a whole group does not say which of its orders had transactions.
-    const isTrieGroup = order === undefined && record.refusals === null && isTrieRoot(record.root);
-    if (order?.outcomes || isTrieGroup)
-      return cannotTell(
-        'AUDIT_NO_SUCCESS',
-        `${record.refused} of ${record.messages} messages had no effect; ask for the outcome proof of the transaction that matters`,
-      );
+  const request = proved?.kind === 'outcome' ? proved.request : undefined;
+  return `the file proves ${request ? signedOutcomeText(request) : 'a failure'}`;
+}
+
+function checkSuccess(report: VerifyReport): CheckOutcome<true> {
+  if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', failureText(report));
+  const proved = report.kind === 'table-proof' ? report.proved! : null;
+  if (proved?.kind === 'transition') {
+    const objection = successObjection(proved);
+    if (objection !== null) return cannotTell('AUDIT_NO_SUCCESS', objection);
+    if (mayHaveTransactions(proved)) return holds(`it succeeded, but ${receiptLimitText}`, true);
   }
   const isTransition = proved !== null && 'record' in proved;
   return report.result !== null || isTransition
     ? holds('it succeeded', true)
     : cannotTell('AUDIT_NO_SUCCESS', 'the file has no result of a job or transition');
+}
+
+function checkRefusals(report: VerifyReport): CheckOutcome<true> {
+  if (report.kind !== 'table-proof' || report.proved === null || 'head' in report.proved)
+    return cannotTell('AUDIT_REFUSAL', 'the file is not about messages to a table');
+  const objection = report.hasFailed
+    ? failureText(report)
+    : refusalObjection(report.proved, report.signedRequests);
+  return objection === null
+    ? holds('no message was refused', true)
+    : cannotTell('AUDIT_REFUSAL', objection);
 }
 
 /** Every other role counts as input, so that a new one is not overlooked. */

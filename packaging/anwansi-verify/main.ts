@@ -41,6 +41,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, its folder, a Python script or a .sql file.
+                    In a folder, only the built module is compared, and not the source.
                     Needed for a program above 4 MiB that the receipt only names.
                     Repeat it for the audit of a table whose program was replaced.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
@@ -53,7 +54,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --table-name NAME Require that the proof is about this table: NAME, OWNER/NAME, or an address.
   --row-key KEY     Require that the proof shows the row with this key, or its absence.
   --max-age TIME    Require that the job or state is at most this old, such as 12h or 7d.
-  --require LIST    Require any of: success, inputs (all were compared), no-warnings.
+  --require LIST    Require any of: success, no-refusals, inputs (all were compared), no-warnings.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source of a Python script or a JavaScript program.
   -v, --verbose     Print every check.
@@ -129,7 +130,9 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   const { 'max-age': maxAge, 'row-key': rowKey, 'table-name': tableName } = values;
   const requirements = await readRequirements({ ...values, maxAge, rowKey, tableName }, resolve);
   const [program, ...morePrograms] =
-    requirements.query === undefined ? (values.program ?? []).map(programSource) : [];
+    requirements.query === undefined
+      ? (values.program ?? []).map((path) => programSource(path, output))
+      : [];
   const copies = {
     ...(await readSideFiles({
       file: values.file ?? [],
@@ -158,12 +161,16 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   }
 }
 
-function programSource(path: string): ProgramSource {
+function programSource(path: string, output: Output): ProgramSource {
   return {
     name: path,
     read: () => readProgramFile(path),
     build: async (ran, link) => {
       const { name, bytes } = await readModule(path, ran);
+      if (name !== path)
+        output.warn(
+          `the source in ${path} was not checked, only the module ${name}; \`anwansi verify --program\` builds the source`,
+        );
       return { name, bytes: link(bytes) };
     },
   };

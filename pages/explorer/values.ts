@@ -44,19 +44,11 @@ export type ShownOutcome = {
   readonly tone: 'settled' | 'failed' | 'repeat';
 };
 
-/** A signed request is used up even if it is refused, so its message succeeds, and only the reply tells. */
 export function shownOutcome(
-  sent: Pick<SentMessage, 'message' | 'reply' | 'failure' | 'refusal' | 'cause'>,
+  sent: Pick<SentMessage, 'request' | 'failure' | 'refusal' | 'cause'>,
 ): ShownOutcome {
-  if ((sent.failure ?? sent.cause) !== null)
-    return { text: outcomeOfMessage(sent), tone: 'failed' };
-  const isSigned = 'signed' in Object(parseJson(sent.message));
-  const reply = Object(isSigned ? parseJson(sent.reply ?? 'null') : null);
-  const end = ['refused', 'failed'].find((name) => typeof reply[name] === 'string');
-  const isRepeat = reply.repeated === true;
-  if (end !== undefined)
-    return { text: `${isRepeat ? 'repeated ' : ''}request ${end}: ${reply[end]}`, tone: 'failed' };
-  return isRepeat
-    ? { text: 'repeated request, not applied again', tone: 'repeat' }
-    : { text: 'applied', tone: 'settled' };
+  const { status = 'done', repeated = false } = sent.request ?? {};
+  const hasFailed = (sent.failure ?? sent.cause) !== null || status !== 'done';
+  const tone = hasFailed ? 'failed' : repeated ? 'repeat' : 'settled';
+  return { text: outcomeOfMessage(sent), tone };
 }

@@ -3,7 +3,9 @@
 // Method: examples, each beside a similar one that must be treated differently.
 import { expect, test } from 'vitest';
 import { valueText } from '../../node/base/text.ts';
+import { messagesOf } from '../../node/client/feed/watch.ts';
 import { claimedRequest, columnsOf, shownOutcome } from '../../pages/explorer/values.ts';
+import { linesOf } from '../support/tables/model.ts';
 
 test('a string has quotes only if it could pass for something else', () => {
   for (const plain of ['north', '2026-12-29', '2026-12', '-', 'true story', 'a "b"'])
@@ -48,8 +50,10 @@ test.each([
   [{ signed }, { reply: 1, repeated: true }, 'repeat', 'repeated request, not applied again'],
   [{ pay: 1 }, { refused: 'no' }, 'settled', 'applied'],
 ])('the message %j with the reply %j is shown as %s', (message, reply, tone, text) => {
-  const texts = { message: JSON.stringify(message), reply: JSON.stringify(reply) };
-  const sent = { ...texts, failure: null, refusal: null, cause: null };
+  const lines = linesOf([['k', message]]);
+  const outcomes = linesOf([['done', reply && { signer: 'a'.repeat(64), ...reply }]]);
+  const [read] = messagesOf({ lines, outcomes, each: null, refusals: [] });
+  const sent = { ...read!, failure: null };
   expect(shownOutcome(sent)).toEqual({ tone, text });
   expect(shownOutcome({ ...sent, failure: 'TABLE_NOT_SMALL' }).tone).toBe('failed');
   expect(shownOutcome({ ...sent, cause: 'refused', refusal: 'expired' }).tone).toBe('failed');

@@ -1,12 +1,12 @@
 /** The text that reports a batch. It has the program's words, so print it with `printResult`. */
 import { total } from '../../../protocol/machine/value.ts';
 import { cutText } from '../../base/text.ts';
-import { handledRequestOf } from '../../client/requests/reply.ts';
 import type { DryRunResult } from '../../client/tables/local/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';
 import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
 import type { BatchCost } from '../../client/tables/write/batch-cost.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
+import { refusedRequests } from './refusals-file.ts';
 
 /** Limits how many refusals and replies are printed, how many logged lines, and the length of each reply but a single one. */
 const shownCountMax = 5;
@@ -37,17 +37,6 @@ function firstLines<T>(all: readonly T[], countMax: number, lineOf: (one: T) => 
   ];
 }
 
-/** Separates the signed requests that were refused or have failed, which the table counts as replies. */
-function sortedReplies({ replies }: AppliedBatch | DryRunResult) {
-  const read = (replies ?? []).map((one) => ({ ...one, ...handledRequestOf(one.reply) }));
-  return {
-    replies: read.filter(({ reply, outcome }) => reply !== null && !outcome?.cause),
-    usedUp: read.flatMap(({ key, line, outcome }): TableRefusal[] =>
-      outcome?.cause ? [{ key, line, ...outcome }] : [],
-    ),
-  };
-}
-
 /** @param file - The file with all refusals. */
 export function appliedLines(
   applied: AppliedBatch | DryRunResult,
@@ -55,7 +44,10 @@ export function appliedLines(
 ): readonly string[] {
   const { refusals, rounds: round, order, pieces } = applied;
   const logs = ('logs' in applied && applied.logs) || [];
-  const { replies, usedUp } = sortedReplies(applied);
+  const usedUp = refusedRequests(applied.replies);
+  const replies = (applied.replies ?? []).filter(
+    (one) => one.reply !== null && refusedRequests([one]).length === 0,
+  );
   const replyLengthMax = replies.length === 1 ? Infinity : shownReplyLengthMax;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
   const refused = applied.refused + usedUp.length;

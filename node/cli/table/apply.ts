@@ -264,7 +264,7 @@ export const tableApply = defineCommand({
               output.result({ dryRun: true, key: error.detail.key, line: error.detail.line }, '');
             throw error;
           });
-        await writeRefusals(refusalsFile, tried.refusals);
+        await writeRefusals(refusalsFile, tried);
         return printResult(context, { dryRun: true, ...tried }, [
           'dry run: nothing was changed or paid. The batch would make:',
           ...appliedLines(tried, refusalsFile),
@@ -336,7 +336,7 @@ export const tableApply = defineCommand({
         output.warn(
           `the batch was applied, but its ${outcome.replies === null ? 'replies and ' : ''}refused messages could not be fetched`,
         );
-      else if (outcome.pieces === undefined) await writeRefusals(refusalsFile, outcome.refusals);
+      else if (outcome.pieces === undefined) await writeRefusals(refusalsFile, outcome);
       await saveReceipt(receipt);
       printResult(context, outcome, [
         ...appliedLines(applied, refusalsFile),

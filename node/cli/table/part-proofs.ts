@@ -1,6 +1,8 @@
 /** The options with which `table get` proves a range, and `table log` the outcome of one transaction. */
 import { rangeLimits } from '../../../protocol/receipt/table/range.ts';
+import { requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
+import { requestText } from '../../client/tables/text.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
@@ -83,10 +85,11 @@ export async function printOutcome(
     position,
   });
   if (file !== undefined) await saveProof(file, proof, context.output);
-  printResult(context, shown, [
+  const { request } = requestField(JSON.stringify(shown.message), shown.reply);
+  printResult(context, { ...shown, request }, [
     `position ${position} in version ${shown.version}: ${JSON.stringify([shown.key, shown.message])}`,
     shown.cause === null
-      ? `applied, with the reply ${JSON.stringify(shown.reply)}`
+      ? `${requestText(request) ?? 'applied'}, with the reply ${JSON.stringify(shown.reply)}`
       : `no effect (${shown.cause}): ${JSON.stringify(shown.refusal)}`,
   ]);
 }

@@ -3,19 +3,33 @@ import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { withoutControls } from '../../base/text.ts';
 import { parseJson } from '../../client/http/transport.ts';
+import { handledRequestOf } from '../../client/requests/reply.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';
-import type { AppliedPiece } from '../../client/tables/write/result.ts';
+import type { AppliedPiece, MessageOutcomes } from '../../client/tables/write/result.ts';
 import { writeTarget } from '../frame/write-files.ts';
 
-function refusalBytes(refusals: readonly TableRefusal[]): Uint8Array {
-  return utf8(refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`).join(''));
+type UsedUpRequest = TableRefusal & { readonly usedUp: true };
+
+/** The signed requests that were refused or have failed, which the table counts as replies. */
+export function refusedRequests(replies: MessageOutcomes['replies']): readonly UsedUpRequest[] {
+  return (replies ?? []).flatMap(({ key, line, reply }) => {
+    const outcome = handledRequestOf(reply)?.outcome;
+    return outcome?.cause ? [{ key, line, ...outcome, source: null, usedUp: true }] : [];
+  });
+}
+
+/** The entries are in the order of their lines, which `lengthBefore` relies on. */
+function refusalBytes({ refusals, replies }: MessageOutcomes): Uint8Array {
+  const all = [...(refusals ?? []), ...refusedRequests(replies)];
+  all.sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
+  return utf8(all.map((one) => `${withoutControls(JSON.stringify(one))}\n`).join(''));
 }
 
 export async function writeRefusals(
   file: string | undefined,
-  refusals: readonly TableRefusal[],
+  outcomes: MessageOutcomes,
 ): Promise<void> {
-  if (file !== undefined) await writeTarget(file, refusalBytes(refusals));
+  if (file !== undefined) await writeTarget(file, refusalBytes(outcomes));
 }
 
 /** The length in bytes of the complete entries that are about earlier lines. */
@@ -34,7 +48,8 @@ export function pieceSaver(
   warn: (text: string) => void,
 ): (piece: AppliedPiece) => Promise<void> {
   let isFirst = true;
-  return async ({ from, lines, refusals }) => {
+  return async (piece) => {
+    const { from, lines, refusals } = piece;
     if (isFirst && from > 0)
       warn(`an earlier run applied the lines before ${lines.first}, which this report leaves out`);
     if (refusals === null)
@@ -48,6 +63,6 @@ export function pieceSaver(
     const isRegular = (await stat(file).catch(() => null))?.isFile();
     if (isStart && isRegular)
       await truncate(file, from === 0 ? 0 : lengthBefore(await readFile(file), lines.first));
-    await appendFile(file, refusalBytes(refusals ?? []), { flush: isRegular ?? true });
+    await appendFile(file, refusalBytes(piece), { flush: isRegular ?? true });
   };
 }

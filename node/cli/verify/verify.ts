@@ -162,7 +162,7 @@ export const verify = defineCommand({
     require: {
       kind: 'repeated',
       placeholder: 'LIST',
-      describe: 'Require any of: success, inputs (all were compared), no-warnings.',
+      describe: 'Require any of: success, no-refusals, inputs (all were compared), no-warnings.',
     },
     ...nodeOptions,
     api: {

@@ -1,5 +1,9 @@
 /** The public form of a table's feed. */
 import { parseJson, textEnd } from '../../../protocol/json.ts';
+import {
+  requestField,
+  type SignedOutcome,
+} from '../../../protocol/receipt/table/signed-outcome.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../protocol/table/transact/message.ts';
 import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';
@@ -56,6 +60,8 @@ export type WatchedMessage<Message = unknown> = {
   readonly cause: FailureCause | null;
   /** What a transaction returned; null for any other message. */
   readonly reply: Message | null;
+  /** Set for a signed request, which can be refused although `refusal` is null. */
+  readonly request?: SignedOutcome;
 };
 
 /** An order or a bulk batch. If it has a `failure` code, none of its messages had an effect. */
@@ -70,17 +76,22 @@ export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs'> & 
   readonly changes: Iterable<RowChange>;
 };
 
-type MessageEnd = Pick<WatchedMessage<string>, 'refusal' | 'cause' | 'reply'>;
+type MessageEnd = Pick<WatchedMessage<string>, 'refusal' | 'cause' | 'reply' | 'request'>;
 
 function endOfStep(refusal: string | null): MessageEnd {
   return { refusal, cause: refusal === null ? null : 'refused', reply: null };
 }
 
-function endOfTransaction(line: string): MessageEnd {
+function endOfTransaction(line: string, message: string): MessageEnd {
   const outcome = parseOutcome(line);
   // Parsing would reorder the fields whose names are numbers.
   return outcome.cause === null
-    ? { refusal: null, cause: null, reply: line.slice(textEnd(line, 1) + 1, -1) }
+    ? {
+        refusal: null,
+        cause: null,
+        reply: line.slice(textEnd(line, 1) + 1, -1),
+        ...requestField(message, outcome.reply),
+      }
     : { refusal: outcome.reason, cause: outcome.cause, reply: null };
 }
 
@@ -101,9 +112,12 @@ export function* messagesOf({
   const texts =
     lines === null ? [] : new TextDecoder().decode(lines).replace(/\n$/, '').split('\n');
   for (const [at, text] of lines?.length ? texts.entries() : []) {
+    const sent = keyAndMessage(text);
     const end =
-      at < ends.length ? endOfTransaction(ends[at]!) : endOfStep(reasons.get(at + 1) ?? null);
-    yield { line: at + 1, ...keyAndMessage(text), ...end };
+      at < ends.length
+        ? endOfTransaction(ends[at]!, sent.message)
+        : endOfStep(reasons.get(at + 1) ?? null);
+    yield { line: at + 1, ...sent, ...end };
   }
 }
 

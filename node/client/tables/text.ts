@@ -1,5 +1,6 @@
 /** Formats tables and their transitions for the command line and the explorer. */
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
+import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { formatOf } from '../../../protocol/table/round-formats.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
@@ -110,12 +111,23 @@ export function otherRowsWarnings(
       ];
 }
 
+/** Null unless the message is a signed request without effect. */
+export function requestText(request: SignedOutcome | undefined): string | null {
+  if (request === undefined) return null;
+  const { status, reason, repeated } = request;
+  if (status !== 'done') return `${repeated ? 'repeated ' : ''}request ${status}: ${reason}`;
+  return repeated ? 'repeated request, not applied again' : null;
+}
+
 export function outcomeOfMessage({
   failure,
   refusal,
   cause,
-}: Readonly<Record<'failure' | 'refusal' | 'cause', string | null>>): string {
+  request,
+}: Readonly<Record<'failure' | 'refusal' | 'cause', string | null>> & {
+  readonly request?: SignedOutcome;
+}): string {
   if (failure !== null) return `failed with ${failure}`;
-  if (cause === null) return 'applied';
+  if (cause === null) return requestText(request) ?? 'applied';
   return cause === 'out-of-fuel' ? 'out of fuel' : `${cause}: ${refusal}`;
 }

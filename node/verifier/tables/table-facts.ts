@@ -17,6 +17,7 @@ import type { Fact, PartAccount } from '../evidence.ts';
 import { accountText } from '../submitters.ts';
 import { dateText } from '../text.ts';
 import { controlText } from './control-text.ts';
+import { mayHaveTransactions, receiptLimitText } from './refusals.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));
@@ -60,6 +61,9 @@ export function outcomeFacts(
     return factsOf({
       ...transitionTexts(proved.record),
       ...transactionTexts(proved.record, proved.order),
+      ...(mayHaveTransactions(proved) && {
+        requests: `${receiptLimitText}; one that its handler refused is counted as applied`,
+      }),
       ...groupTexts(proved.record, proved.order),
     });
   const { version, at } = headTexts(proved.head, entry);

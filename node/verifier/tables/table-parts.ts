@@ -1,6 +1,10 @@
 /** What a report says about a range of rows, and about the outcome of one transaction. */
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import { orderText, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import {
+  type SignedOutcome,
+  signedOutcomeText,
+} from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { FailureCause } from '../../../protocol/table/transact/outcomes.ts';
 import { counted, oneLine } from '../../base/text.ts';
 import type { ProvedOutcome } from '../evidence.ts';
@@ -53,25 +57,59 @@ const causeTexts: Readonly<Record<FailureCause, string>> = {
   invalid: 'the program broke a rule of transactions',
 };
 
-export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
-  const { record, order, line, key, message, cause } = proved;
-  const end: Readonly<Record<string, string>> =
-    cause === null
-      ? { outcome: 'applied', reply: proved.reply }
-      : { outcome: `no effect: ${causeTexts[cause]}`, reason: JSON.stringify(proved.refusal) };
+/** `texts` are the last rows of the report. */
+type MessageEnd = Omit<ProvedOutcome, 'facts'> & {
+  readonly title: string;
+  readonly texts: Readonly<Record<string, string>>;
+};
+
+function requestWithoutEffect(request: SignedOutcome, reply: string): MessageEnd {
+  const { status, reason, signer, repeated } = request;
+  const what = signedOutcomeText(request);
+  if (status === 'done')
+    return {
+      title: 'signed request repeated',
+      summary: `This message is ${what}, so it did not change the table.`,
+      warnings: ['The signed request was applied by an earlier message. Do not count it twice.'],
+      texts: { outcome: `no effect: ${what}`, reply },
+    };
   return {
-    title: `transaction ${cause === null ? 'applied' : 'without effect'} in version ${record.version + 1}`,
-    summary:
-      cause === null
-        ? 'The network applied this message to the table, and the program gave this reply.'
-        : `This message did not change the table, because ${causeTexts[cause]}.`,
-    hasFailed: cause !== null,
+    title: `signed request ${repeated ? 'repeated' : 'without effect'}`,
+    summary: `This message is ${what}. The request had no effect, and is used up.`,
+    hasFailed: true,
+    texts: { outcome: `no effect: ${what}`, reason: JSON.stringify(reason), signer },
+  };
+}
+
+function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): MessageEnd {
+  if (cause !== null)
+    return {
+      title: 'transaction without effect',
+      summary: `This message did not change the table, because ${causeTexts[cause]}.`,
+      hasFailed: true,
+      texts: { outcome: `no effect: ${causeTexts[cause]}`, reason: JSON.stringify(refusal) },
+    };
+  if (request && (request.status !== 'done' || request.repeated))
+    return requestWithoutEffect(request, reply);
+  return {
+    title: 'transaction applied',
+    summary: 'The network applied this message to the table, and the program gave this reply.',
+    texts: { outcome: 'applied', reply },
+  };
+}
+
+export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
+  const { record, order, line, key, message } = proved;
+  const { title, texts, ...end } = endOfMessage(proved);
+  return {
+    ...end,
+    title: `${title} in version ${record.version + 1}`,
     facts: factsOf({
       began: dateText(record.timeMs),
       line: `${line} of ${record.messages}, in ${orderText(record, order)}`,
       key: JSON.stringify(key),
       message,
-      ...end,
+      ...texts,
     }),
   };
 }

@@ -12,8 +12,10 @@ import {
   type ProvedOfTable,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
+import { hasSignedRequest } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
 import { isConversion } from '../../../protocol/table/change.ts';
+import { textOfBytes } from '../../../protocol/table/row.ts';
 import { counted } from '../../base/text.ts';
 import { VerifyError } from '../error.ts';
 import {
@@ -31,12 +33,15 @@ import { stateParts } from '../state.ts';
 import { sentence } from '../text.ts';
 import { oneBatch } from './batch.ts';
 import { messagesIn } from './json-file.ts';
+import { type BatchRequests, isAllRefused } from './refusals.ts';
 import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
 import { messageOutcome, rangeOutcome } from './table-parts.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';
   readonly proved: (ProvedOfTable & { readonly height: number }) | null;
+  /** For transactions: whether your copy of the batch has signed requests. */
+  readonly signedRequests?: BatchRequests;
 };
 
 export async function tableEvidence(
@@ -53,7 +58,11 @@ export async function tableEvidence(
   return {
     ...signed,
     parts: signed.parts.map((part) => ({ ...part, accounts: tableAccounts(proved) })),
-    fields: { kind: 'table-proof', proved: { ...proved, height: state!.proved!.height } },
+    fields: {
+      kind: 'table-proof',
+      proved: { ...proved, height: state!.proved!.height },
+      signedRequests: compared.signedRequests,
+    },
     findings: [...findings, ...compared.findings],
     bounds: [{ kind: 'state', terms: tableTerms(proved, state!.proof!.final.version!) }],
     question: [
@@ -66,7 +75,7 @@ export async function tableEvidence(
   };
 }
 
-type TableCopies = {
+type TableCopies = Pick<TableFields, 'signedRequests'> & {
   readonly rows: readonly (Fact | Dependency)[];
   readonly findings: readonly ReportFinding[];
   readonly notes: readonly string[];
@@ -131,7 +140,9 @@ async function compareCopies(
     const outcome = await reexecute.transition(proved.table, proved.record, own, proved.order);
     findings.push(reportFinding('reexecution', outcome));
   }
-  return { rows, findings, notes };
+  if (batch === undefined || !proved.order?.outcomes) return { rows, findings, notes };
+  const signedRequests = hasSignedRequest(textOfBytes(batch.bytes)) ? 'some' : 'none';
+  return { rows, findings, notes, signedRequests };
 }
 
 export function compareBlob(
@@ -226,21 +237,28 @@ function tableOutcome(
   }
   const hasFailed = proved.record.outcome.kind === 'failed';
   const isTransacted = proved.order?.outcomes !== undefined;
-  if (proved.order !== undefined && (proved.order.count > 1 || isTransacted)) {
+  const { record, order } = proved;
+  const isOrder = order !== undefined && (order.count > 1 || isTransacted);
+  const title = isOrder ? orderText(record, order) : `transition ${record.number}`;
+  if (isAllRefused(record)) {
+    const summary = 'The network ran this batch, but every message was refused or failed.';
+    return { title: `${title}, in which no message succeeded`, summary, facts };
+  }
+  if (isOrder) {
     const done = isTransacted
       ? 'ran these transactions, each with its own outcome'
       : 'applied this batch to the table atomically';
     const summary = hasFailed
       ? 'The order failed, so it did not change the table.'
-      : `The network ${done}, in version ${proved.record.version + 1}.`;
-    return { title: orderText(proved.record, proved.order), summary, hasFailed, facts };
+      : `The network ${done}, in version ${record.version + 1}.`;
+    return { title, summary, hasFailed, facts };
   }
-  const bulk = isConversion(proved.record)
+  const bulk = isConversion(record)
     ? 'converted the table to format 2 with the same rows'
     : 'applied this batch to the table atomically';
-  const applied = isGroup(proved.record) ? 'ran this group of orders' : bulk;
+  const applied = isGroup(record) ? 'ran this group of orders' : bulk;
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
-    : `The network ${applied}, which created version ${proved.record.version + 1}.`;
-  return { title: `transition ${proved.record.number}`, summary, hasFailed, facts };
+    : `The network ${applied}, which created version ${record.version + 1}.`;
+  return { title, summary, hasFailed, facts };
 }

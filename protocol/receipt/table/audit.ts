@@ -228,7 +228,8 @@ function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOf
   const { kind: _, record, ...order } = entry;
   const table = tableAddress(network, record.owner, record.name);
   if (!sameBytes(key, orderKeys.order(table, record))) return other;
-  const end = record.outcome.kind === 'done' ? 'was applied' : 'failed, so it had no effect';
+  const done = order.outcomes ? 'ran its transactions, each with its own outcome' : 'was applied';
+  const end = record.outcome.kind === 'done' ? done : 'failed, so it had no effect';
   return holds(`${orderText(record, order)} ${end}`, { kind: 'transition', table, record, order });
 }
 

@@ -6,6 +6,7 @@ import { largeOrderLimits } from '../../table/limits.ts';
 import { InvalidRow, keyText, parseTuple, textOfBytes, valueText } from '../../table/row.ts';
 import { type FailureCause, parseOutcome } from '../../table/transact/outcomes.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
+import { requestField, type SignedOutcome, signedOutcomeText } from './signed-outcome.ts';
 
 /** Enough for an order's only line, and the longest reply. */
 const leafBytesMax = 65_536;
@@ -23,6 +24,8 @@ export type ProvedMessage = {
   readonly line: number;
   readonly key: string;
   readonly message: string;
+  /** Set for a signed request, which can be refused although `cause` is null. */
+  readonly request?: SignedOutcome;
 } & (
   | { readonly cause: null; readonly refusal: null; readonly reply: string }
   | { readonly cause: FailureCause; readonly refusal: string; readonly reply: null }
@@ -42,7 +45,8 @@ export function checkOutcome(
     return fails('AUDIT_OUTCOME', "the message and its outcome do not match the order's root hash");
   try {
     const proved = messageOfLeaf(line, leaf);
-    const end = proved.cause === null ? 'was applied' : 'had no effect';
+    const effect = proved.cause === null ? 'was applied' : 'had no effect';
+    const end = proved.request ? `is ${signedOutcomeText(proved.request)}` : effect;
     return holds(`message ${line} of ${size} ${end}`, proved);
   } catch (error) {
     if (error instanceof InvalidRow)
@@ -63,6 +67,12 @@ function messageOfLeaf(line: number, leaf: Uint8Array): ProvedMessage {
   if (lines[1] !== `["${outcome.cause ?? 'done'}",${second}]`)
     throw new InvalidRow('its encoding is not canonical');
   return outcome.cause === null
-    ? { ...sent, cause: null, refusal: null, reply: second }
+    ? {
+        ...sent,
+        cause: null,
+        refusal: null,
+        reply: second,
+        ...requestField(sent.message, outcome.reply),
+      }
     : { ...sent, cause: outcome.cause, refusal: outcome.reason, reply: null };
 }

@@ -17,12 +17,17 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { joinBytes } from '../../../../protocol/bytes.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
+import {
+  requestField,
+  type SignedOutcome,
+} from '../../../../protocol/receipt/table/signed-outcome.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import {
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
 } from '../../../../protocol/table/order-formats.ts';
+import { textAt, textOfBytes } from '../../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import { wait } from '../../../base/async.ts';
 import type { Deque } from '../../../base/deque.ts';
@@ -63,6 +68,8 @@ export type WriteOutcome = {
   readonly refusal: string | null;
   /** Whether the program refused the message, or how a transaction failed. Null if it was applied. */
   readonly cause: FailureCause | null;
+  /** Set for a signed request, which can be refused although `refusal` is null. */
+  readonly request?: SignedOutcome;
   /** Where a transaction failed, if a run on this computer has shown it. Null after `refuse`. */
   readonly source: string | null;
   /** A file for `anwansi verify`. It covers the whole order, but has only a hash of the messages. */
@@ -288,11 +295,14 @@ async function report(
   } catch (error) {
     throw asWriteError(error, true);
   }
-  // A program that is not written with our runtime can refuse without naming a line.
+  // A program that is not written with our runtime can refuse without naming a line, or name another row's.
   const refusals = new Map(
     outcomes.refusals?.map((one) => [pack.length === 1 ? 1 : one.line, one]),
   );
-  const namesOwnLines = [...refusals.keys()].every((line) => line && line <= pack.length);
+  const lines = pack.map(({ line }) => textOfBytes(line));
+  const namesOwnLines = [...refusals].every(
+    ([line, { key }]) => line && line <= pack.length && textAt(lines[line - 1]!) === key,
+  );
   if (outcomes.refusals === null || !namesOwnLines) {
     const unknown =
       outcomes.replies === null ? 'their outcomes could not be fetched' : 'it is not known which';
@@ -309,6 +319,7 @@ async function report(
       reply: replies.get(line) ?? null,
       refusal: refusal?.reason ?? null,
       cause: refusal ? (refusal.cause ?? 'refused') : null,
+      ...requestField(lines[at]!, replies.get(line)),
       source: null,
       receipt,
     };

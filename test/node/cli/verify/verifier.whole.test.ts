@@ -55,6 +55,7 @@ test.each([
   ['job.receipt --max-age=1s', 5],
   ['job.receipt --submitter=Acme', 5],
   ['seat.proof --require=success', 5],
+  ['job.receipt --require=no-refusals', 5],
   ['row.proof --table-name=bank', 0],
   ['row.proof --table-name=other', 5],
   ['row.proof --row-key=other', 5],
@@ -66,6 +67,15 @@ test.each([
   const [mine, full] = await Promise.all([run(...words), runWords([verify], ['verify', ...words])]);
   expect([mine.code, full.exitCode], mine.err).toEqual([exitCode, exitCode]);
   expect(JSON.parse(mine.out)).toEqual(full.document);
+});
+
+test('says that it has not checked the source in a folder', async () => {
+  const words = ['answer.proof', '--trust', 'renewed.json', '--json', '--program'];
+  const { code, out } = await run(...words, 'counter');
+  expect([code, JSON.parse(out).warnings]).toEqual([
+    0,
+    [expect.stringContaining('the source in counter was not checked')],
+  ]);
 });
 
 test('an unverified chain shows the warnings of its steps, and never the word VERIFIED', async () => {

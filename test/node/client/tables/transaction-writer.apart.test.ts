@@ -74,6 +74,36 @@ test('only a failed message waits for its source line, and its deadline then end
   expect(await failed).toMatchObject({ cause: 'threw', refusal: 'oops', source: null });
 });
 
+test('a refused signed request has its outcome beside its reply, and no other message has', async () => {
+  const { writer } = modelTable({
+    apply: async (bytes) => {
+      const outcome = JSON.stringify(['done', { signer: 'a'.repeat(64), refused: 'no' }]);
+      const outcomes = transactionOutcomes(linesOfBytes(bytes), [outcome]);
+      return { receipt, messages: 1, ...outcomes } as unknown as AppliedBatch;
+    },
+  });
+  expect(await writer.send({ key: 'a', message: { signed: {} } })).toMatchObject({
+    refusal: null,
+    request: { status: 'refused', reason: 'no', repeated: false },
+  });
+  expect(await writer.send(done('a'))).not.toHaveProperty('request');
+});
+
+test.each([
+  [1, ['no', null]],
+  [2, ['TABLE_FATE_UNKNOWN', 'TABLE_FATE_UNKNOWN']],
+])('a refusal by the first row that names line %i gives %j', async (line, expected) => {
+  const applied = { receipt, messages: 2, refusals: [{ key: 'a', line, reason: 'no' }] };
+  const { writer } = modelTable({ apply: async () => applied as unknown as AppliedBatch });
+  const ends = ['a', 'b'].map((key) =>
+    writer.send(done(key)).then(
+      ({ refusal }) => refusal,
+      ({ code }) => code,
+    ),
+  );
+  expect(await Promise.all(ends)).toEqual(expected);
+});
+
 test('outcomes that stay unavailable are an error, even if no message was refused', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
