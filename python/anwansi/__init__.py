@@ -1,6 +1,7 @@
 """Write to, read from and verify an Anwansi network."""
 
 # spec/check.py imports this package, and must run without `cryptography`.
+from .checker.signed import SignedOutcome
 from .errors import AnwansiError
 from .proved import (
     Proved,
@@ -29,6 +30,7 @@ __all__ = [
     "ProvedTransition",
     "Report",
     "SignedBlock",
+    "SignedOutcome",
     "TableIdentity",
     "Trust",
     "Verdict",

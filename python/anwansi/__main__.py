@@ -47,7 +47,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _lines(report: Report) -> Iterator[str]:
-    yield report.verdict.upper().replace("-", " ")
+    yield report.verdict.upper().replace("-", " ") + (": failed" if report.has_failed else "")
     for finding in report.findings:
         if finding.check != "row" or not report:
             yield f"  {finding.check:10} {finding.reason}"

@@ -6,6 +6,7 @@ from typing import Any
 
 from .checker.audit import StateProof
 from .checker.proofs import tagged
+from .checker.signed import SignedOutcome
 from .checker.statement import Statement
 from .checker.table import RowsProof
 
@@ -101,6 +102,8 @@ class ProvedOutcome:
     reply: Any
     cause: str | None
     refusal: str | None
+    request: SignedOutcome | None = None
+    """Set for a signed request, which can be refused although `cause` is None."""
 
 
 @dataclass(frozen=True)
@@ -191,4 +194,5 @@ def _outcome(table: TableIdentity, proof: Any) -> ProvedOutcome:
         reply=said if is_done else None,
         cause=None if is_done else end,
         refusal=None if is_done else said,
+        request=proof.request,
     )

@@ -19,7 +19,7 @@ from .checker.proofs import are_dev_seats
 from .checker.statement import audited_statement
 from .checker.table import RowsProof, TableProof, audited_table
 from .errors import AnwansiError, printable
-from .proved import Proved, ProvedRange, proved_by
+from .proved import Proved, ProvedOutcome, ProvedRange, ProvedTransition, proved_by
 from .signatures import signed_by
 from .trust import Trust
 
@@ -90,6 +90,14 @@ class Report:
     block: SignedBlock | None = None
     warnings: tuple[str, ...] = ()
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether the file proves a failure, or the refusal of a transaction or signed request."""
+        if isinstance(self.proved, ProvedOutcome):
+            cause, request = self.proved.cause, self.proved.request
+            return cause is not None or (request is not None and request.status != "done")
+        return isinstance(self.proved, ProvedTransition) and self.proved.failure is not None
+
     def __bool__(self) -> bool:
         """True only if verified, so that `if verify(...)` is safe."""
         return self.verdict is Verdict.VERIFIED
@@ -159,6 +167,11 @@ def _report(data: bytes, checkpoint: Any) -> Report:
     warnings = [warning for state in states for warning in _signer_warnings(state)]
     if isinstance(proved, ProvedRange) and not proved.is_complete:
         warnings.append("This proof does not cover all rows with its prefix.")
+    request = proved.request if isinstance(proved, ProvedOutcome) else None
+    if request is not None and request.repeated and request.status == "done":
+        warnings.append(
+            "The signed request was applied by an earlier message. Do not count it twice."
+        )
     final = states[0].carried.final
     block = SignedBlock(final.network, final.height, final.timeMs)
     unique_warnings = tuple(dict.fromkeys(warnings))

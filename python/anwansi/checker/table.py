@@ -5,6 +5,7 @@ from .audit import DEV_POLICY, Untold, audited, front
 from .lanes import adversarial
 from .proofs import blob_cid, in_list, signed_by, tagged, uint64
 from .rows import canonical, parsed
+from .signed import signed_outcome, signed_outcome_text
 from .trie import proved_range, proved_values
 from .values import Refused, encode, need, types
 
@@ -12,6 +13,7 @@ MAGICS = ['anwansi-table-proof']
 SHARES = ['1/20', '1/10', '1/5', 'max', 'quorum']
 VERSION_OF_KIND = {'row': 1, 'transition': 1, 'order': 2, 'trieRow': 4, 'range': 6, 'outcome': 7}
 CAUSES = ['refused', 'threw', 'out-of-fuel', 'trapped', 'invalid']
+GROUP_WRITER = tagged('machine', 'group')
 ROWS_PROOFS = {3: 'rows proof', 5: 'trie rows proof'}
 
 
@@ -145,7 +147,13 @@ class TableProof:
         before = f'{name}: {what} from version {entry.version}, {entry.root.hex()}'
         if entry.outcome.kind == 'failed':
             return f'{before}, failed: {entry.outcome.failure.code!a}'
-        return f'{before}, to {entry.outcome.root.hex()}'
+        done = f'{before}, to {entry.outcome.root.hex()}'
+        if self.about.kind == 'outcome':
+            return done
+        done += f'; {entry.refused} of {entry.messages} messages had no effect'
+        if getattr(value, 'outcomes', None) is not None or entry.writer == GROUP_WRITER:
+            done += '; a receipt has no replies, so it cannot show the outcome of a signed request'
+        return done
 
     def row(self):
         if self.about.kind == 'range':
@@ -169,6 +177,9 @@ class TableProof:
                                            about.path)
         self.message = key, message, end
         effect = 'was applied' if end.startswith('["done",') else 'failed, and had no effect'
+        self.request = signed_outcome(message, parsed(end)[1])
+        if self.request is not None:
+            effect = f'is {signed_outcome_text(self.request)}'
         return f'line {about.line}, {key!a} with {message!a}, {effect}: {end!a}'
 
     def policy(self):

@@ -6,6 +6,7 @@ from typing import Any
 
 from ..checker.orders import outcome_root
 from ..checker.proofs import blob_cid
+from ..checker.signed import SignedOutcome, signed_outcome
 from ..checker.values import Refused, Type, data, struct
 from ..errors import AnwansiError
 from .batch import Batch
@@ -21,15 +22,17 @@ OUTCOMES = Type(struct(lines=data(48_640, 0), outcomes=data(OUTCOME_BYTES_MAX, 0
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What became of one message. It took effect exactly if `refusal` is None.
+    """What became of one message. It had no effect if `refusal` is set.
 
     Only a transaction has a `reply`. `cause` is `refused`, or says how a transaction failed.
+    A signed request can be refused although `refusal` is None, so check its `request` too.
     """
 
     key: str
     reply: Any = None
     refusal: str | None = None
     cause: str | None = None
+    request: SignedOutcome | None = None
 
 
 @dataclass(frozen=True)
@@ -37,7 +40,8 @@ class Applied:
     """An order that was applied, and has made `version`. `receipt` is a file for `verify`.
 
     `outcomes` is in the order of the messages. It is None if the node did not provide the verified
-    outcomes; repeat the call to fetch them. Only `repeated` is the node's word.
+    outcomes; repeat the call to fetch them. It is also None if a compiled program has refused
+    one of several messages for a key without saying which. Only `repeated` is the node's word.
     """
 
     version: int
@@ -63,7 +67,7 @@ def failure_of(receipt: Entry) -> TableError:
     return error
 
 
-def _fetch_outcomes(reader: Reader, batch: Batch, order: Any) -> list[Outcome]:
+def _fetch_outcomes(reader: Reader, batch: Batch, order: Any) -> list[Outcome] | None:
     record, root = order.record, getattr(order, "outcomes", None)
     path = f"orders/{record.writer.hex()}/{record.tag}"
     if root is not None:
@@ -71,17 +75,34 @@ def _fetch_outcomes(reader: Reader, batch: Batch, order: Any) -> list[Outcome]:
         lines, ends = _lines(batch.lines), _lines(given.outcomes)
         if len(ends) != len(lines) or outcome_root(lines, ends) != root:
             raise wrong_answer("outcomes that do not match the receipt")
-        return [
-            Outcome(key, reply=said) if end == "done" else Outcome(key, refusal=said, cause=end)
-            for key, (end, said) in zip(batch.keys, map(json.loads, ends), strict=True)
-        ]
-    outcomes = [Outcome(key) for key in batch.keys]
+        return list(map(_transaction_outcome, batch.keys, lines, ends))
+    refusals = b""
     if record.refusals is not None:
         refusals = reader.fetch(f"{path}/refusals", REFUSAL_BYTES_MAX)
         if blob_cid(refusals) != record.refusals:
             raise wrong_answer("refusals that do not match the receipt")
-        for key, line, reason in map(json.loads, _lines(refusals)):
-            outcomes[line - 1] = Outcome(key, refusal=reason, cause="refused")
+    return step_outcomes(batch.keys, refusals)
+
+
+def _transaction_outcome(key: str, line: bytes, outcome: bytes) -> Outcome:
+    end, said = json.loads(outcome)
+    if end != "done":
+        return Outcome(key, refusal=said, cause=end)
+    return Outcome(key, reply=said, request=signed_outcome(line.decode(), said))
+
+
+def step_outcomes(keys: list[str], refusals: bytes) -> list[Outcome] | None:
+    """Z16: the host fills in the key of a refusal, but the program can name any line, or none."""
+    lines_by_key: dict[str, list[int]] = {}
+    for line, key in enumerate(keys, 1):
+        lines_by_key.setdefault(key, []).append(line)
+    outcomes = [Outcome(key) for key in keys]
+    for key, named, reason in map(json.loads, _lines(refusals)):
+        lines = lines_by_key.get(key, [])
+        line = lines[0] if len(lines) == 1 else named
+        if line not in lines or outcomes[line - 1].refusal is not None:
+            return None
+        outcomes[line - 1] = Outcome(key, refusal=reason, cause="refused")
     return outcomes
 
 

@@ -184,7 +184,7 @@ const scenarios: readonly Scenario[] = [
       const messages = [pay(2e6, 'é😀'), pay(1)];
       const { version, repeated, outcomes } = await apply({ messages });
       expect(repeated).toBe(false);
-      expect(outcomes).toEqual([
+      expect(outcomes).toMatchObject([
         { key: 'rich', reply: null, refusal: 'not enough money', cause: 'refused' },
         {
           key: 'rich',
@@ -478,7 +478,10 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const messages = [parsed, { key: 'rich', message: { cents: -1 } }];
     const reply = { echo: { note: 'é' } };
     expect(await call(table, 'apply', { id: 'signed', messages })).toMatchObject({
-      outcomes: [{ reply: { reply } }, { cause: 'threw' }],
+      outcomes: [
+        { reply: { reply }, request: { status: 'done' } },
+        { cause: 'threw', request: null },
+      ],
     });
     expect(await page.outcome(request)).toMatchObject({ status: 'done', reply });
   });

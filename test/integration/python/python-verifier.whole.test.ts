@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { type FileKind, fileKindOf } from '../../../node/verifier/kinds.ts';
-import { hex } from '../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
@@ -30,6 +30,7 @@ import { proofOf } from '../../support/receipt/state-proof-scene.ts';
 import { damaged, mutated } from '../../support/receipt/verdict-cases.ts';
 import { unpackFiles } from '../../support/released/recording.ts';
 import { partScene } from '../../support/tables/part-proofs.ts';
+import { refusalScene, requestCases } from '../../support/tables/refusal-scene.ts';
 import { tableScene } from '../../support/tables/scene.ts';
 import { statementScene } from '../../support/tables/statement-scene.ts';
 import { trieScene } from '../../support/tables/trie-scene.ts';
@@ -269,6 +270,37 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
       { table: { name: 'bank' }, version: 3, rows: [{ key: 'acct-2', text: '{"cents":2525}' }] },
     ]);
     expect(results[2]!.report!.warnings).toContainEqual(expect.stringContaining('not cover all'));
+  });
+
+  test('agrees on the outcomes of signed requests, and on lines that repeat a name', async () => {
+    const { send } = refusalScene();
+    const { outcome, receipt, transition } = send(requestCases.map(([message]) => message));
+    const results = inPython(
+      withTrust([
+        ...requestCases.map((_, at): Named => ['outcome', outcome(at + 1)]),
+        ...Object.entries({ receipt, transition }),
+      ]),
+    );
+    for (const { text } of results.slice(-2))
+      expect(text).toContain('cannot show the outcome of a signed request');
+    for (const [at, [, request]] of requestCases.entries()) {
+      const { text, report } = results[at]!;
+      expect(report!.proved).toMatchObject({ request });
+      expect(text.startsWith('VERIFIED: failed')).toBe(
+        request !== null && request.status !== 'done',
+      );
+      expect(text.includes('count it twice')).toBe(request?.status === 'done' && request.repeated);
+    }
+    const hidden = [
+      '['.repeat(20_000) + ']'.repeat(20_000),
+      '1e999',
+      '"\\ud800"',
+      '9'.repeat(5_000),
+    ];
+    const lines = utf8(hidden.map((value) => `["k",{"a":${value},"a":5}]\n`).join(''));
+    const repeating = send([], { lines });
+    const files = hidden.map((_, at): Named => ['outcome', repeating.outcome(at + 1)]);
+    expect(await compare(withTrust(files))).toEqual([0, 0, 0, 0]);
   });
 
   test('escapes the keys and values that it prints', async () => {

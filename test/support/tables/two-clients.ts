@@ -11,7 +11,7 @@ export type ComparedWrite = {
   readonly firstSentMs?: number;
   readonly timeoutMs?: number;
 };
-type ComparedOutcome = { key: string; reply: unknown; refusal: unknown; cause: unknown };
+type ComparedOutcome = { key: string } & Record<'reply' | 'refusal' | 'cause' | 'request', unknown>;
 type ComparedResult = { version: number; repeated: boolean; outcomes: ComparedOutcome[] | null };
 
 export type ComparedClient = {
@@ -29,7 +29,7 @@ export const javascriptClient: ComparedClient = {
       const refusal = refusals?.find(({ line }) => line === at + 1);
       const reply = replies?.find(({ line }) => line === at + 1)?.reply ?? null;
       const cause = refusal === undefined ? null : (refusal.cause ?? 'refused');
-      return { key, reply, refusal: refusal?.reason ?? null, cause };
+      return { key, reply, refusal: refusal?.reason ?? null, cause, request: null };
     };
     return { version, repeated: repeated!, outcomes: refusals && write.messages.map(outcomeOf) };
   },
