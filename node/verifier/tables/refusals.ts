@@ -29,7 +29,7 @@ function refusedText(proved: ProvedBatch): string {
     : count;
 }
 
-/** Why the receipt of a batch that did not fail is no success; null if it is one. */
+/** Why the receipt of a batch that did not fail is not a success; null if it is one. */
 export function successObjection(proved: ProvedBatch): string | null {
   const { record } = proved;
   const hasRefusedTransaction = record.refused > 0 && mayHaveTransactions(proved);

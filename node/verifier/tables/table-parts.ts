@@ -58,12 +58,12 @@ const causeTexts: Readonly<Record<FailureCause, string>> = {
 };
 
 /** `texts` are the last rows of the report. */
-type MessageEnd = Omit<ProvedOutcome, 'facts'> & {
+type ReportedEnd = Omit<ProvedOutcome, 'facts'> & {
   readonly title: string;
   readonly texts: Readonly<Record<string, string>>;
 };
 
-function requestWithoutEffect(request: SignedOutcome, reply: string): MessageEnd {
+function requestWithoutEffect(request: SignedOutcome, reply: string): ReportedEnd {
   const { status, reason, signer, repeated } = request;
   const what = signedOutcomeText(request);
   if (status === 'done')
@@ -81,7 +81,7 @@ function requestWithoutEffect(request: SignedOutcome, reply: string): MessageEnd
   };
 }
 
-function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): MessageEnd {
+function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): ReportedEnd {
   if (cause !== null)
     return {
       title: 'transaction without effect',
