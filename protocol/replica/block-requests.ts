@@ -88,9 +88,10 @@ function want(state: ReplicaState, request: SyncRequest, need: Need): void {
     schedule(state, key, wanted, state.now);
     return;
   }
-  if (!need.certified || known.certified) return;
+  if (!need.certified) return;
   // A quorum has the data, so keep requesting it even if the first peer withholds it.
   known.certified = true;
+  known.view = Math.max(known.view, need.view);
   state.fleeting.delete(key);
 }
 

@@ -2,9 +2,8 @@
 
 import { transactionHexId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
-import { type Hex, hex, unhex } from '../bytes.ts';
+import { type Hex, hex } from '../bytes.ts';
 import type { Certificate } from '../consensus/message.ts';
-import type { Digest } from '../crypto/hash.ts';
 import type { SignedJob } from '../job/job.ts';
 import { jobsIn, statementsIn, transactionsIn } from '../ledger/block.ts';
 import { type ChainState, inVersion } from '../ledger/chain.ts';
@@ -16,7 +15,7 @@ import { type Charge, StateCursor } from '../ledger/state.ts';
 import { signatureBytes } from '../params.ts';
 import { featuresOf, isKnownVersion, versionAt } from '../versions.ts';
 import { isOrdered, openJobs } from './block-content.ts';
-import { askFinal, wantBlock, wantFinal } from './block-requests.ts';
+import { askFinal, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
 import { checkCommitter, renewAccusations } from './evidence.ts';
@@ -25,7 +24,7 @@ import { forgetOwnStatements } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transaction-pool.ts';
-import { dropBlock, dropOrphans, missingBelow } from './tree.ts';
+import { dropBlock, dropOrphans, missingBelow, wantChain } from './tree.ts';
 import type { SealedBlock } from './wire.ts';
 
 /** Missing ancestors are requested one by one. With more than this many, a range is requested too. */
@@ -160,27 +159,18 @@ function pathTo(state: ReplicaState, id: Hex): readonly TreeEntry[] | null {
 }
 
 /**
- * Requests the highest missing block below a certified one. Its hash is known, so the certificate
- * vouches for it as it does for the certified block itself.
+ * Requests what is missing below a certified block. The certificate vouches for the ancestors too,
+ * because their hashes are known.
  * @see spec/protocol/replica.md R24, R25
  */
 export function seekAncestors(
   state: ReplicaState,
   { id, view }: { readonly id: Hex; readonly view: number },
 ): void {
-  const certified = { view, certified: true, from: state.source };
-  // For a block marked `sought`, all ancestor bodies down to the final block were already requested.
-  let held = state.tree.get(id);
-  const isHeld = held !== undefined;
-  for (; held !== undefined && !held.sought; held = state.tree.get(held.ref.parent)) {
-    held.sought = true;
-    if (held.items === null) wantBlock(state, unhex(held.ref.id) as Digest, certified);
-  }
-  if (isHeld || id === state.finalRef.id) return;
+  mark('R24');
+  wantChain(state, id, { view, from: state.source });
   const orphan = state.orphans.get(id);
   const missing = orphan === undefined ? null : missingBelow(state, orphan);
-  mark('R24');
-  wantBlock(state, unhex(missing?.id ?? id) as Digest, certified);
   if (missing !== null && missing.childHeight > state.finalRef.height + stepwiseHeightMax) {
     mark('R25');
     wantFinal(state);

@@ -43,8 +43,11 @@ type Announced = {
   readonly rests: readonly Uint8Array[];
   /** The peer that sent it, or null. */
   readonly from: string | null;
-  /** A certificate references it, or it came from our own disk, so it is not spam. */
-  readonly sure: boolean;
+  /**
+   * It or a descendant is certified or came from our own disk, so it is not spam. Whatever it needs to be
+   * applied is requested until it arrives.
+   */
+  sure: boolean;
   /** It is an ancestor of a block with a Final certificate, so f + 1 honest seats have checked it. */
   readonly vouched: boolean;
   items: readonly Uint8Array[] | null;
@@ -62,8 +65,6 @@ export type TreeEntry = Announced & {
   events: readonly LedgerEvent[];
   fault: string | null;
   validated: boolean;
-  /** A certificate vouches for it, and the missing bodies of its ancestors have been requested. */
-  sought: boolean;
 };
 
 /** A header whose parent is not known yet. */
@@ -82,7 +83,7 @@ export type Orphan = Announced & {
 export type Wanted = {
   readonly request: SyncRequest;
   /** The response is no longer needed after this view, unless the request is certified. */
-  readonly view: number;
+  view: number;
   /** A quorum vouches for the data, so it exists and is requested until it arrives. */
   certified: boolean;
   /** The proposal that depends on the requested certificates. */

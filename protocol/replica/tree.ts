@@ -9,7 +9,7 @@ import type { ChainState } from '../ledger/chain.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
 import { applyBlock, type Draft } from '../ledger/transition.ts';
 import { hasBacklog, openJobs } from './block-content.ts';
-import { wantBlock } from './block-requests.ts';
+import { type MissingBlock, wantBlock } from './block-requests.ts';
 import type { Orphan, ReplicaState, TreeEntry } from './state.ts';
 import type { SealedBlock } from './wire.ts';
 
@@ -76,7 +76,9 @@ export function takeBlock(state: ReplicaState, arrival: ReceivedHeader): readonl
     return [];
   }
   const { view } = header;
-  const sure = arrival.sure || named(state.engine, id, view) || state.certified?.id === id;
+  const isSought = state.wanted.get(`block/${id}`)?.certified === true;
+  const sure =
+    arrival.sure || isSought || named(state.engine, id, view) || state.certified?.id === id;
   if (!sure) {
     const others = state.unsure.get(view) ?? [];
     const farthest = state.engine.view + windowViews(state.rules.engine.seats);
@@ -104,6 +106,7 @@ function place(
     keepOrphan(state, orphan, items);
     return [];
   }
+  if (orphan.sure) wantParent(state, orphan);
   const placed = [enter(state, orphan, parentView, items)];
   for (const entry of placed) {
     const children = state.waiting.get(entry.ref.id) ?? [];
@@ -131,7 +134,6 @@ function enter(
     events: [],
     fault: null,
     validated: false,
-    sought: false,
   };
   const entry: TreeEntry = { ...announced, ref, arrivedMs: state.now, ...fresh };
   state.tree.set(id, entry);
@@ -217,9 +219,31 @@ function wantBody(state: ReplicaState, { header, ref, from, sure }: TreeEntry): 
 }
 
 function wantParent(state: ReplicaState, { header, parent, from, sure }: Orphan): void {
-  if (state.orphans.has(parent)) return;
-  if (sure || isNear(state, header.view))
-    wantBlock(state, header.parent as Digest, { view: header.view, certified: sure, from });
+  const { view } = header;
+  if (sure) wantChain(state, parent, { view, from });
+  else if (isNear(state, view) && !state.orphans.has(parent))
+    wantBlock(state, header.parent as Digest, { view, certified: false, from });
+}
+
+/**
+ * Marks a certified block and its ancestors as sure, and requests their missing bodies and the highest
+ * missing block. An orphan's body is requested when the orphan enters the tree.
+ */
+export function wantChain(
+  state: ReplicaState,
+  top: Hex,
+  need: Omit<MissingBlock, 'certified'>,
+): void {
+  for (let id = top; id !== state.finalRef.id; ) {
+    const entry = state.tree.get(id);
+    const held = entry ?? state.orphans.get(id);
+    if (held?.sure) return;
+    if (held === undefined || entry?.items === null)
+      wantBlock(state, unhex(id) as Digest, { ...need, certified: true });
+    if (held === undefined) return;
+    held.sure = true;
+    id = hex(held.header.parent);
+  }
 }
 
 /**
@@ -341,7 +365,6 @@ export function addOwnBlock(
     events,
     fault: null,
     validated: true,
-    sought: false,
   };
   state.tree.set(entry.ref.id, entry);
   noteWork(state, entry.ref.id, chain);

@@ -59,6 +59,10 @@ test('a bare quorum resumes although the first block of an epoch reached a witne
   expect(outcome.seen).toContain('a seat that is gone');
 });
 
+test('a restored seat fetches a block whose certificate came between its header and its parent', () => {
+  expect(runHalt({ seats: 4, hasEpochs: false, seed: 5078, version: 6 }).violations).toEqual([]);
+});
+
 /** Requires a violation within a number of seeds, and that the real code passes with that seed. */
 function expectCaught(twin: HaltTwin, pattern: RegExp, firstSeed = 0): void {
   const caseOf = (seed: number): HaltCase => ({ seed, seats: 4, version: 5, hasEpochs: false });

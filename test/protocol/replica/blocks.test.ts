@@ -271,6 +271,29 @@ describe('missing ancestors and certificates', () => {
     expect(one.state().finalRef.height).toBe(3);
   });
 
+  test('a notarized block and its ancestors are fetched, whatever arrived before the certificate', () => {
+    // These views are never near, so only the certificate can cause a request.
+    const blocks: ComputedValue[] = [];
+    for (const view of [4, 5, 6]) blocks.push(block(blocks.at(-1)?.chain ?? genesis, view));
+    const last = blocks.at(-1)!;
+    const notar = certificate('notar', last.view, last.hash);
+    // Every order of every subset of the three headers and the certificate, which is event 3.
+    const orders: number[][] = [[]];
+    for (const order of orders)
+      for (const event of [0, 1, 2, 3]) if (!order.includes(event)) orders.push([...order, event]);
+    for (const order of orders) {
+      const one = lone(lab, { seat: leader(2) });
+      for (const event of order)
+        if (event === 3) one.certified(notar);
+        else one.hear('proposals', blocks[event]!.proposal);
+      for (const made of [...blocks, ...blocks, ...blocks])
+        if (one.state().wanted.has(key(made)))
+          one.answer(key(made), { kind: 'block', block: made.sealed });
+      const isApplied = one.state().tree.get(hex(last.hash))?.chain != null;
+      expect(isApplied, `${order}`).toBe(order.includes(3));
+    }
+  });
+
   test('a lost request is repeated, and dropped once its view is over', () => {
     const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
