@@ -1,6 +1,7 @@
 /** Creates folders, and makes changes to their entries survive a power failure. */
-import { mkdir, open, stat } from 'node:fs/promises';
+import { mkdir, open, rmdir, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { trackFlush } from './flushes.ts';
 import { systemCode, systemError } from './system-error.ts';
 
 /**
@@ -31,7 +32,11 @@ async function makeInParent(folder: string, mode: number): Promise<boolean> {
     if (code !== 'EEXIST') throw error;
     throw systemError(found === 'ENOENT' ? 'EDEADLINK' : found, 'mkdir', folder);
   }
-  await flushFolder(dirname(folder));
+  await flushFolder(dirname(folder)).catch(async (error: unknown) => {
+    // Otherwise a retry would find the folder, and succeed without a flush.
+    await rmdir(folder).catch(() => {});
+    throw error;
+  });
   return true;
 }
 
@@ -41,10 +46,12 @@ const notFlushable: readonly string[] = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EACCES'
 /** Makes a rename, link or removal in a folder survive a power failure, where the system can. */
 export async function flushFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return; // Windows cannot open folders.
-  try {
-    const handle = await open(path, 'r');
-    await handle.sync().finally(() => handle.close());
-  } catch (error) {
-    if (!notFlushable.includes(systemCode(error))) throw error;
-  }
+  const handle = await open(path, 'r').catch(nullIfNotFlushable);
+  if (handle === null) return;
+  await trackFlush(path, handle.sync().catch(nullIfNotFlushable)).finally(() => handle.close());
+}
+
+function nullIfNotFlushable(error: unknown): null {
+  if (notFlushable.includes(systemCode(error))) return null;
+  throw error;
 }

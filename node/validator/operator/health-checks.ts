@@ -3,6 +3,8 @@
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
+import { failedFlush } from '../../base/flushes.ts';
+import { systemReason } from '../../base/system-error.ts';
 import { awaitedQuorum, seatsText, spanText } from '../../base/text.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { readinessOf } from '../api/readiness-view.ts';
@@ -36,6 +38,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
   return [
     ...stoppedFinding(parts),
     await diskFinding(parts),
+    ...flushFinding(parts),
     ...damageFinding(parts),
     ...haltFinding(parts),
     ...restoreFinding(parts),
@@ -80,6 +83,22 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   if (free < freeBytesLow)
     return { name, state: 'warning', cause, consequence: 'Blobs may not fit any more.', remedy };
   return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
+}
+
+function flushFinding({ directory }: FindingParts): readonly Finding[] {
+  const failure = failedFlush(directory);
+  if (failure === null) return [];
+  return [
+    {
+      name: 'flush',
+      state: 'failed',
+      cause: `${failure.path} could not be flushed: ${systemReason(failure.error)}.`,
+      consequence:
+        'The disk may have lost data, so the node signs no vote or confirmation that depends on it.',
+      remedy:
+        'Check the disk. Then restart the computer, because its cache can contain data that the disk lacks.',
+    },
+  ];
 }
 
 function damageFinding({ node }: FindingParts): readonly Finding[] {

@@ -147,6 +147,11 @@ export function isCorrupt(error: unknown): boolean {
   return false;
 }
 
+/** Whether an error of LevelDB is EIO, which it reports only with the system's message. */
+export function isDeviceError(error: unknown): boolean {
+  return error instanceof Error && /: (Input\/output|I\/O) error$/.test(error.message);
+}
+
 /** Whether an error, or its cause, means that the disk or the user's quota is full. */
 export function isFull(error: unknown): boolean {
   if (['ENOSPC', 'EDQUOT'].includes(systemCode(error))) return true;

@@ -138,6 +138,7 @@ export async function loneKeeper(directory: string, history: TableHistory, limit
     read,
     scrub: () => startTrieSurveyor({ store, keeper, final, signal } as never).scrub(table),
     versions: () => keeper.versionsOf(table),
+    timeMs: world.tip.header.timeMs,
     flush: (timeMs = world.tip.header.timeMs) => store.flush(table, timeMs),
     /** Follows the head, and waits for one attempt to copy what is missing. Returns whether it has all. */
     hold: async (): Promise<boolean> => {

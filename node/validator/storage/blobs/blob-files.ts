@@ -32,6 +32,7 @@ import { cidCodec, listCodec } from '../../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../../protocol/params.ts';
 import { runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
+import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
 import { systemCode } from '../../../base/system-error.ts';
@@ -115,8 +116,9 @@ function folder(directory: string, found: BlobFolder['found'], isTemporary: bool
         throw failed(cause);
       }
     };
-    const file = await open(draft, 'wx', 0o600).catch((cause: unknown) => {
-      throw failed(cause);
+    const file = await guarded(() => {
+      checkFlushes(directory);
+      return open(draft, 'wx', 0o600);
     });
     return {
       append: (piece) =>
@@ -135,7 +137,7 @@ function folder(directory: string, found: BlobFolder['found'], isTemporary: bool
             async () => identity(await file.stat({ bigint: true })),
             () => '',
           );
-          if (!isTemporary) await file.sync();
+          if (!isTemporary) await trackFlush(draft, file.sync());
           await file.close();
           await rename(draft, path);
           done = true;

@@ -8,6 +8,7 @@ import { closeSync, existsSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
 import { systemCode } from '../../../base/system-error.ts';
 
@@ -33,7 +34,6 @@ export class PageFiles {
   #handle: FileHandle | null = null;
   /** Starts as true, because the previous process may have exited without a flush. */
   #isDirty = true;
-  #flushed: Promise<void> = Promise.resolve();
 
   /** @param fileBytes - A file of at least this size takes no more pages. */
   constructor(folder: string, fileBytes: number) {
@@ -119,10 +119,9 @@ export class PageFiles {
 
   /** After a failure, all later flushes fail too: the system may have discarded the unwritten data. */
   async flush(): Promise<void> {
-    await this.#flushed;
+    checkFlushes(this.#folder);
     if (!this.#isDirty || !existsSync(this.#path(this.last))) return;
-    this.#flushed = (await this.#writer()).datasync();
-    await this.#flushed;
+    await trackFlush(this.#path(this.last), (await this.#writer()).datasync());
     this.#isDirty = false;
   }
 

@@ -5,8 +5,10 @@ import { codec, tryDecode } from '../../../../protocol/codec/codec.ts';
 import { bool, nullable, struct, uint } from '../../../../protocol/codec/schema.ts';
 import { isCid } from '../../../../protocol/merkle/blob.ts';
 import { cidBytes, digestBytes } from '../../../../protocol/params.ts';
+import { trackFlush } from '../../../base/flushes.ts';
 import type { Blobs } from '../blobs/blobs.ts';
 import { DisposableDatabase } from '../disposable-database.ts';
+import { isDeviceError } from '../error.ts';
 import { mayEndLog, withoutCache } from '../level-log.ts';
 import type { PageExtent } from './page-files.ts';
 
@@ -186,13 +188,15 @@ export class PageLeases {
   #retiredCount = 0;
   readonly #blobs: Pick<Blobs, 'claim' | 'release'>;
   readonly #database: DisposableDatabase<Uint8Array>;
+  readonly #directory: string;
   #isDirty = true;
-  /** Whether the database was discarded, so that the next write must contain all leases. */
+  /** Whether the database may have lost leases, so that the next write must contain all of them. */
   #isStale = false;
 
   /** @param discarded - Called if the database was damaged. Only the leases in memory survive that. */
   constructor(directory: string, blobs: Pick<Blobs, 'claim' | 'release'>, discarded?: () => void) {
     this.#blobs = blobs;
+    this.#directory = directory;
     this.#database = new DisposableDatabase({
       directory,
       level: {
@@ -341,6 +345,9 @@ export class PageLeases {
     } catch (error) {
       // LevelDB's log may now end in a partial record that hides later ones. Reopening starts a new log.
       await this.close().catch(() => {});
+      // LevelDB does not say which call has failed, so even a full disk may have failed a flush.
+      this.#isStale ||= sync;
+      if (sync && isDeviceError(error)) await trackFlush(this.#directory, Promise.reject(error));
       throw error;
     }
     this.#isDirty = !sync;

@@ -14,6 +14,7 @@ import { crc32 } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, unhex } from '../../../../protocol/bytes.ts';
 import { turns } from '../../../base/async.ts';
+import { checkFlushes } from '../../../base/flushes.ts';
 import type { Blobs } from '../blobs/blobs.ts';
 import { disposableFailure, StorageError } from '../error.ts';
 import { type PageDisk, readLeasedPages, removeLeases, storedForms } from './page-differences.ts';
@@ -187,6 +188,8 @@ export async function openTableShelf(
         }
         await files.flush();
         await leases.write(changed, true);
+        // A seat votes for a group after this call, and its tries are in this directory too.
+        checkFlushes(options.directory);
         return isWhole;
       }),
     settle: (table, needs) =>

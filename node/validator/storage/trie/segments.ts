@@ -6,11 +6,12 @@
  * versions that are stored in it. An entry is written only after the bytes that it names are flushed.
  * Reads and appends block, because a trie is walked one small chunk at a time.
  */
-import { closeSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { cidBytes } from '../../../../protocol/params.ts';
+import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder } from '../../../base/folders.ts';
 import { systemCode } from '../../../base/system-error.ts';
 import { disposableFailure } from '../error.ts';
@@ -60,7 +61,6 @@ export class Segments {
   #pending: Uint8Array[] = [];
   #pendingBytes = 0;
   readonly #unflushed = new Set<string>();
-  #flushed: Promise<void> = Promise.resolve();
   /** Whether the folder may have a file whose name is not flushed. */
   #hasNewFile = false;
   #isDropped = false;
@@ -105,9 +105,7 @@ export class Segments {
       // An empty file still takes its name.
       this.#add(start, start + Math.max(1, (await stat(path)).size));
       const bytes = await readFile(rootsPath(path)).catch(nullIfLost);
-      for (let at = 0; bytes !== null && at + entryBytes <= bytes.length; at += entryBytes) {
-        const entry = decodeEntry(bytes.subarray(at, at + entryBytes));
-        if (entry === null) continue;
+      for (const entry of bytes === null ? [] : decodeEntries(bytes)) {
         entries.push(entry);
         lastRoots = rootsPath(path);
         // A truncated file must not give its offsets to other bytes.
@@ -118,6 +116,21 @@ export class Segments {
     // The last process may have been killed before it had flushed its last entries.
     if (lastRoots !== undefined) this.#unflushed.add(lastRoots);
     this.#hasNewFile = true;
+    return entries;
+  }
+
+  /** Reads the last entries again, oldest first. */
+  lastEntries(countMax: number): readonly RootEntry[] {
+    let entries: RootEntry[] = [];
+    for (const { path } of this.#all.toReversed()) {
+      if (entries.length === countMax) break;
+      try {
+        const bytes = readFileSync(rootsPath(path));
+        entries = decodeEntries(bytes, countMax - entries.length).concat(entries);
+      } catch (error) {
+        nullIfLost(error);
+      }
+    }
     return entries;
   }
 
@@ -196,19 +209,14 @@ export class Segments {
   }
 
   /**
-   * Flushes everything that was appended, and then these entries. After a failed flush, all later ones
-   * fail too, because the system may have discarded the unwritten data.
+   * Flushes everything that was appended, and then these entries. Calls must not overlap. A call that
+   * could not open a file can be repeated, but after a failed `datasync` all later calls fail too.
    * @returns False if a file has disappeared.
    */
   async flush(entries: readonly RootEntry[]): Promise<boolean> {
     this.#drain();
-    const paths = [...this.#unflushed];
-    this.#unflushed.clear();
-    const before = this.#flushed;
-    const synced = before.then(() => Promise.all(paths.map(flushFile)));
-    this.#flushed = synced.then(() => {});
-    await this.#flushed;
-    if ((await synced).includes(false)) return false;
+    checkFlushes(this.#folder);
+    if (!(await this.#flushFiles())) return false;
     const bySegment = Map.groupBy(entries, ({ offset }) => this.#segmentAt(offset)?.path);
     try {
       await this.#flushNames();
@@ -216,9 +224,22 @@ export class Segments {
         if (path !== undefined && (await appendEntries(path, own))) this.#hasNewFile = true;
       await this.#flushNames();
     } catch (error) {
+      checkFlushes(this.#folder);
       return nullIfLost(error) ?? false;
     }
     return true;
+  }
+
+  async #flushFiles(): Promise<boolean> {
+    const present = new Set(this.#all.flatMap(({ path }) => [path, rootsPath(path)]));
+    const paths = [...this.#unflushed].filter((path) => present.has(path));
+    this.#unflushed.clear();
+    try {
+      return !(await Promise.all(paths.map(flushFile))).includes(false);
+    } catch (error) {
+      for (const path of paths) this.#unflushed.add(path);
+      throw error;
+    }
   }
 
   async #flushNames(): Promise<void> {
@@ -243,7 +264,6 @@ export class Segments {
   async removeOldest(): Promise<void> {
     const { path } = this.#all.shift()!;
     this.#files.close(path);
-    this.#unflushed.delete(path);
     await rm(rootsPath(path), { force: true });
     await rm(path, { force: true });
   }
@@ -259,8 +279,9 @@ function nullIfLost(error: unknown): null {
 
 async function flushFile(path: string): Promise<boolean> {
   const handle = await open(path, 'r+').catch(nullIfLost);
-  await handle?.datasync().finally(() => handle.close());
-  return handle !== null;
+  if (handle === null) return false;
+  await trackFlush(path, handle.datasync()).finally(() => handle.close());
+  return true;
 }
 
 /** Returns whether the file is new. */
@@ -271,7 +292,7 @@ async function appendEntries(segmentPath: string, entries: readonly RootEntry[])
     const { size } = await handle.stat();
     const padding = Buffer.alloc((entryBytes - (size % entryBytes)) % entryBytes);
     await handle.writeFile(Buffer.concat([padding, ...entries.map(encodeEntry)]));
-    await handle.datasync();
+    await trackFlush(rootsPath(segmentPath), handle.datasync());
     return size < entryBytes;
   } finally {
     await handle.close();
@@ -284,6 +305,17 @@ function encodeEntry({ root, offset, length }: RootEntry): Buffer {
   const end = bytes.writeUInt32BE(length, bytes.writeUIntBE(offset, cidBytes, 6));
   bytes.writeUInt32BE(crc32(bytes.subarray(0, end)), end);
   return bytes;
+}
+
+/** The intact ones among the last entries of a roots file. */
+function decodeEntries(bytes: Buffer, countMax = Infinity): RootEntry[] {
+  const entries: RootEntry[] = [];
+  const count = Math.floor(bytes.length / entryBytes);
+  for (let at = Math.max(0, count - countMax); at < count; at++) {
+    const entry = decodeEntry(bytes.subarray(at * entryBytes, (at + 1) * entryBytes));
+    if (entry !== null) entries.push(entry);
+  }
+  return entries;
 }
 
 function decodeEntry(bytes: Buffer): RootEntry | null {

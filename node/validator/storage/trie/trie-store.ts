@@ -36,7 +36,7 @@ export type TrieStore = {
   readonly open: (table: Uint8Array, separator: string | null) => Promise<TrieVersions>;
   /** Whether this node may have any data of the table. */
   readonly has: (table: Uint8Array) => boolean;
-  /** Flushes a table, and deletes retired segments that are too old or too many. */
+  /** Flushes a table, deletes retired segments that are too old or too many, and unloads an idle table. */
   readonly flush: (table: Uint8Array, timeMs: number) => Promise<void>;
   readonly drop: (table: Uint8Array) => Promise<void>;
   readonly retiredBytes: () => number;
@@ -137,6 +137,7 @@ export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStor
         .flush()
         .finally(() => exclusive('', async () => isOpen() && collect(open, timeMs)))
         .catch(failure('write'));
+      open.versions.unloadIfIdle(timeMs);
     },
     drop: async (table) => {
       if (tables.has(hex(table)) || onDisk.has(hex(table)))

@@ -17,6 +17,8 @@ import type { Extent, RootEntry, Segments } from './segments.ts';
 /** The state has the roots of half as many versions. */
 const indexedCountMax = 16_384;
 const decodedCountMax = 8;
+/** A table is idle if no version was stored, and no earlier one read, for this many milliseconds. */
+export const idleMs = 600_000;
 /** The needed chunks may be spread over this many times their size, plus two segments. */
 const spreadMax = 2;
 /** They fill about this many segments. */
@@ -49,14 +51,18 @@ export class TrieVersions {
   readonly #segmentBytesMin: number;
   readonly #damaged: () => void;
   readonly #empty: StoredTrie;
-  readonly #index = new Map<string, Extent>();
-  readonly #decoded = recent<StoredTrie>(decodedCountMax);
+  #index = new Map<string, Extent>();
+  #decoded = recent<StoredTrie>(decodedCountMax);
   /** For each bucket, the offset below which its copies do not count; infinite if it is released. */
   readonly #trustedFrom = new Array<number>(bucketCount).fill(0);
   readonly #pins = new Set<{ readonly offset: number }>();
   readonly #flushes = turns();
   #unflushed: RootEntry[] = [];
   #flushedOffset = 0;
+  /** The chain time since which the table is unused; null if it was used after the last check. */
+  #unusedSinceMs: number | null = null;
+  /** While the table is idle, the only roots that the index covers. */
+  #idleRoots: ReadonlySet<string> | null = null;
 
   /** @param entries - Those that the segments had when they were loaded. */
   constructor(
@@ -104,12 +110,40 @@ export class TrieVersions {
   get(root: Uint8Array): StoredTrie | null {
     if (sameBytes(root, this.#empty.root)) return this.#empty;
     const name = byteText(root);
+    const isNeeded = this.needed.some((one) => sameBytes(one, root));
+    if (!isNeeded) this.#unusedSinceMs = null;
+    if (this.#idleRoots?.has(name) === false) this.#reloadIndex();
     const extent = this.#index.get(name);
     const version = this.#decoded.get(name) ?? (extent && this.#read(root, extent));
     if (version) this.#decoded.set(name, version);
-    else if (this.#index.delete(name) && this.needed.some((one) => sameBytes(one, root)))
-      this.#damaged();
+    else if (this.#index.delete(name) && isNeeded) this.#damaged();
     return version ?? null;
+  }
+
+  /** The number of versions that are indexed in memory. */
+  get indexedCount(): number {
+    return this.#index.size;
+  }
+
+  /** Keeps only the needed versions of an idle table in memory. Peers ask about those in every census. */
+  unloadIfIdle(timeMs: number): void {
+    this.#unusedSinceMs ??= timeMs;
+    const isIdle = timeMs - this.#unusedSinceMs >= idleMs && this.#unflushed.length === 0;
+    if (!isIdle || this.#idleRoots !== null) return;
+    const roots = new Set(this.needed.map((root) => byteText(root)));
+    this.#idleRoots = roots;
+    this.#index = new Map([...this.#index].filter(([name]) => roots.has(name)));
+    this.#decoded = recent(decodedCountMax);
+  }
+
+  #reloadIndex(): void {
+    const entries = [...this.segments.lastEntries(indexedCountMax), ...this.#unflushed];
+    const kept = this.#index;
+    this.#index = new Map();
+    for (const entry of entries) this.#noteEntry(entry);
+    for (const [name, extent] of kept) this.#index.set(name, extent);
+    this.#idleRoots = null;
+    this.#unusedSinceMs = null;
   }
 
   /** Whether all rows of a bucket are here, as far as is known. */
@@ -140,6 +174,7 @@ export class TrieVersions {
     const entry = { root, ...this.chunks.write({ stubs, text: `${own.length}` }) };
     this.#noteEntry(entry);
     this.#unflushed.push(entry);
+    this.#unusedSinceMs = null;
     const version = { root, buckets, top: trieOf(own) };
     this.#decoded.set(byteText(root), version);
     return version;

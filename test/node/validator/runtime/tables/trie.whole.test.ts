@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { retiredMs } from '../../../../../node/validator/storage/pages/page-store.ts';
+import { idleMs } from '../../../../../node/validator/storage/trie/versions.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../../../../protocol/crypto/stream.ts';
@@ -360,4 +361,26 @@ test('the chunks that a version reads and writes follow its rows, not the size o
   expect(await costOf(16_000, 10)).toBeLessThan(2 * small);
   // Twin: it does follow the changed rows.
   expect(await costOf(1_000, 500)).toBeGreaterThan(5 * small);
+});
+
+test('an idle table leaves memory, is still claimed, and loses no version', async () => {
+  const history = new TableHistory();
+  const seat = await open(newFolder(), history, { retiredBytesMax: Infinity });
+  const change = async (value: number): Promise<void> => {
+    history.change(numbered(40, value));
+    expect(await seat.hold()).toBe(true);
+  };
+  await change(0);
+  const first = { root: history.head.root, lines: linesIn(history.view) };
+  for (const value of range(9)) await change(value + 1);
+  const versions = await seat.versions();
+  const countAt = (ms: number) => seat.flush(seat.timeMs + ms).then(() => versions.indexedCount);
+  expect([await countAt(0), await countAt(idleMs - 1), await countAt(idleMs)]).toEqual([10, 10, 1]);
+  expect((await seat.keeper.claim(seat.table))!.buckets).not.toContain(false);
+  expect([await seat.lines(), versions.indexedCount]).toEqual([linesIn(history.view), 1]);
+  expect(await seat.lines(first.root)).toEqual(first.lines);
+  expect([await countAt(2 * idleMs), await countAt(3 * idleMs)]).toEqual([10, 1]);
+  await change(10);
+  expect([await seat.lines(), versions.indexedCount]).toEqual([linesIn(history.view), 11]);
+  expect([seat.counts.damaged, history.witnessBytes]).toEqual([0, 0]);
 });
