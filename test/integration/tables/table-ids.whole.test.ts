@@ -13,6 +13,7 @@ import { tableCommands } from '../../../node/cli/table/table.ts';
 import { ApiError } from '../../../node/client/http/error.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openSession, openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
+import { WriteFate } from '../../../node/client/tables/write/fate.ts';
 import { attemptTag, sendWithId } from '../../../node/client/tables/write/ids.ts';
 import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
@@ -168,7 +169,7 @@ test('a late repeat only looks for the outcome, and no false time extends the wi
     node: { ...hiding(), submitTransaction, status: shifted(-70_000) },
   });
   const genesis = { ...session.genesis, seats: session.genesis.seats.toReversed() };
-  const hooks = { check: () => {}, keep: () => {}, settled: () => {} };
+  const hooks = { check: () => {}, keep: () => {}, fate: new WriteFate({ hasId: true }) };
   const order = {
     id: 'behind',
     table: tables.address('bank'),

@@ -16,7 +16,8 @@
  *
  * `ids.ts` derives an order's tags from an idempotency key, and `../writer/writer.ts` packs many callers' messages
  * into orders. `tickets.ts` stops a retry that differs from its first attempt. `write-deadline.ts` limits
- * the wait, and `write-error.ts` makes each error say whether the batch can have been applied.
+ * the wait. `attempts.ts` decides whether and how a batch is sent again. `fate.ts` knows whether it can have
+ * been applied, and `write-error.ts` makes each error say so.
  *
  * `../local/dry-run.ts` runs a whole batch locally instead. `../read/audit.ts` checks how past versions were made.
  * `../read/read.ts` audits every row and result that is returned. Lists and status are not verified.
@@ -28,7 +29,6 @@
 import { assert } from '../../../../protocol/assert.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import { notSmallCode } from '../../../../protocol/table/order-formats.ts';
 import type { Semaphore } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
@@ -36,26 +36,16 @@ import { withSources } from '../local/sources.ts';
 import { provedHead } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
 import { guessedFuel, isLikelySmall } from '../writer/large-size.ts';
+import { type AttemptOutcome, firstAttempt, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { type NamedWork, type SendHooks, sendBulk } from './bulk.ts';
 import { checkFitsOneOrder, entryFor, type TableEntry } from './entry.ts';
+import { WriteFate } from './fate.ts';
 import { type ApplyProgress, type BatchTicket, followBatch } from './follow.ts';
 import { checkIdFits, namesBatch, sendWithId } from './ids.ts';
-import {
-  failureCodeOf,
-  isWorthResending,
-  type OrderRequest,
-  resendCountMax,
-  sendOrder,
-} from './order.ts';
+import { callerTerms, failureCodeOf, type OrderRequest, orderOutcome, sendOrder } from './order.ts';
 import { applyInPieces } from './pieces.ts';
 import { checkAccepted, checkedRequest, type TransitionOptions } from './request.ts';
-import {
-  type AppliedBatch,
-  type BatchAttempt,
-  costOf,
-  isOfTransactions,
-  resultOf,
-} from './result.ts';
+import { type AppliedBatch, type BatchAttempt, costOf, resultOf } from './result.ts';
 import {
   batchName,
   checkNoOtherRequest,
@@ -65,7 +55,7 @@ import {
   ticketTerms,
 } from './tickets.ts';
 import { explainTimeout, type WriteDeadline, watchDeadline } from './write-deadline.ts';
-import { asWriteError, type WriteFate } from './write-error.ts';
+import { asWriteError } from './write-error.ts';
 
 export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
 
@@ -81,17 +71,16 @@ export async function applyBatch(
   batch: TableBatch | null,
   options: BatchOptions,
 ): Promise<AppliedBatch> {
-  // An earlier call may have applied the batch.
-  const fate = { isInDoubt: options.id !== undefined };
+  const fate = new WriteFate({ hasId: options.id !== undefined });
   try {
     const each = checkedRequest(batch, options);
-    fate.isInDoubt ||= options.tickets !== undefined;
+    if (options.tickets !== undefined) fate.suspectEarlierCall();
     const named = batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
     const work = { table, batch, each, named };
     const apply = options.id === undefined ? applyOnce : applyWithId;
     return await withinDeadline(session, options, (timed) => apply(timed, work, options, fate));
   } catch (error) {
-    throw asWriteError(error, fate.isInDoubt);
+    throw asWriteError(error, fate.mayBeApplied);
   }
 }
 
@@ -133,13 +122,10 @@ async function applyWithId(
   const { table, batch, each } = work;
   const { id, tickets } = options;
   const beganMs = Date.now();
-  const settled = (): void => {
-    fate.isInDoubt = false;
-  };
   try {
     checkIdFits(id, each === null && !options.isEdit ? batch : null);
   } catch (error) {
-    settled();
+    fate.ruleOutOtherCalls();
     throw error;
   }
   assert(id !== undefined && batch !== null, 'an id that fits has a batch');
@@ -147,7 +133,7 @@ async function applyWithId(
   const request = requestOf(session, work, options);
   const earlier = await tickets?.get(name);
   if (tickets !== undefined)
-    await checkNoOtherRequest(session, tickets, { ...request, own: earlier, settled });
+    await checkNoOtherRequest(session, tickets, { ...request, own: earlier, fate });
   const firstSentMs = Math.min(options.firstSentMs ?? beganMs, earlier?.firstSentMs ?? beganMs);
   const attempts = await sendWithId(session, {
     ...options,
@@ -157,7 +143,7 @@ async function applyWithId(
     ticketMs: earlier?.firstSentMs,
     check: (head) => checkAccepted(session, head, options),
     keep: (ticket) => tickets?.set(name, { ...ticket, ...request, firstSentMs }),
-    settled,
+    fate,
   });
   const applied = await reportOf(session, work, options, attempts);
   return { ...applied, repeated: attempts.at(-1)!.isRepeated };
@@ -176,13 +162,10 @@ async function applyOnce(
       'a batch in pieces needs tickets, so that a rerun applies no piece twice',
     );
   const request = requestOf(session, work, options);
-  const settled = (): void => {
-    fate.isInDoubt = false;
-  };
   const earlier = await tickets?.get(request.batch);
   if (tickets !== undefined)
-    await checkNoOtherRequest(session, tickets, { ...request, own: earlier, settled });
-  if (earlier === undefined) settled();
+    await checkNoOtherRequest(session, tickets, { ...request, own: earlier, fate });
+  if (earlier === undefined) fate.ruleOutOtherCalls();
   const store = (ticket: BatchTicket) => tickets?.set(request.batch, { ...ticket, ...request });
   if (earlier?.piece === undefined) {
     const resumed = earlier && (await resume(session, work, options, earlier));
@@ -197,7 +180,7 @@ async function applyOnce(
     batch: work.batch!,
     earlier,
     fate,
-    send: async (batch, ticket, own) => {
+    send: async (batch, ticket) => {
       const piece = { from: batch.from, count: batch.count };
       const part = { ...work, batch, named: null };
       const expected = piece.from === 0 ? options.expected : undefined;
@@ -213,7 +196,7 @@ async function applyOnce(
       };
       return (
         (ticket && (await resume(session, part, terms, { ...ticket, piece: undefined }))) ??
-        sendAnew(session, part, terms, { earlier: ticket, store: storePiece, fate: own })
+        sendAnew(session, part, terms, { earlier: ticket, store: storePiece, fate })
       );
     },
   });
@@ -254,18 +237,14 @@ async function sendAnew(
   options: BatchOptions,
   { earlier, store, fate }: TicketState,
 ): Promise<AppliedBatch> {
-  const hooks: SendHooks = {
-    keep: async (ticket) => {
-      await store(ticket);
-      fate.isInDoubt = true;
-    },
-    settled: () => {
-      fate.isInDoubt = false;
-    },
-  };
-  hooks.settled();
+  fate.ruleOutOtherCalls();
   const isRetry = earlier !== undefined;
-  const attempts = await sendUntilDecided(session, work, { ...options, ...hooks, isRetry });
+  const attempts = await sendUntilDecided(session, work, {
+    ...options,
+    keep: store,
+    fate,
+    isRetry,
+  });
   return reportOf(session, work, options, attempts);
 }
 
@@ -293,49 +272,66 @@ async function currentEntry(
 
 type AttemptOptions = BatchOptions & SendHooks & { readonly isRetry: boolean };
 
-/** Each attempt after the first follows a proof that the one before has failed. */
+/** `error` is thrown unless another attempt follows. */
+type AttemptResult = {
+  readonly outcome: AttemptOutcome;
+  readonly ended?: BatchAttempt;
+  readonly error?: TableError;
+};
+
+/** Returns the attempts that have a record. */
 async function sendUntilDecided(
   session: TableSession,
   work: NamedWork,
   options: AttemptOptions,
 ): Promise<readonly BatchAttempt[]> {
-  const { table, batch, each } = work;
-  const isWriter = options.concurrentCount !== undefined;
-  const check = (head: TableHead): void => checkAccepted(session, head, options);
   const attempts: BatchAttempt[] = [];
-  let isOrder = batch !== null && each === null && !options.isEdit;
-  const isChosen = isWriter && (batch!.count > 1 || options.fuelMax !== undefined);
-  let { budget, fuelMax } = options;
-  if (isOrder && !isChosen && !isLikelySmall(batch!)) fuelMax = guessedFuel(batch!, options.fuel);
-  for (let tries = 0; ; tries++) {
-    const mayResend = (code: string | null): boolean =>
-      tries < resendCountMax &&
-      isWorthResending(code, options) &&
-      (isWriter || code === 'TABLE_OTHER_PROGRAM');
-    const sent = isOrder
-      ? await sendOrder(session, { ...options, budget, fuelMax, table, batch: batch!, check })
-      : null;
-    const release = sent ? undefined : await options.bulkSlots?.take(session.signal);
-    const attempt =
-      sent ?? (await sendInBulk(session, work, { ...options, budget }, mayResend).finally(release));
-    if (attempt === 'as-order') {
-      isOrder = true;
-      continue;
+  for (let attempt = firstAttemptOf(work, options); ; ) {
+    assert(!options.fate.mayPieceBeApplied, 'every earlier attempt has had no effect');
+    const isBulk = attempt.route === 'bulk';
+    const send = isBulk ? sendInBulk : sendAsOrder;
+    const release = isBulk ? await options.bulkSlots?.take(session.signal) : undefined;
+    const { outcome, ended, error } = await send(session, work, options, attempt).finally(release);
+    if (ended !== undefined) {
+      attempts.push(ended);
+      if (failureCodeOf(ended.proved) !== null) options.fate.ruleOutAttempt();
     }
-    if (attempt === null) continue;
-    attempts.push(attempt);
-    const code = failureCodeOf(attempt.proved);
-    if (code === null) return attempts;
-    options.settled();
-    budget &&= budget - (sent?.proved.order.cost.work ?? 0n);
-    // The order has exceeded limits that its caller did not choose. A writer splits it instead.
-    const isTooBig = code === notSmallCode || (code === 'TABLE_BUDGET' && budget === undefined);
-    const mayGrow = sent !== null && !isOfTransactions(sent.proved);
-    if (mayGrow && isTooBig && !(isWriter && batch!.count > 1)) {
-      isOrder = sent.mayBeLarge === true && fuelMax === undefined;
-      fuelMax = guessedFuel(batch!, options.fuel);
-    } else if (!mayResend(code)) return attempts;
+    const next = nextAttempt(attempt, outcome);
+    if (next === null && error !== undefined) throw error;
+    if (next === null) return attempts;
+    attempt = next;
   }
+}
+
+function firstAttemptOf({ batch, each }: NamedWork, options: BatchOptions): WriteAttempt {
+  const terms = callerTerms(options);
+  const messageCount = batch?.count ?? 0;
+  const prefersOrder = batch !== null && each === null && !options.isEdit;
+  const largeFuelMax = prefersOrder ? guessedFuel(batch, options.fuel) : undefined;
+  const isChosen = terms.caller === 'writer' && (messageCount > 1 || options.fuelMax !== undefined);
+  const startsLarge = prefersOrder && !isChosen && !isLikelySmall(batch);
+  const fuelMax = startsLarge ? largeFuelMax : options.fuelMax;
+  return firstAttempt({
+    ...terms,
+    hasId: false,
+    messageCount,
+    prefersOrder,
+    fuelMax,
+    largeFuelMax,
+  });
+}
+
+async function sendAsOrder(
+  session: TableSession,
+  { table, batch }: NamedWork,
+  options: AttemptOptions,
+  attempt: WriteAttempt,
+): Promise<AttemptResult> {
+  assert(batch !== null, 'an order has messages');
+  const check = (head: TableHead): void => checkAccepted(session, head, options);
+  const sent = await sendOrder(session, { ...options, table, batch, check }, attempt);
+  if (sent === null) return { outcome: { kind: 'needs-bulk' } };
+  return { outcome: orderOutcome(sent), ended: sent };
 }
 
 /** Sends no transactions. Lines that fit into an order get here only if the program has been replaced. */
@@ -343,11 +339,19 @@ async function sendInBulk(
   session: TableSession,
   work: NamedWork,
   options: AttemptOptions,
-  mayResend: (code: string) => boolean,
-): Promise<BatchAttempt | 'as-order' | null> {
+  { budget }: WriteAttempt,
+): Promise<AttemptResult> {
   const { head, entry } = await currentEntry(session, work, options);
-  if (entry === 'step') return sendBulk(session, { ...work, head }, options, mayResend);
-  checkFitsOneOrder(work.batch!);
-  if (mayResend('TABLE_OTHER_PROGRAM')) return 'as-order';
-  throw new TableError('TABLE_OTHER_PROGRAM', `the program of ${head.name} has been replaced`);
+  if (entry !== 'step') {
+    checkFitsOneOrder(work.batch!);
+    const message = `the program of ${head.name} has been replaced`;
+    return {
+      outcome: { kind: 'needs-order' },
+      error: new TableError('TABLE_OTHER_PROGRAM', message),
+    };
+  }
+  const sent = await sendBulk(session, { ...work, head }, { ...options, budget });
+  return sent instanceof TableError
+    ? { outcome: { kind: 'bulk-ended', code: sent.code }, error: sent }
+    : { outcome: { kind: 'bulk-ended', code: failureCodeOf(sent.proved) }, ended: sent };
 }

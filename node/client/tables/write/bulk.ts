@@ -21,16 +21,15 @@ import type { BatchAttempt } from './result.ts';
 
 type Work = Omit<SampledWork, 'rounds'>;
 export type NamedWork = Omit<Work, 'head'> & { readonly named: TransitionRequest['batch'] };
-export type SendHooks = Pick<OrderRequest, 'keep' | 'settled'>;
+export type SendHooks = Pick<OrderRequest, 'keep' | 'fate'>;
 
-/** Returns null if the transaction is proved to have failed with a code that `mayResend` accepts. */
+/** Returns an error, instead of throwing it, if the transaction is proved to have failed. */
 export async function sendBulk(
   session: TableSession,
   { table, head, batch, each, named }: NamedWork & Work,
   options: TransitionOptions & SendHooks & { readonly isRetry: boolean },
-  mayResend: (code: string) => boolean,
-): Promise<BatchAttempt | null> {
-  const { isEdit = false, onProgress, keep, settled } = options;
+): Promise<BatchAttempt | TableError> {
+  const { isEdit = false, onProgress, keep, fate } = options;
   const terms = await termsOf(session, { table, head, batch, each }, options);
   if (batch !== null)
     await session.node.putBlob(batch.bytes, { signal: session.signal, ifLacking: true });
@@ -58,22 +57,21 @@ export async function sendBulk(
   if (needsApprovals && options.isRetry) await checkUndecided(session, change);
   const price = await orderChange(session, change, ({ transaction }) => {
     ticket = { ...ticket, latestMs: Math.max(ticket.latestMs, transaction.latestMs) };
-    return keep(ticket);
+    return fate.beforeSend(ticket.tag, () => keep(ticket));
   }).catch((error: unknown) => {
     // A caller can abort with any error, also with that of another write.
     session.signal.throwIfAborted();
     // If the node cannot tell what became of the transaction, the table's state can.
     if (!(error instanceof TableError)) throw error;
     if (error.code === 'TRANSACTION_FATE_UNKNOWN') return null;
-    settled();
-    if (mayResend(error.code)) return 'gone' as const;
-    throw error;
+    fate.ruleOutAttempt();
+    return error;
   });
-  if (price === 'gone') return null;
+  if (price instanceof TableError) return price;
   if (needsApprovals) await checkApproved(session, change);
   const proved = await followBatch(session, ticket, onProgress);
   if (proved !== null) return { proved, price };
-  settled();
+  fate.ruleOutAttempt();
   throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the batch was not accepted in time');
 }
 

@@ -33,13 +33,14 @@ import { awaitChainTime } from '../../http/catch-up.ts';
 import { nullIfUnavailable, type ProvedRecord, provedHead } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import { declaredFuel } from '../writer/large-size.ts';
+import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { findOrder, followOrder, provedAfter } from './follow.ts';
 import {
+  callerTerms,
   failureCodeOf,
   fitsOrder,
-  isWorthResending,
   type OrderRequest,
-  resendCountMax,
+  orderOutcome,
   type SentOrder,
   sendOrder,
   takesLargeOrders,
@@ -50,24 +51,8 @@ const idBytesMax = 200;
 const startMarginMs = 90_000;
 /** How much earlier the first call may have been, if the caller does not say. */
 const idWindowMs = 300_000;
-/** A node could claim that other calls sent our failed attempts, so that we keep paying for new ones. */
-const attemptCountMax = 256;
 /** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
 const rulesRetries = { count: 80, ms: 250 };
-
-/** The failures that lead to the next attempt. All clients must agree on them. */
-const advancingCodes: ReadonlySet<string | null> = new Set([
-  'TABLE_JOB_FAILED',
-  'TABLE_NOT_STORED',
-  'TABLE_DAMAGED',
-  'TABLE_OTHER_PROGRAM',
-  'TABLE_NO_PROGRAM',
-  'TABLE_NOT_WRITER',
-  'TABLE_DELETED',
-  'TABLE_BUDGET',
-  'TABLE_TOO_LARGE',
-  'TABLES_FULL',
-]);
 
 export type IdRequest = OrderRequest & {
   readonly id: string;
@@ -87,37 +72,41 @@ export async function sendWithId(
   session: TableSession,
   request: IdRequest,
 ): Promise<readonly SentOrder[]> {
-  const { id, batch, firstSentMs = 0 } = request;
+  const { id, batch, fate, firstSentMs = 0 } = request;
   if (!Number.isSafeInteger(firstSentMs) || firstSentMs > Date.now() + startMarginMs)
     throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
   await checkFitsFormat(session, request);
-  // Another call with this id may still succeed, so the expiry of our transactions settles nothing.
-  const order = { ...request, fuelMax: fuelMaxFor(request), settled: () => undefined };
+  let attempt = firstAttempt({
+    ...callerTerms(request),
+    hasId: true,
+    messageCount: batch.count,
+    prefersOrder: true,
+    fuelMax: fuelMaxFor(request),
+    largeFuelMax: undefined,
+  });
   const own: SentOrder[] = [];
-  let sent = await sendFirst(session, order);
-  for (let next = 1; ; next++) {
+  let sent = await sendFirst(session, request, attempt);
+  for (;;) {
     const { record } = sent.proved;
     const code = failureCodeOf(sent.proved);
-    // Otherwise the ledger may forget the tag in time to accept a transaction that this call has signed.
-    const blocksOwnTransactions = sent.latestMs < record.timeMs + keptOutcomes.ms;
-    if (!namesBatch(sent.proved, batch)) {
-      if (blocksOwnTransactions) request.settled();
+    const isReused = !namesBatch(sent.proved, batch);
+    if (isReused || code !== null) {
+      fate.ruleOutAttempt();
+      // Otherwise the ledger may forget the tag in time to accept a transaction that this call has signed.
+      const blocksOwnTransactions = sent.latestMs < record.timeMs + keptOutcomes.ms;
+      if (blocksOwnTransactions && (isReused || isOutcomeOfId(code))) fate.ruleOutOtherCalls();
+    }
+    if (isReused)
       throw new TableError('TABLE_ID_REUSED', `the id ${quoted(id)} was used for other messages`);
-    }
     if (!sent.isRepeated) own.push(sent);
-    const isOutcomeOfId = !advancingCodes.has(code);
-    if (isOutcomeOfId) {
-      if (code !== null && blocksOwnTransactions) request.settled();
-      break;
-    }
-    const mayResend = isWorthResending(code, request) && own.length <= resendCountMax;
-    const triesNext = (sent.isRepeated || mayResend) && next < attemptCountMax;
-    if (!triesNext) break;
+    const next = nextAttempt(attempt, orderOutcome(sent));
+    if (next === null) break;
+    attempt = next;
     mark('Z75');
     const { timeMs } = (await session.node.status({ signal: session.signal })).final;
     const startMs = record.timeMs;
     const renewMs = timeMs - startMs > idWindowMs ? timeMs : null;
-    sent = await sendAttempt(session, order, { number: next, fromMs: 0, startMs, renewMs });
+    sent = await sendAttempt(session, request, attempt, { fromMs: 0, startMs, renewMs });
   }
   assert(sent.isRepeated || own.at(-1) === sent, 'the last attempt is the one that is reported');
   return sent.isRepeated ? [sent] : own;
@@ -159,7 +148,7 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
   const hasTicket = request.ticketMs !== undefined;
   const isProvedUnsent = (): Promise<boolean> =>
     hasLarge ? isUnsent(session, request, beganMs) : lacksLargeOrders(session, beganMs);
-  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.settled();
+  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.fate.ruleOutOtherCalls();
   const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
   throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
 }
@@ -210,7 +199,11 @@ function fuelMaxFor({ batch, fuel }: IdRequest): bigint | undefined {
   return declaredFuel(batch.count, Math.max(Number(orderFuelMax) / 2, Number(fuel ?? 0)));
 }
 
-async function sendFirst(session: TableSession, request: IdRequest): Promise<SentOrder> {
+async function sendFirst(
+  session: TableSession,
+  request: IdRequest,
+  attempt: WriteAttempt,
+): Promise<SentOrder> {
   mark('Z76');
   const { node, genesis, signal } = session;
   const { firstSentMs, ticketMs = Infinity } = request;
@@ -223,10 +216,10 @@ async function sendFirst(session: TableSession, request: IdRequest): Promise<Sen
   const fromMs = isDevGenesis(genesis) ? 0 : (firstSentMs ?? beganMs) - startMarginMs;
   const isTooLateToSign = (atMs: number): boolean =>
     atMs + jobLifeMsMax >= startMs + keptOutcomes.ms;
-  const attempt = { number: 0, fromMs, startMs, renewMs: null };
+  const times = { fromMs, startMs, renewMs: null };
   // A caller that names a first call that old wants only its outcome.
   if (firstSentMs !== undefined && isTooLateToSign(beganMs))
-    return sendAttempt(session, request, attempt);
+    return sendAttempt(session, request, attempt, times);
   const status = await node.status({ signal });
   // An outcome that exists needs no wait for the network.
   const isDelayed = status.sync === 'stalled' || status.catchUp !== undefined;
@@ -236,15 +229,14 @@ async function sendFirst(session: TableSession, request: IdRequest): Promise<Sen
   const basis = { genesis, status, isWrite: true };
   const { final } = await awaitChainTime(node, basis, { ...session.retryPolicy, signal });
   const renewMs = isTooLateToSign(Date.now()) && final.timeMs > startMs ? final.timeMs : null;
-  return sendAttempt(session, request, { ...attempt, renewMs });
+  return sendAttempt(session, request, attempt, { ...times, renewMs });
 }
 
 function repeatOf(proved: SentOrder['proved']): SentOrder {
   return { proved, price: null, isRepeated: true, latestMs: 0 };
 }
 
-type IdAttempt = {
-  readonly number: number;
+type AttemptTimes = {
   /** No transaction is signed that could be ordered before this chain time. */
   readonly fromMs: number;
   readonly startMs: number;
@@ -255,9 +247,10 @@ type IdAttempt = {
 async function sendAttempt(
   session: TableSession,
   request: IdRequest,
-  { number, fromMs, startMs, renewMs }: IdAttempt,
+  attempt: WriteAttempt,
+  { fromMs, startMs, renewMs }: AttemptTimes,
 ): Promise<SentOrder> {
-  const tag = attemptTag(request.id, number);
+  const tag = attemptTag(request.id, attempt.number);
   // A proof that the attempt has not been made until some time moves its start to that time.
   const provedStartMs = renewMs === null ? startMs : renewMs - 1;
   if (renewMs !== null) {
@@ -270,10 +263,10 @@ async function sendAttempt(
     if (proved !== null) return repeatOf(proved);
   }
   assert(provedStartMs >= startMs, 'a start only moves forward');
-  const attempt = { tag, fromMs, untilMs: provedStartMs + keptOutcomes.ms };
-  const sent = await sendOrder(session, { ...request, attempt });
+  const sharedTag = { tag, fromMs, untilMs: provedStartMs + keptOutcomes.ms };
+  const sent = await sendOrder(session, { ...request, sharedTag }, attempt);
   if (sent !== null) return sent;
-  throw number === 0
+  throw attempt.number === 0
     ? new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5')
     : new TableError('TABLE_ANSWER_WRONG', 'the node denies that the network has orders');
 }

@@ -6,6 +6,7 @@ import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import {
+  notSmallCode,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
@@ -33,8 +34,10 @@ import {
 } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
 import { fuelForTransactions } from '../writer/large-size.ts';
+import { type AttemptOutcome, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { listFuelOf, orderBudget } from './budget.ts';
 import { entryFor, type TableEntry } from './entry.ts';
+import type { WriteFate } from './fate.ts';
 import {
   type ApplyProgress,
   awaitOrder,
@@ -43,6 +46,7 @@ import {
   followOrder,
 } from './follow.ts';
 import { basisFor, hasLargeOrders, keepBasis } from './order-basis.ts';
+import { isOfTransactions } from './result.ts';
 
 const tagUsedCode = 'TABLE_TAG_USED';
 
@@ -64,19 +68,18 @@ export type OrderRequest = {
   readonly check: (head: TableHead) => void;
   /** Called before each transaction is sent. */
   readonly keep: (ticket: BatchTicket) => unknown;
-  /** Called with a proof that what was sent has had no effect. */
-  readonly settled: () => void;
+  readonly fate: WriteFate;
   readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
   /** The program that the caller has pinned. `check` compares it. */
   readonly program?: string | undefined;
   /** Default: a random tag. */
-  readonly attempt?: OrderAttempt | undefined;
+  readonly sharedTag?: SharedTag | undefined;
   /** Set by a writer: how many orders it may have under way. It waits for room, and needs no price. */
   readonly concurrentCount?: number | undefined;
 };
 
 /** A tag that other calls may use too, and the chain times between which it may be ordered. */
-export type OrderAttempt = {
+type SharedTag = {
   readonly tag: bigint;
   readonly fromMs: number;
   readonly untilMs: number;
@@ -104,10 +107,6 @@ type OrderInFlight = {
   ticket: BatchTicket | null;
 };
 
-/** How often one call sends a batch again after a failure that its messages did not cause. */
-export const resendCountMax = 3;
-/** How often, and after how many milliseconds, a writer's order is offered again to a full queue. */
-const busyRetries = { count: 120, ms: 1_000 };
 /** Polling interval in milliseconds for a transaction whose place in a block is to be reported. */
 const orderedPauseMs = { first: 150, most: 1_000 };
 
@@ -121,39 +120,60 @@ export function failureCodeOf({ record: { outcome } }: ProvedRecord): string | n
   return outcome.kind === 'failed' ? outcome.failure.code : null;
 }
 
-/** Whether the same batch is likely to succeed after this failure. */
-export function isWorthResending(
-  code: string | null,
-  { program }: Pick<OrderRequest, 'program'>,
-): boolean {
-  if (code === 'TABLE_OTHER_PROGRAM') return program === undefined;
-  return code === 'TABLE_JOB_FAILED' || code === 'TABLE_NOT_STORED';
+/** The terms of a write's attempts that come directly from its options. */
+export function callerTerms({
+  concurrentCount,
+  program,
+  budget,
+}: Pick<OrderRequest, 'concurrentCount' | 'program' | 'budget'>): Pick<
+  WriteAttempt,
+  'caller' | 'isProgramPinned' | 'budget'
+> {
+  const caller = concurrentCount === undefined ? 'direct' : 'writer';
+  return { caller, isProgramPinned: program !== undefined, budget };
+}
+
+export function orderOutcome({
+  proved,
+  isRepeated,
+  mayBeLarge = false,
+}: SentOrder): AttemptOutcome {
+  return {
+    kind: 'order-ended',
+    code: failureCodeOf(proved),
+    workCost: proved.order.cost.work,
+    isOfTransactions: isOfTransactions(proved),
+    isRepeated,
+    mayBeLarge,
+  };
 }
 
 /** Returns null, and sends nothing, if the batch is too large or the network has no orders. */
 export async function sendOrder(
   session: TableSession,
-  request: OrderRequest,
+  options: OrderRequest,
+  attempt: WriteAttempt,
 ): Promise<SentOrder | null> {
-  const { table, batch, attempt } = request;
+  const request = { ...options, budget: attempt.budget, fuelMax: attempt.fuelMax };
+  const { table, batch, sharedTag } = request;
   if (!fitsOrder(batch, request.fuelMax !== undefined)) return null;
   if (!fitsOrder(batch, false) && !(await takesLargeOrders(session, table))) return null;
   const order: OrderInFlight = {
     session,
     request,
-    tag: attempt?.tag ?? freshNonce(),
+    tag: sharedTag?.tag ?? freshNonce(),
     ticket: null,
   };
   try {
-    return await deliver(order);
+    return await deliver(order, attempt);
   } catch (error) {
     // The order can exist despite a refusal: the node may lie, or another call with its id has sent it.
-    const mayExist = attempt !== undefined || order.ticket !== null;
+    const mayExist = sharedTag !== undefined || order.ticket !== null;
     if (!mayExist || refusalCodeOf(error) === null) throw error;
     const proved = await findOrder(session, table, `${order.tag}`).catch(nullIfUnavailable);
     if (proved === null) throw error;
     const latestMs = order.ticket?.latestMs ?? 0;
-    return { proved, price: null, isRepeated: attempt !== undefined, latestMs };
+    return { proved, price: null, isRepeated: sharedTag !== undefined, latestMs };
   }
 }
 
@@ -172,44 +192,40 @@ export async function takesLargeOrders(session: TableSession, table: Uint8Array)
  */
 function allowsLargeOrder(
   session: TableSession,
-  { attempt, concurrentCount }: OrderRequest,
+  { sharedTag, concurrentCount }: OrderRequest,
   { head, status }: OrderBasis,
 ): boolean {
-  const isPlainBatch = attempt === undefined && concurrentCount === undefined;
+  const isPlainBatch = sharedTag === undefined && concurrentCount === undefined;
   return hasLargeOrders(session, status) && !(isPlainBatch && formatOf(head) === 1);
 }
 
 /** Repeating a transaction is safe here, because the ledger accepts only one order with the tag. */
-async function deliver(order: OrderInFlight): Promise<SentOrder | null> {
+async function deliver(order: OrderInFlight, first: WriteAttempt): Promise<SentOrder | null> {
   const { session, request } = order;
-  const { table, expected, program, concurrentCount, onProgress } = request;
-  let busyCount = 0;
-  for (let tries = 0; ; tries++) {
+  const { table, expected, onProgress } = request;
+  let attempt = first;
+  const offersAgain = (code: string, isHeadFresh: boolean): boolean => {
+    const next = nextAttempt(attempt, { kind: 'order-refused', code, isHeadFresh });
+    attempt = next ?? attempt;
+    assert(attempt.number === first.number, 'a refusal never leads to a new tag');
+    return next !== null;
+  };
+  for (;;) {
+    if (attempt.pauseMs > 0) await wait(attempt.pauseMs, session.signal);
     // With a fresh head, an outdated `expected` is rejected here, before anything is paid.
-    const needsFreshHead = tries > 0 || expected !== undefined;
+    const needsFreshHead = attempt !== first || expected !== undefined;
     const { basis, isFresh } = await basisFor(session, table, needsFreshHead);
     const mayBeLarge = basis !== null && allowsLargeOrder(session, request, basis);
     if (!fitsOrder(request.batch, mayBeLarge)) {
-      if (!isFresh) continue;
+      if (offersAgain(notSmallCode, isFresh)) continue;
       if (hasLargeOrders(session, basis?.status) && order.ticket === null) return null;
       throw wrongAnswer('a state without large orders, after one with them');
     }
     if (basis === null && order.ticket === null) return null;
     if (basis === null) throw wrongAnswer('a status without orders, after it took one');
-    const sent = await submit(order, basis).catch(async (error: unknown) => {
+    const sent = await submit(order, basis).catch((error: unknown) => {
       const code = refusalCodeOf(error);
-      if (code === null) throw error;
-      const isWriter = concurrentCount !== undefined;
-      const waitsForRoom = code === 'TABLE_BUSY' && isWriter && busyCount < busyRetries.count;
-      if (waitsForRoom) {
-        busyCount += 1;
-        await wait(busyRetries.ms, session.signal);
-        return null;
-      }
-      const isReplaced = code === 'TABLE_OTHER_PROGRAM' && program === undefined;
-      const followsNewProgram = isReplaced && tries - busyCount < resendCountMax;
-      // A refusal may be due to a cached head, so only one with a fresh head counts.
-      if (isFresh && !followsNewProgram) throw error;
+      if (code === null || !offersAgain(code, isFresh)) throw error;
       return null;
     });
     if (sent === null) continue;
@@ -247,7 +263,7 @@ function ticketOf({ ticket }: OrderInFlight): BatchTicket {
 
 function forget(order: OrderInFlight): void {
   order.ticket = null;
-  order.request.settled();
+  order.request.fate.ruleOutAttempt();
 }
 
 /** The fields of an order that depend on its entry point. */
@@ -316,7 +332,7 @@ async function submit(
   if (outcome !== null && 'receipt' in outcome)
     return { proved: outcome, ...(await paidBid(order, bids)) };
   const isTagUsed = outcome === null || outcome.reason === tagUsedCode;
-  if (isTagUsed) return { price: null, isRepeated: request.attempt !== undefined };
+  if (isTagUsed) return { price: null, isRepeated: request.sharedTag !== undefined };
   // After any other failure of a repeat, the fate of the earlier transaction decides.
   const isTemporary = outcome.reason === 'TABLE_OTHER_PROGRAM' || outcome.reason === 'TABLE_BUSY';
   if (outcome.state === 'gone' && (!isRepeat || isTemporary)) {
@@ -359,7 +375,7 @@ async function keepTicket(order: OrderInFlight, latestMs: number, isRepeat: bool
       'TABLE_FATE_UNKNOWN',
       'the node refused the batch without a proof, and its chain time then jumped',
     );
-  const { fromMs = -Infinity, untilMs = Infinity } = request.attempt ?? {};
+  const { fromMs = -Infinity, untilMs = Infinity } = request.sharedTag ?? {};
   if (latestMs >= untilMs)
     throw new TableError(
       'TABLE_FATE_UNKNOWN',
@@ -371,7 +387,7 @@ async function keepTicket(order: OrderInFlight, latestMs: number, isRepeat: bool
       "chain time is more than a minute behind this computer's clock, so an id would not be safe",
     );
   session.signal.throwIfAborted();
-  await request.keep(ticket);
+  await request.fate.beforeSend(ticket.tag, () => request.keep(ticket));
   order.ticket = ticket;
 }
 
@@ -386,7 +402,7 @@ async function paidBid(
     const view = await node.transaction(id, { signal }).catch(nullIfFailed(signal));
     if (view?.state === 'ordered')
       return { price: view.price ? BigInt(view.price) : null, isRepeated: false };
-    isRepeated ||= view !== null && request.attempt !== undefined;
+    isRepeated ||= view !== null && request.sharedTag !== undefined;
   }
   return { price: null, isRepeated };
 }

@@ -13,11 +13,11 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import type { TableSession } from '../session.ts';
 import { piecesText } from '../text.ts';
 import type { BatchCost } from './batch-cost.ts';
+import type { WriteFate } from './fate.ts';
 import type { BatchTicket, PiecesDone } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
 import type { AppliedBatch, AppliedPiece } from './result.ts';
 import { explainTimeout } from './write-deadline.ts';
-import type { WriteFate } from './write-error.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {
@@ -52,14 +52,9 @@ type PiecesRequest = Pick<TransitionOptions, 'onProgress' | 'onPiece'> & {
   readonly batch: TableBatch;
   /** The ticket of an interrupted call. */
   readonly earlier: BatchTicket | undefined;
-  /** That of the whole batch. */
   readonly fate: WriteFate;
   /** Continues from the ticket, if there is one. Keeps `fate` up to date for the piece. */
-  readonly send: (
-    piece: BatchPiece,
-    ticket: BatchTicket | undefined,
-    fate: WriteFate,
-  ) => Promise<AppliedBatch>;
+  readonly send: (piece: BatchPiece, ticket: BatchTicket | undefined) => Promise<AppliedBatch>;
 };
 
 /** @throws TableError TABLE_PARTLY_APPLIED, or the error of a first piece that had no effect */
@@ -71,28 +66,26 @@ export async function applyInPieces(
   const parts: AppliedPiece[] = [];
   let piece = cut(earlier?.piece?.from ?? 0, earlier?.piece?.count);
   let countMax: number | undefined;
-  fate.isInDoubt = true;
   for (let ticket = earlier; ; ticket = undefined) {
-    const own = { isInDoubt: ticket !== undefined };
+    fate.beginPiece(piece.from, { hasTicket: ticket !== undefined });
     const appliedThrough = piece.from === 0 ? null : batch.lineOf(piece.from);
     const openThrough = piece.lineOf(piece.count);
     try {
       onProgress?.({ stage: 'piece', appliedThrough, openThrough });
       const lines = { first: piece.lineOf(1), last: openThrough };
-      const part = { ...(await send(piece, ticket, own)), from: piece.from, lines };
+      const part = { ...(await send(piece, ticket)), from: piece.from, lines };
       await onPiece?.(part);
       parts.push(part);
     } catch (error) {
       const isTooHeavy =
-        !own.isInDoubt && error instanceof TableError && error.code === notSmallCode;
+        !fate.mayPieceBeApplied && error instanceof TableError && error.code === notSmallCode;
       if (isTooHeavy && piece.count > 1) {
         countMax = Math.ceil(piece.count / 2);
         piece = cut(piece.from, countMax);
         continue;
       }
-      fate.isInDoubt = own.isInDoubt || appliedThrough !== null;
-      if (!fate.isInDoubt) throw error;
-      const done = { appliedThrough, openThrough: own.isInDoubt ? openThrough : null };
+      if (!fate.mayBeApplied) throw error;
+      const done = { appliedThrough, openThrough: fate.mayPieceBeApplied ? openThrough : null };
       const applied = parts.length === 0 ? null : joined(parts);
       const cause = await explainTimeout(session.node, error);
       const message = `${piecesText(done)}. The batch stopped because of this error: ${cause instanceof Error ? cause.message : cause}`;

@@ -12,6 +12,7 @@ import { cidView } from '../../../api-schema/table-views.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import type { ProvedRecord } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
+import type { WriteFate } from './fate.ts';
 import { type BatchTicket, followBatch, type TicketTerms } from './follow.ts';
 
 declare module '../../../verifier/tables/error.ts' {
@@ -95,21 +96,20 @@ type TicketRequest = {
   readonly terms: TicketTerms;
   /** The ticket under the name of this request. */
   readonly own: BatchTicket | undefined;
-  /** Called if no call can have applied this write. */
-  readonly settled: () => void;
+  readonly fate: WriteFate;
 };
 
 /** @throws TableError TABLE_BATCH_UNFINISHED, TABLE_ID_REUSED */
 export async function checkNoOtherRequest(
   session: TableSession,
   tickets: TicketKeeper,
-  { batch, terms, own, settled }: TicketRequest,
+  { batch, terms, own, fate }: TicketRequest,
 ): Promise<void> {
   const hasId = terms.id !== null;
   if (hasId && own?.batch !== undefined && own.batch !== batch) {
     const { text, isApplied } = await fateOf(session, own);
     const message = `the id ${quoted(terms.id!)} was used for other messages, in an interrupted write that ${text}`;
-    if (isApplied) settled();
+    if (isApplied) fate.ruleOutOtherCalls();
     throw new TableError('TABLE_ID_REUSED', message, { ticket: own });
   }
   const equal = (await tickets.abandoned?.(batch)) ?? [hasId ? await tickets.get(batch) : own];
@@ -123,7 +123,7 @@ export async function checkNoOtherRequest(
     const isOwn = found.length === 0 && ticket.tag === own?.tag;
     if (isOwn) continue;
     const { text, isApplied } = await fateOf(session, ticket);
-    if (isApplied === false && !hasId && equal.length === 1) settled();
+    if (isApplied === false && !hasId && equal.length === 1) fate.ruleOutOtherCalls();
     throw unfinishedError(ticket, found, text);
   }
 }

@@ -9,9 +9,6 @@ export type WriteError = Error & {
   readonly mayBeApplied: boolean;
 };
 
-/** Whether something that was sent can have been applied, as far as is proved. */
-export type WriteFate = { isInDoubt: boolean };
-
 /** The messages of these errors already say that the outcome is open. */
 const openCodes =
   /^TABLE_(FATE_UNKNOWN|APPROVAL_PENDING|BATCH_UNDER_WAY|BATCH_UNFINISHED|ALREADY_DECIDED|PARTLY_APPLIED)$/;

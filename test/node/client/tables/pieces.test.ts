@@ -1,6 +1,7 @@
 // Goal: a batch in pieces applies each line once and in order, and each error says exactly how far it came.
 // Method: a model of a table that fails at random, with reruns from the ticket until the batch is complete.
 import { expect, test } from 'vitest';
+import { WriteFate } from '../../../../node/client/tables/write/fate.ts';
 import type { BatchTicket } from '../../../../node/client/tables/write/follow.ts';
 import { applyInPieces } from '../../../../node/client/tables/write/pieces.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/write/result.ts';
@@ -22,7 +23,8 @@ test.each([1, 2, 3, 4])('seed %i: reruns after every kind of failure', async (se
   const applied: number[] = [];
   const codes = new Set<string>();
   let stored: BatchTicket | undefined;
-  const send: Parameters<typeof applyInPieces>[1]['send'] = async (piece, ticket, fate) => {
+  let fate: WriteFate;
+  const send: Parameters<typeof applyInPieces>[1]['send'] = async (piece, ticket) => {
     const lines = linesOfBytes(piece.bytes).map((line) => Number(textAt(line)));
     const result = { messages: piece.count, refused: 0, refusals: [], replies: [], cost: null };
     expect(piece.bytes.length).toBeLessThanOrEqual(largeOrderLimits.bytes);
@@ -39,12 +41,14 @@ test.each([1, 2, 3, 4])('seed %i: reruns after every kind of failure', async (se
       latestMs: 0,
       piece: { from, count },
     };
-    fate.isInDoubt = !end?.startsWith('TABLE_');
+    fate.ruleOutOtherCalls();
+    await fate.beforeSend(`${from}/${count}`, () => {});
+    if (end?.startsWith('TABLE_')) fate.ruleOutAttempt();
     if (end !== undefined) throw new TableError(end, end);
     return result as unknown as AppliedBatch;
   };
   for (let run = 0; run < lineCount; run++) {
-    const fate = { isInDoubt: false };
+    fate = new WriteFate({ hasId: false });
     const error = await applyInPieces(
       { node: null as never },
       { batch, earlier: stored, fate, send },
@@ -57,7 +61,7 @@ test.each([1, 2, 3, 4])('seed %i: reruns after every kind of failure', async (se
     codes.add(error.code);
     const { appliedThrough = null, openThrough = null } = error.detail.pieces ?? {};
     expect([appliedThrough, openThrough ?? appliedThrough]).toContain(applied.at(-1) ?? null);
-    expect(fate.isInDoubt).toBe((appliedThrough ?? openThrough) !== null);
+    expect(fate.mayBeApplied).toBe((appliedThrough ?? openThrough) !== null);
   }
   expect(applied).toEqual(allLines);
   expect(codes).toContain('TABLE_PARTLY_APPLIED');
@@ -69,7 +73,7 @@ test('a piece without outcomes does not hide those of the others', async () => {
     const outcomes = from === 4 ? null : [{ line: from + 1 }];
     return { refusals: outcomes, replies: outcomes, cost: null } as unknown as AppliedBatch;
   };
-  const request = { batch, earlier: undefined, fate: { isInDoubt: false }, send };
+  const request = { batch, earlier: undefined, fate: new WriteFate({ hasId: false }), send };
   expect(await applyInPieces({ node: null as never }, request)).toMatchObject({
     refusals: [{ line: 1 }, { line: 9 }],
     replies: [{ line: 1 }, { line: 9 }],
