@@ -23,6 +23,9 @@ import {
 } from './task.ts';
 
 closeInheritedFiles();
+// Without `eval`, this is the only way to a module that our code does not pass on. Some modules can write
+// files despite the permission model, such as `node:v8` with the engine's flags for tracing.
+Reflect.deleteProperty(process, 'getBuiltinModule');
 
 const [cacheFolder, codeVersion] = process.argv.slice(2);
 if (cacheFolder && codeVersion)

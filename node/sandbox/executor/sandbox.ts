@@ -88,9 +88,9 @@ async function probe(): Promise<Hardening> {
   return { wrapper, engineFlags };
 }
 
-/** Limits the child's memory, removes its network, and ends it with its parent, where possible. */
+/** Limits the child's memory and writes, removes its network, and ends it with its parent, where possible. */
 async function probeWrapping(): Promise<readonly string[]> {
-  const limits = [`--data=${dataBytesMax}`, `--stack=${stackBytes}:`];
+  const limits = [`--data=${dataBytesMax}`, `--stack=${stackBytes}:`, '--fsize=0'];
   const afterLimits = (await extend([], 'prlimit', limits)) ?? [];
   const alone =
     (await extend(afterLimits, 'unshare', ['--net'])) ??
@@ -138,7 +138,7 @@ function packageFolders(): readonly string[] {
 
 /**
  * The command of a child that can read its own folders and the directories `readable`, and nothing
- * else: no writes, processes, threads, addons or `eval`.
+ * else: no writes, processes, threads, addons or `eval`. Only the wrapper restricts native code.
  */
 export function childCommand(
   { wrapper, engineFlags }: Hardening,
@@ -161,6 +161,8 @@ export function childCommand(
     '--permission',
     ...[...allowed].map((path) => `--allow-fs-read=${path}`),
     '--no-addons',
+    // The permission model does not cover this module.
+    '--no-experimental-sqlite',
     '--disable-proto=throw',
     '--disallow-code-generation-from-strings',
     `--max-old-space-size=${heapMegabytesMax}`,

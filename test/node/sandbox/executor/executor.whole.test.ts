@@ -3,7 +3,15 @@
 // subtask.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { on, once } from 'node:events';
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,6 +20,7 @@ import { wait } from '../../../../node/base/async.ts';
 import type { SubtaskOutcome } from '../../../../node/base/interfaces.ts';
 import { createExecutor, defaultHaltedBytesMax } from '../../../../node/sandbox/executor/pool.ts';
 import {
+  type ChildCommand,
   childCommand,
   childFolders,
   childPath,
@@ -398,11 +407,34 @@ describe('the sandbox', () => {
     expect(existsSync(join(directory, 'written')), 'written by the free probe only').toBe(true);
   });
 
+  test('cannot write through the modules that the permission model does not cover', async () => {
+    const script = join(probe, '../module-writer.ts');
+    /** For each file that the script creates, whether it has any bytes. */
+    const written = async ({ command, args }: ChildCommand, ...words: string[]) => {
+      const cwd = mkdtempSync(join(directory, 'modules-'));
+      const stdio = ['ignore', 'ignore', 'ignore', 'ipc'] as const;
+      const child = spawn(command, [...args, ...words], { cwd, stdio: [...stdio], env: {} });
+      expect(await once(child, 'exit')).toEqual([0, null]);
+      return Object.fromEntries(
+        readdirSync(cwd).map((name) => [name, readFileSync(join(cwd, name)).length > 0]),
+      );
+    };
+    const hardening = await probeHardening();
+    const unwrapped = childCommand({ ...hardening, wrapper: [] }, [], script);
+    expect(await written(unwrapped, 'guarded')).toEqual({});
+    expect(await written(unwrapped)).not.toHaveProperty('rows');
+    if (isWrappedBy(hardening, 'prlimit'))
+      expect(Object.values(await written(childCommand(hardening, [], script)))).not.toContain(true);
+    const free = await written({ command: process.execPath, args: [script] });
+    expect(free, 'the twin').toEqual({ rows: true, trace: true });
+  });
+
   test("cannot use its parent's open files, such as a database", async () => {
     const path = join(directory, 'of-the-parent');
     const parentsFile = openSync(path, 'w');
     const hardening = await probeHardening();
-    const { command, args } = childCommand(hardening, [directory], scribbler);
+    // The wrapper would stop the twin's write too.
+    const { command, args } = childCommand({ ...hardening, wrapper: [] }, [directory], scribbler);
     const written = async (...requests: string[]): Promise<unknown> => {
       const stdio = ['ignore', 'ignore', 'inherit', 'ipc', parentsFile] as const;
       const child = spawn(command, [...args, ...requests], { stdio: [...stdio], env: {} });
