@@ -8,7 +8,7 @@ import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, getCACertificates } from 'node:tls';
 import { systemReason } from '../base/system-error.ts';
-import { TableError } from '../verifier/tables/error.ts';
+import { quoted, TableError } from '../verifier/tables/error.ts';
 
 const defaultPort = 5432;
 const defaultConnectSeconds = 10;
@@ -32,8 +32,14 @@ const variables = {
   sslrootcert: 'PGSSLROOTCERT',
   sslcert: 'PGSSLCERT',
   sslkey: 'PGSSLKEY',
+  ssl_min_protocol_version: 'PGSSLMINPROTOCOLVERSION',
+  channel_binding: 'PGCHANNELBINDING',
+  require_auth: 'PGREQUIREAUTH',
   service: 'PGSERVICE',
 } as const;
+const loginMethods = ['none', 'password', 'md5', 'scram-sha-256', 'gss', 'sspi', 'oauth'] as const;
+const bindingModes = ['disable', 'prefer', 'require'] as const;
+const tlsVersions = ['tlsv1', 'tlsv1.1', 'tlsv1.2', 'tlsv1.3'];
 const serverKinds = [
   'any',
   'read-write',
@@ -62,11 +68,33 @@ const sslAliases = new Map([
   ['0', 'disable'],
 ]);
 
+const knownParameters = [
+  ...Object.keys({ ...variables, ...defaultTimeouts }),
+  'fallback_application_name',
+  'query_timeout',
+  'ssl',
+  'sslpassword',
+  'uselibpqcompat',
+];
+/** An unknown parameter with such a name is taken to ask for protection, unless it is listed as harmless. */
+const protectiveName = /ssl|tls|gss|auth|cert|crypt|secur|verif|binding|require/;
+const harmlessSettings = [
+  /^(sslsni|sslcompression|sslmaxprotocolversion|sslkeylogfile|gsslib|gssdelegation)=/,
+  /^(gssencmode=(disable|prefer)|sslcertmode=allow|requiressl=0|sslaccept=accept_invalid_certs)$/,
+];
+/** The variables with which psql provides a protection that the mirror lacks. */
+const unsupportedVariable = /^PG(GSSENCMODE|REQUIREPEER|REQUIRESSL|SSLCERTMODE|SSLCRL|SSLCRLDIR)$/;
+const unitMs = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+/** A longer timer would fire at once. */
+const queryMsMax = 2 ** 31 - 1;
+
+export type LoginMethod = (typeof loginMethods)[number];
 type UrlParameters = Readonly<Record<string, string | undefined>>;
 
 export type PostgresCaller = {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly resolvePath: (path: string) => string;
+  readonly warn?: (text: string) => void;
 };
 
 export type PostgresServer = {
@@ -96,6 +124,9 @@ export type PostgresSettings = {
   /** When a connection that has tried TLS may do without it. */
   readonly plainText: 'never' | 'if-not-offered' | 'if-tls-fails';
   readonly negotiation: 'postgres' | 'direct';
+  /** The authentication methods that the server may use. */
+  readonly loginMethods: readonly LoginMethod[];
+  readonly channelBinding: (typeof bindingModes)[number];
 };
 
 const invalid = (text: string): TableError => new TableError('MIRROR_DATABASE', text);
@@ -147,6 +178,55 @@ function parametersOf(url: string): UrlParameters {
   );
 }
 
+const bareName = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
+
+function asksForProtection(name: string, value = ''): boolean {
+  const isHarmless = harmlessSettings.some((form) => form.test(`${bareName(name)}=${value}`));
+  return value !== '' && protectiveName.test(bareName(name)) && !isHarmless;
+}
+
+/** Warns about each setting that has no effect, or refuses it if it asks for protection. */
+function checkUnknown(
+  url: string,
+  inUrl: UrlParameters,
+  { environment, warn }: PostgresCaller,
+): void {
+  const lack = 'asks for protection that the mirror cannot provide';
+  // What follows a password can be a part of it, if the password has an ampersand.
+  const [quotable = ''] = url.split(/(?<=password=)/i);
+  for (const [name, value] of Object.entries(inUrl)) {
+    if (knownParameters.includes(name)) continue;
+    const shown = quotable.includes(`${name}=`) ? quoted(name) : 'after the password';
+    const meant = knownParameters.find((known) => bareName(known) === bareName(name));
+    const subject = `the database URL's parameter ${shown}`;
+    if (asksForProtection(name, value))
+      throw invalid(`${subject} ${meant ? `must be spelled ${meant}` : lack}`);
+    warn?.(`${subject} is unknown, so it is ignored${meant ? `; write ${meant}` : ''}`);
+  }
+  for (const [variable, value] of Object.entries(environment)) {
+    const name = unsupportedVariable.exec(variable)?.[1]?.toLowerCase();
+    if (name !== undefined && inUrl[name] === undefined && asksForProtection(name, value))
+      throw invalid(`the variable ${variable} ${lack}`);
+  }
+}
+
+/** `require_auth` lists either the allowed methods, or the forbidden ones with a `!` before each. */
+function loginMethodsOf(list: string | undefined): readonly LoginMethod[] {
+  const entries = list?.split(',') ?? [];
+  const isNegated = entries.every((entry) => entry.startsWith('!'));
+  const named = entries.map((entry) =>
+    oneOf('require_auth', isNegated ? entry.slice(1) : entry, loginMethods),
+  );
+  return loginMethods.filter((method) => named.includes(method) !== isNegated);
+}
+
+function queryMsOf(text: string): number {
+  const [, count, unit = 'ms'] = /^(\d+(?:\.\d+)?) ?(ms|s|min|h|d)?$/.exec(text) ?? [];
+  if (count === undefined)
+    throw invalid("the database's query_timeout must be a duration such as 500ms, 30s or 5min");
+  return Math.min(Math.ceil(Number(count) * unitMs[unit as keyof typeof unitMs]), queryMsMax);
+}
+
 /** The `sslmode` that a URL implies without naming one. It overrides PGSSLMODE. */
 function impliedSslMode({ ssl, sslrootcert, sslcert, sslkey }: UrlParameters): string | undefined {
   if (sslrootcert ?? sslcert ?? sslkey) return 'verify-full';
@@ -186,15 +266,19 @@ function tlsOf(
     throw invalid("the database's sslmode verify-ca needs sslrootcert");
   const isUnverified =
     mode === undefined || mode === 'no-verify' || (isLikePsql && ca === undefined);
+  // Node already refuses the versions before 1.2.
+  const oldest = given.ssl_min_protocol_version?.toLowerCase() ?? 'tlsv1.2';
+  const needsTls13 = oneOf('ssl_min_protocol_version', oldest, tlsVersions) === 'tlsv1.3';
   const tls: ConnectionOptions = {
     ca,
     cert: read('sslcert', 'postgresql.crt'),
     key: read('sslkey', 'postgresql.key'),
     passphrase: given.sslpassword,
     rejectUnauthorized: !isUnverified,
+    ...(needsTls13 && { minVersion: 'TLSv1.3' }),
     ...(isLikePsql && { checkServerIdentity: () => undefined }),
   };
-  if (mode === undefined) return { tls, plainText: 'if-tls-fails' };
+  if (mode === undefined) return { tls, plainText: needsTls13 ? 'never' : 'if-tls-fails' };
   const isOptional = (mode === 'allow' || mode === 'prefer') && !mustHaveTls;
   return { tls, plainText: isOptional ? 'if-not-offered' : 'never' };
 }
@@ -262,6 +346,7 @@ export function urlReadings(url: string): readonly string[] {
 export function postgresSettings(url: string, caller: PostgresCaller): PostgresSettings {
   const { environment, resolvePath } = caller;
   const inUrl = parametersOf(url);
+  checkUnknown(url, inUrl, caller);
   const given: Record<string, string | undefined> = {
     sslmode: impliedSslMode(inUrl),
     ...inUrl,
@@ -299,11 +384,13 @@ export function postgresSettings(url: string, caller: PostgresCaller): PostgresS
     options: given.options,
     applicationName: given.application_name ?? given.fallback_application_name ?? 'anwansi',
     connectMs: (Number(seconds) > 0 ? Number(seconds) : defaultConnectSeconds) * 1_000,
-    queryMs: /^\d{1,9}$/.test(inUrl.query_timeout ?? '') ? Number(inUrl.query_timeout) : 0,
+    queryMs: queryMsOf(inUrl.query_timeout ?? '0'),
     timeouts: Object.fromEntries(
       Object.entries(defaultTimeouts).map(([name, value]) => [name, inUrl[name] ?? value]),
     ),
     plainText,
+    loginMethods: loginMethodsOf(given.require_auth),
+    channelBinding: oneOf('channel_binding', given.channel_binding ?? 'disable', bindingModes),
     negotiation: oneOf('sslnegotiation', given.sslnegotiation ?? 'postgres', [
       'postgres',
       'direct',

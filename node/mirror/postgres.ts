@@ -9,6 +9,7 @@ import type { Client } from 'pg';
 import { turns } from '../base/async.ts';
 import { systemCode } from '../base/system-error.ts';
 import { TableError } from '../verifier/tables/error.ts';
+import { guardLogin } from './postgres-login.ts';
 import {
   type PostgresCaller,
   type PostgresServer,
@@ -117,6 +118,7 @@ async function connect(
     application_name: settings.applicationName,
     ssl: tls !== null && { ...tls, host, ...(isIP(host) === 0 && { servername: host }) },
     sslnegotiation: tls === null ? 'postgres' : settings.negotiation,
+    enableChannelBinding: tls !== null && settings.channelBinding !== 'disable',
     query_timeout: settings.queryMs,
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
@@ -125,6 +127,7 @@ async function connect(
         id === types.builtins.INT8 ? Number : types.getTypeParser(id),
     },
   });
+  guardLogin(client, settings, tls !== null);
   // The next query reports a connection that has broken while it was idle.
   client.on('error', () => undefined);
   const startTimer = (): NodeJS.Timeout =>

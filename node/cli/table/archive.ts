@@ -47,11 +47,18 @@ function isKeywordString(target: string, resolvePath: Context['resolvePath']): b
 export function databaseOpener(
   target: string,
   access: 'read' | 'write',
-  { environment, resolvePath }: Context,
+  { environment, resolvePath, output }: Context,
 ): () => Promise<MirrorDatabase> {
+  // A mirror opens its database again after each outage.
+  const warned = new Set<string>();
+  const warn = (text: string): void => {
+    if (!warned.has(text)) output.warn(text);
+    warned.add(text);
+  };
   return async () => {
     const { isPostgresUrl, openDatabase } = await import('../../mirror/database.ts');
-    if (isPostgresUrl(target)) return openDatabase(target, access, { environment, resolvePath });
+    if (isPostgresUrl(target))
+      return openDatabase(target, access, { environment, resolvePath, warn });
     // Such a text may contain a password, so it must not become a file's name or a part of a message.
     if (/:\/\/|password=/i.test(target) || isKeywordString(target, resolvePath))
       throw usageError(

@@ -118,6 +118,7 @@ describe.skipIf(lacksPostgres || !existsSync(pgbouncer))('with PostgreSQL', () =
     for (const query of [
       '',
       'sslmode=no-verify',
+      'channel_binding=require&require_auth=scram-sha-256&ssl_min_protocol_version=TLSv1.3',
       `sslmode=require&sslrootcert=${root}`,
       `${named}=db.test`,
       `${named}=other.test&sslmode=verify-ca&uselibpqcompat=true`,
@@ -130,7 +131,13 @@ describe.skipIf(lacksPostgres || !existsSync(pgbouncer))('with PostgreSQL', () =
       await refuses(query, 'self-signed');
     await refuses(`${named}=other.test`, 'does not match');
     await refuses(`dbname=plain&sslmode=prefer&sslrootcert=${root}`, 'pg_hba.conf');
+    await refuses('dbname=plain&channel_binding=require', 'channel_binding');
+    await refuses('require_auth=md5', 'require_auth');
     await refuses('dbname=certified', 'client certificate; without TLS');
+    psql(url, "alter system set ssl_max_protocol_version = 'TLSv1.2'");
+    await crash().then(start);
+    expect(await hasTls('ssl_min_protocol_version=TLSv1.2')).toBe(true);
+    await refuses('ssl_min_protocol_version=TLSv1.3', 'protocol version');
   });
 
   test('chooses among hosts, and the errors of a failover are temporary', async () => {

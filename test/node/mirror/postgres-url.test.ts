@@ -62,6 +62,28 @@ test('the timeouts of release 0.5 override the defaults', () => {
   });
 });
 
+test('query_timeout takes a unit, and fits into a timer', () => {
+  const queryMs = (text: string) => settingsOf(`h?query_timeout=${text}`).queryMs;
+  expect(['5ms', '1.5s', '2min', '99d'].map(queryMs)).toEqual([5, 1_500, 120_000, 2 ** 31 - 1]);
+});
+
+test('warns about unknown parameters, and quotes no part of a password', () => {
+  const warnings: string[] = [];
+  postgresSettings('postgres://u@h?ssl=1&connectTimeout=3&sslsni=1&password=s3&cret=x', {
+    environment: { HOME: home },
+    resolvePath: resolve,
+    warn: (text) => warnings.push(text),
+  });
+  const expected = [/connectTimeout.*write connect_timeout/, /sslsni/, /after the password/];
+  expect(warnings).toEqual(expected.map((form) => expect.stringMatching(form)));
+});
+
+test('refuses a variable that asks for unsupported protection, unless the URL overrides it', () => {
+  expect(() => settingsOf('h', { PGGSSENCMODE: 'require' })).toThrow('PGGSSENCMODE');
+  expect(() => settingsOf('h', { PGGSSENCMODE: 'prefer', PGSSLCRL: '' })).not.toThrow();
+  expect(() => settingsOf('h?gssencmode=disable', { PGGSSENCMODE: 'require' })).not.toThrow();
+});
+
 test('each host has its own line in the password file, which others must not be able to read', () => {
   const file = join(home, 'passwords');
   const lines = [
@@ -95,6 +117,7 @@ test.each([
   ['sslmode=require&uselibpqcompat=true', {}, false, 'never'],
   ['sslmode=allow&uselibpqcompat=true', {}, true, 'if-not-offered'],
   ['uselibpqcompat=true', { PGSSLMODE: 'require' }, true, 'never'],
+  ['ssl_min_protocol_version=TLSv1.3', {}, false, 'never'],
   ['sslmode=no-verify', {}, false, 'never'],
   ['sslmode=disable', {}, undefined, 'never'],
   ['sslmode=require&host=/run/pg', {}, undefined, 'never'],
@@ -130,6 +153,16 @@ test.each([
   ['u:s3cret@h?sslrootcert=missing.pem', 'sslrootcert missing.pem'],
   ['h?target_session_attrs=s3cret', 'target_session_attrs'],
   ['h?connect_timeout=s3cret', 'connect_timeout'],
+  ['h?query_timeout=s3cret', 'query_timeout'],
+  ['h?channel_binding=s3cret', 'channel_binding'],
+  ['h?require_auth=md5,!password', 'require_auth'],
+  ['h?ssl_min_protocol_version=s3cret', 'ssl_min_protocol_version'],
+  ['h?sslMode=verify-full', 'spelled sslmode'],
+  ['h?S_S_L-mode=verify-full', 'spelled sslmode'],
+  ['h?channelBinding=require', 'spelled channel_binding'],
+  ['h?gssencmode=require', 'gssencmode.*protection'],
+  ['h?sslcrl=s3cret', 'sslcrl.*protection'],
+  ['h?password=s3&cretssl=1', 'after the password'],
   ['?service=books', 'service files'],
 ])('refuses postgres://%s', (rest, reason) => {
   const message = expect.stringMatching(new RegExp(`^(?!.*(s3|cret)).*${reason}`));
