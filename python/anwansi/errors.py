@@ -5,9 +5,11 @@ class AnwansiError(Exception):
     """An expected failure. `code` is stable, and `anwansi explain CODE` describes it.
 
     After `apply`, `may_be_applied` is false only if no call with its id can apply its messages.
+    `retry_after_seconds` is the pause that a node or a proxy has asked for, or 0.
     """
 
     may_be_applied = False
+    retry_after_seconds: float = 0
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(code, message)

@@ -7,12 +7,14 @@ import decimal
 import enum
 import os
 import pickle
+import socket
 import socketserver
 import ssl
 import tempfile
 import threading
 import time
 import unittest
+import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
@@ -25,7 +27,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from anwansi.client import AnwansiError
+from anwansi.client import AnwansiError, Client
 from anwansi.client.batch import encode_batch
 from anwansi.client.keys import read_account, read_token
 from anwansi.client.node import Node, number_in
@@ -118,6 +120,66 @@ class Requests(ClientTest):
             self.assertIn(b"Authorization: Bearer secret", requests[0])
             url, _ = self.serve(OK + b"\r\n", drip=b"x", pem=own)
             self.assert_code("CLIENT_TIMEOUT", Node(url, None, 0.3).fetch, "/", 10_000)
+
+    def test_a_write_does_not_retry_an_untrusted_certificate(self) -> None:
+        pem = self.saved(certificate_and_key("127.0.0.1"))
+        url, requests = self.serve(OK + b"Content-Length: 2\r\n\r\n12", pem=pem)
+        node = Node(url, None, 30).retrying(30)
+        error = self.assert_code("CLIENT_UNREACHABLE", node.fetch, "/", 2)
+        self.assertIn("SSL_CERT_FILE", error.message)
+        tls = ssl.create_default_context(cafile=pem)
+        self.assertEqual(Node(url, None, 30, tls).fetch("/", 2), b"12")
+        self.assertIn(b"User-Agent: anwansi-python", requests[0])
+        self.assert_code("CLIENT_URL", Node, url.replace("https", "http"), None, 30, tls)
+
+    def test_a_write_waits_as_asked_and_its_timeout_names_the_last_error(self) -> None:
+        pauses: list[float] = []
+        clock = self.enterContext(patch("anwansi.client.node.time"))
+        clock.sleep, clock.monotonic, clock.time = pauses.append, lambda: sum(pauses), lambda: 0
+        for header, expected in (
+            (b"40", [40, 20]),
+            (b"Thu, 01 Jan 1970 00:00:30 GMT", [30, 30]),
+            (b"9" * 400, [60]),
+            (b"soon", [0.5] * 120),
+        ):
+            pauses.clear()
+            url, _ = self.serve(b"HTTP/1.1 429 Busy\r\nRetry-After: " + header + b"\r\n\r\n")
+            node = Node(url, None, 30).retrying(60)
+            error = self.assert_code("TABLE_WRITE_TIMEOUT", node.fetch, "/", 2)
+            self.assertIn("429", error.message)
+            self.assertEqual(pauses, expected)
+
+    def test_a_silent_address_gets_a_part_of_the_timeout_once(self) -> None:
+        url, _ = self.serve(OK + b"\r\n12")
+        silent, working = ("127.0.0.1", 0), ("127.0.0.1", int(url.split(":")[2]))
+        waits, real_connect = [], socket.socket.connect
+
+        def connect(opened: socket.socket, address: tuple[str, int]) -> None:
+            if address == silent:
+                waits.append(opened.gettimeout())
+                raise TimeoutError
+            real_connect(opened, address)
+
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", one) for one in (silent, working)]
+        self.enterContext(patch("socket.getaddrinfo", lambda *_, **__: list(found)))
+        self.enterContext(patch("socket.socket.connect", connect))
+        node = Node(url, None, 60)
+        self.assertEqual([node.retrying(60).fetch("/", 2), node.fetch("/", 2)], [b"12"] * 2)
+        self.assertEqual(waits, [4])
+        found.pop()
+        self.assert_code("CLIENT_UNREACHABLE", node.fetch, "/", 2)
+
+    def test_warns_about_a_token_without_encryption(self) -> None:
+        self.assertWarnsRegex(UserWarning, "unencrypted", Node, "http://node.invalid", "secret", 1)
+        with warnings.catch_warnings(action="error"):
+            for url in ("https://node.invalid", "http://localhost", "http://[::1]"):
+                Node(url, "secret", 1)
+
+    def test_a_table_is_found_by_the_content_of_a_file(self) -> None:
+        trust = Path(__file__).parents[2] / "test/fixtures/release-0.1/trust.json"
+        client = Client(self.serve(b"")[0], trust=trust)
+        for name in ("ab" * 32, "ab" * 32 + "/bank"):
+            self.assertEqual(client.table(f"\ufeff{name}\r\n").address, client.table(name).address)
 
     def test_a_response_must_be_complete(self) -> None:
         node = Node(self.serve(OK + b"Content-Length: 6\r\n\r\n12345")[0], None, 30)

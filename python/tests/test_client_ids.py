@@ -54,7 +54,7 @@ class Ids(unittest.TestCase):
         self.first_ms = now_ms()
 
     def test_the_advancing_codes_are_those_of_the_specification(self) -> None:
-        rules = (Path(__file__).parents[2] / "spec/protocol/orders.md").read_text()
+        rules = (Path(__file__).parents[2] / "spec/protocol/orders.md").read_text("utf-8")
         [rule] = re.findall(r"- \*\*Z75\*\*.*", rules)
         self.assertEqual(set(re.findall("`([A-Z_]+)`", rule)), ADVANCING_CODES)
 

@@ -38,7 +38,7 @@ class Signatures(unittest.TestCase):
         self.assertEqual((signed_by(*given), proofs.signed_by(*given)), (expected, expected))
 
     def test_vectors(self):
-        cases = json.loads(VECTORS.read_text())["signature"]["cases"]
+        cases = json.loads(VECTORS.read_text("utf-8"))["signature"]["cases"]
         self.assertEqual({case["gives"] for case in cases}, {True, False})
         for case in cases:
             given = (case["given"][name] for name in ("publicKey", "message", "signature"))

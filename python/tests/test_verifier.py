@@ -38,7 +38,7 @@ class Function(unittest.TestCase):
         self.assertTrue(report)
         self.assertIsInstance(report.proved, ProvedEntry)
         self.assertEqual(report.block.network, Trust.load(TRUST).network)
-        self.assertEqual(verify(PROOF.read_bytes(), Trust.parse(TRUST.read_text())), report)
+        self.assertEqual(verify(PROOF.read_bytes(), Trust.parse(TRUST.read_text("utf-8"))), report)
 
     def test_withholds_the_content_of_a_file_that_is_not_verified(self):
         report = verify(PROOF, None)
@@ -124,6 +124,8 @@ class Package(unittest.TestCase):
         self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (0, "VERIFIED"))
 
     def test_has_the_version_and_the_license_of_the_project(self):
-        project = tomllib.loads((ROOT / "python/pyproject.toml").read_text())["project"]
-        self.assertEqual(project["version"], loads((ROOT / "package.json").read_text())["version"])
+        project = tomllib.loads((ROOT / "python/pyproject.toml").read_text("utf-8"))["project"]
+        self.assertEqual(
+            project["version"], loads((ROOT / "package.json").read_text("utf-8"))["version"]
+        )
         self.assertEqual((ROOT / "python/LICENSE").read_bytes(), (ROOT / "LICENSE").read_bytes())

@@ -313,7 +313,7 @@ def receipt_hashes(data, trust):
 def differences(folder):
     """The names of the vectors that this checker does not meet, and how many there are."""
     def read(name):
-        return json.loads((folder / f'{name}.json').read_text())
+        return json.loads((folder / f'{name}.json').read_text('utf-8'))
 
     found = []
     for name, cases in read('types').items():

@@ -6,8 +6,10 @@ import socket
 import ssl
 import threading
 import time
-from contextlib import suppress
+import warnings
+from contextlib import ExitStack, suppress
 from copy import copy
+from email.utils import mktime_tz, parsedate_tz
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any, Self
 from urllib.parse import urlsplit
@@ -17,12 +19,16 @@ from .errors import ApiError, ClientError, TableError
 
 JSON_BYTES_MAX = 2**20
 RETRY_PAUSE_SECONDS = 0.5
+# The wait for one address while the host has others. TCP repeats a lost packet twice in this time.
+CONNECT_SECONDS_MAX = 4
 TRANSIENT_STATUSES = (408, 429, 502, 503, 504)
 TRANSIENT_CODES = ("CLIENT_UNREACHABLE", "CLIENT_BROKEN_OFF", "CLIENT_TIMEOUT", "CLIENT_PROXY_BUSY")
 
 
 class Node:
-    def __init__(self, url: str, token: str | None, timeout: float) -> None:
+    def __init__(
+        self, url: str, token: str | None, timeout: float, tls: ssl.SSLContext | None = None
+    ) -> None:
         invalid = ClientError("CLIENT_URL", "expected an http or https URL without a password")
         try:
             parts = urlsplit(url)
@@ -32,10 +38,19 @@ class Node:
         is_plain = re.fullmatch("[!-~]+", url) and not re.search("[@?#]", url)
         if parts.scheme not in ("http", "https") or not parts.hostname or not is_plain:
             raise invalid
+        if tls is not None and parts.scheme != "https":
+            raise ClientError("CLIENT_URL", "an `ssl_context` needs an https URL")
         self.url, self.timeout = url, timeout
         self._address, self._base = (parts.hostname, port), parts.path.rstrip("/")
-        self._tls = ssl.create_default_context() if parts.scheme == "https" else None
-        self._headers = {} if token is None else {"Authorization": f"Bearer {token}"}
+        self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self._headers = {"User-Agent": "anwansi-python"}
+        if token is not None:
+            self._headers["Authorization"] = f"Bearer {token}"
+            if self._tls is None and not re.fullmatch(r"localhost|127[.\d]+|::1", parts.hostname):
+                text = f"the token is sent to {parts.hostname} unencrypted; use HTTPS or a tunnel"
+                warnings.warn(text, stacklevel=3)
+        # The address of the last connection, in a list that the copies of this object share.
+        self._reached: list[object] = [None]
         self._deadline: float | None = None
 
     def retrying(self, seconds: float) -> Self:
@@ -54,9 +69,12 @@ class Node:
             except (ApiError, ClientError) as error:
                 if not _is_transient(error):
                     raise
-                last = error
-            time.sleep(min(left, RETRY_PAUSE_SECONDS))
-        raise TableError("TABLE_WRITE_TIMEOUT", "the write has no outcome yet") from last
+                left = max(0, self._deadline - time.monotonic())
+                # A request that the deadline has cut short says less than the one before it.
+                last = error if left > 0 or last is None else last
+                time.sleep(min(left, max(error.retry_after_seconds, RETRY_PAUSE_SECONDS)))
+        cause = "" if last is None else f" (last error: {last.code}: {last.message})"
+        raise TableError("TABLE_WRITE_TIMEOUT", f"the write has no outcome yet{cause}") from last
 
     def view(self, path: str, body: bytes | None = None) -> dict[str, Any]:
         view = _json_object(self.fetch(path, JSON_BYTES_MAX, body))
@@ -64,19 +82,44 @@ class Node:
             raise ClientError("CLIENT_ANSWER_MALFORMED", f"{path} is not a JSON object")
         return view
 
+    def _connect(self, ends: float) -> socket.socket:
+        """Unlike `socket.create_connection`, it leaves time for each address of the host."""
+        found = socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)
+        found.sort(key=lambda entry: entry[4] not in self._reached)
+        failure = OSError("the host has no address")
+        for at, (family, kind, protocol, _, address) in enumerate(found):
+            count = len(found) - at
+            share = _seconds_until(ends) / count
+            try:
+                with ExitStack() as cleanup:
+                    opened = cleanup.enter_context(socket.socket(family, kind, protocol))
+                    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    opened.settimeout(share if count == 1 else min(share, CONNECT_SECONDS_MAX))
+                    opened.connect(address)
+                    opened.settimeout(_seconds_until(ends))
+                    cleanup.pop_all()
+            except OSError as error:
+                failure = error
+                continue
+            self._reached[0] = address
+            if self._tls is None:
+                return opened
+            return self._tls.wrap_socket(opened, server_hostname=self._address[0])
+        raise failure
+
     def _exchange(self, path: str, bytes_max: int, body: bytes | None, timeout: float) -> bytes:
         ends = time.monotonic() + timeout
         connection = (
-            HTTPConnection(*self._address, timeout=timeout)
+            HTTPConnection(*self._address)
             if self._tls is None
-            else HTTPSConnection(*self._address, timeout=timeout, context=self._tls)
+            else HTTPSConnection(*self._address, context=self._tls)
         )
         headers = self._headers | (
             {"Content-Type": "application/vnd.ipld.dag-cbor"} if body else {}
         )
         watchdog = None
         try:
-            connection.connect()
+            connection.sock = self._connect(ends)
             # A socket's timeout covers one read, so a node could send a byte at a time forever.
             watchdog = threading.Timer(ends - time.monotonic(), _interrupt, [connection.sock])
             watchdog.start()
@@ -86,6 +129,10 @@ class Node:
                 content = _body(response, path, bytes_max if is_success else JSON_BYTES_MAX)
                 if response.length or time.monotonic() >= ends:
                     raise ConnectionError("the response is incomplete")
+        except ssl.SSLCertVerificationError as error:
+            reason = f"the certificate of {self.url} is not accepted: {error}"
+            advice = "for a private authority, set SSL_CERT_FILE or pass an `ssl_context`"
+            raise ClientError("CLIENT_UNREACHABLE", f"{reason}; {advice}") from error
         except (OSError, HTTPException, ValueError) as error:
             code = "CLIENT_UNREACHABLE" if watchdog is None else "CLIENT_BROKEN_OFF"
             code = "CLIENT_TIMEOUT" if time.monotonic() >= ends else code
@@ -95,7 +142,9 @@ class Node:
                 watchdog.cancel()
             connection.close()
         if not is_success:
-            raise _error_of(response.status, content)
+            refusal = _error_of(response.status, content)
+            refusal.retry_after_seconds = _retry_seconds(response.getheader("Retry-After", ""))
+            raise refusal
         return content
 
 
@@ -111,6 +160,20 @@ def number_in(view: object, *path: str) -> int:
 def code_in(view: object) -> str | None:
     code = view.get("code") if isinstance(view, dict) else None
     return code if isinstance(code, str) and re.fullmatch("[A-Z0-9_]{1,64}", code) else None
+
+
+def _seconds_until(ends: float) -> float:
+    if (left := ends - time.monotonic()) <= 0:
+        raise TimeoutError("timed out")
+    return left
+
+
+def _retry_seconds(header: str) -> float:
+    """`Retry-After` is a number of seconds or a date."""
+    with suppress(ValueError, OverflowError):
+        date = parsedate_tz(header)
+        return max(0, int(header) if date is None else mktime_tz(date) - time.time())
+    return 0
 
 
 def _body(response: HTTPResponse, path: str, bytes_max: int) -> bytes:
@@ -152,4 +215,5 @@ def _is_transient(error: AnwansiError) -> bool:
     if isinstance(error, ApiError):
         is_overload = error.code in ("API_OVERLOADED", "POOL_FULL")
         return is_overload or (error.is_retryable and error.status in TRANSIENT_STATUSES)
-    return error.code in TRANSIENT_CODES
+    is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
+    return error.code in TRANSIENT_CODES and not is_untrusted

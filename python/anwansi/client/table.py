@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
+from ssl import SSLContext
 from typing import Any, Literal
 
 from ..checker.proofs import are_dev_seats, tagged
@@ -55,7 +56,8 @@ class Client:
     """A client of the node at `url`. Any number of threads can share it and its tables.
 
     `trust` is the path of a trust file, or "dev" for a development network, whose public account
-    is the default key. `timeout` limits each request, in seconds.
+    is the default key. `timeout` limits each request, in seconds. `ssl_context` replaces
+    Python's default settings for HTTPS.
     """
 
     def __init__(
@@ -66,12 +68,13 @@ class Client:
         key_file: str | PathLike[str] | None = None,
         token_file: str | PathLike[str] | None = None,
         timeout: float = 30,
+        ssl_context: SSLContext | None = None,
     ) -> None:
         _check_seconds(timeout)
         self._trust = trust if isinstance(trust, Trust) else Trust.load(trust)
         self._account = None if key_file is None else read_account(Path(key_file))
         token = None if token_file is None else read_token(Path(token_file))
-        self._node = Node(url, token, timeout)
+        self._node = Node(url, token, timeout, ssl_context)
         # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
         self._network = self._trust.network or _dev_network(self._node)
         self._is_dev = self._trust.network is None or are_dev_seats(self._trust.checkpoint["seats"])
@@ -80,6 +83,7 @@ class Client:
 
     def table(self, name: str) -> "Table":
         """Opens a table by its address, by OWNER/NAME, or by its name if this account owns it."""
+        name = name.lstrip("\ufeff").strip()
         if re.fullmatch("[0-9a-fA-F]{64}", name):
             return Table(self, bytes.fromhex(name))
         if owned := re.fullmatch("(?s)([0-9a-fA-F]{64})/(.+)", name):
