@@ -38,6 +38,13 @@ def result_of(function: Callable[..., Any], *arguments: Any) -> Any:
 
 
 class PrivateFields(unittest.TestCase):
+    def test_a_field_is_not_hidden_twice(self) -> None:
+        stored = hide_field(KEY, PLACE, 1)
+        self.assertEqual(result_of(hide_field, KEY, PLACE, stored), "malformed")
+        self.assertEqual(result_of(create_opening, PLACE, stored), "malformed")
+        for value in ({"hash": stored["hash"]}, stored | {"box": "A7"}):
+            self.assertEqual(open_field(KEY, PLACE, hide_field(KEY, PLACE, value))["value"], value)
+
     def test_hides_and_reads_the_vectors(self) -> None:
         self.assertGreater(len(VECTORS["hidden"]), 5)
         for case in VECTORS["hidden"]:

@@ -64,7 +64,7 @@ export async function printRange(
   for (const row of range.rows) {
     const { shown, json } = await show(tables.address(table), row);
     rows.push({ ...row, ...json });
-    lines.push(JSON.stringify({ ...row, value: shown }));
+    lines.push(JSON.stringify({ ...row, value: shown, rejected: json.rejected }));
   }
   const rest = range.hasMore ? 'more follow; give the last key to --after' : 'no more follow';
   context.output.note(`rows of version ${range.version}: ${lines.length}, and ${rest}`);

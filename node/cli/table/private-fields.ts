@@ -4,12 +4,14 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { canonicalText } from '../../../protocol/table/row.ts';
 import { readBounded, writeSecretOnce } from '../../base/files.ts';
+import { savedText } from '../../base/saved-text.ts';
 import {
   committedField,
   createGroupKey,
   createOpening,
   groupSecret,
   hideField,
+  isHiddenField,
   openField,
 } from '../../client/tables/private-fields.ts';
 import type { Streamed, TableMessage, TableRow } from '../../verifier/tables/batch.ts';
@@ -33,7 +35,7 @@ const secretFileBytesMax = 2 ** 20;
 
 async function readSecret(path: string): Promise<string> {
   const bytes = await readBounded(path, secretFileBytesMax);
-  return bytes instanceof Uint8Array ? new TextDecoder().decode(bytes) : '';
+  return bytes instanceof Uint8Array ? (savedText(bytes) ?? '') : '';
 }
 
 async function readGroupKey(path: string): Promise<string> {
@@ -177,10 +179,16 @@ export async function hiddenMessages(
   const lines = await readDiscreetly(read, options, dryRun);
   if (groupKey === null && lines.length * fields.length > 1)
     throw usageError('--opening is for one field of one line', 'Send each in its own command.');
-  const hide = async (place: FieldPlace, value: unknown): Promise<PrivateField> =>
-    groupKey === null
-      ? committedField(await keptOpening(opening!, createOpening(place, value), dryRun))
-      : hideField(groupKey, place, value, { variant });
+  let hashAt: FieldPlace | undefined;
+  const hide = async (place: FieldPlace, value: unknown): Promise<PrivateField> => {
+    if (isPrivateField(value) && value.box === undefined) hashAt ??= place;
+    if (groupKey === null)
+      return committedField(await keptOpening(opening!, createOpening(place, value), dryRun));
+    // An export has fields in their stored form. Only decryption shows that one is safe to send.
+    const isKept =
+      isHiddenField(value) && (await openField(groupKey, place, value).catch(() => null));
+    return isKept ? value : hideField(groupKey, place, value, { variant });
+  };
   const hidden: TableMessage[] = [];
   for (const { key, message, line = hidden.length + 1 } of lines) {
     const isDeletion = values.edit && message === null;
@@ -198,6 +206,10 @@ export async function hiddenMessages(
     }
     hidden.push({ key, message: sent, line });
   }
+  if (hashAt !== undefined)
+    options.note(
+      `the field ${quoted(hashAt.field)} of the row ${quoted(hashAt.key)} looks like a committed field; its hash becomes the private value`,
+    );
   return hidden.length === 0 ? null : hidden;
 }
 
@@ -212,13 +224,16 @@ export const showOptions = {
 } as const;
 
 /** `shown` is the row with its decrypted values in place. `json` has them beside the stored row. */
-type ShownRow = { readonly shown: unknown; readonly json: { readonly private?: object } };
+type ShownRow = {
+  readonly shown: unknown;
+  readonly json: { readonly private?: object; readonly rejected?: readonly string[] };
+};
 export type ShowRow = (address: Uint8Array, row: TableRow) => Promise<ShownRow>;
 
 /** Returns a function that decrypts the private fields of a row, and saves the requested opening. */
 export async function rowShower(
   { output }: Context,
-  values: OptionValues<typeof showOptions>,
+  values: OptionValues<typeof showOptions> & { readonly range: boolean },
 ): Promise<ShowRow> {
   const { private: disclosed, opening: path } = values;
   const canDisclose = disclosed !== undefined && path !== undefined && values.groupKey.length > 0;
@@ -234,15 +249,22 @@ export async function rowShower(
     const open = (field: string): Promise<FieldOpening> =>
       openField(groupKeys, { table: hex(address), key, field }, fields.get(field));
     const opened: [string, unknown][] = [];
+    const rejected: string[] = [];
     for (const [field, stored] of fields) {
       if (!isPrivateField(stored)) continue;
       try {
         opened.push([field, (await open(field)).value]);
         output.note(`decrypted ${quoted(field)} of ${quoted(key)}, which matches its hash`);
       } catch (error) {
-        if (!(error instanceof TableError && error.code === 'PRIVATE_FIELD_UNREADABLE'))
-          throw error;
-        output.note(error.message);
+        if (!(error instanceof TableError)) throw error;
+        if (error.code === 'PRIVATE_FIELD_UNREADABLE') {
+          output.note(error.message);
+          continue;
+        }
+        // Any writer can store such a field, so it must not keep a reader from the other rows.
+        if (!values.range) throw error;
+        rejected.push(field);
+        output.warn(error.message);
       }
     }
     if (canDisclose) {
@@ -250,6 +272,9 @@ export async function rowShower(
       if ((await keptOpening(path, opening)).salt !== opening.salt) throw otherOpening(path);
     }
     const shown = opened.length === 0 ? value : Object.fromEntries([...fields, ...opened]);
-    return { shown, json: { private: Object.fromEntries(opened) } };
+    return {
+      shown,
+      json: { private: Object.fromEntries(opened), ...(rejected.length > 0 && { rejected }) },
+    };
   };
 }

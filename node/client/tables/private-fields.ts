@@ -28,6 +28,8 @@ import { checkOptions } from '../options.ts';
 const groupKeyPrefix = 'anwansi-group-1:';
 const groupKeyBytes = 32;
 const paddingBytes = 64;
+/** The base64 of a salt, one unit of padding and a tag. */
+const boxLengthMin = 128;
 const space = 0x20;
 /** The IV can be constant, because each AES key is derived from the hash of its only plaintext. */
 const gcm = { name: 'AES-GCM', iv: new Uint8Array(12) };
@@ -78,6 +80,22 @@ function unsalted(place: FieldPlace, value: unknown): Omit<FieldOpening, 'salt'>
   return { table, key, field, value: parseJsonText(privateValueText(place, value)) };
 }
 
+/** Whether a value is a result of `hideField`. A hash without a box can also be ordinary data. */
+export function isHiddenField(value: unknown): value is Required<PrivateField> {
+  return isPrivateField(value) && (value.box ?? '').length >= boxLengthMin;
+}
+
+/** If a field were hidden twice, its readers would get ciphertext as the verified value. */
+function newSecret(place: FieldPlace, value: unknown): Omit<FieldOpening, 'salt'> {
+  const copy = unsalted(place, value);
+  if (!isHiddenField(copy.value)) return copy;
+  throw privateFieldError(
+    'PRIVATE_FIELD_INVALID',
+    place,
+    'is already hidden; give its decrypted value instead',
+  );
+}
+
 /** The options of {@link hideField}. */
 export type HideOptions = {
   /** Makes the field differ from others with the same value and place. Reuse it in a retry. */
@@ -99,7 +117,7 @@ export async function hideField(
 ): Promise<Required<PrivateField>> {
   checkOptions('hideField', options, { variant: true });
   const { variant = '' } = options;
-  const copy = unsalted(place, value);
+  const copy = newSecret(place, value);
   if (typeof options !== 'object' || typeof variant !== 'string')
     throw privateFieldError(
       'PRIVATE_FIELD_INVALID',
@@ -168,7 +186,7 @@ export async function openField(
  * @throws TableError PRIVATE_FIELD_INVALID
  */
 export function createOpening<Value>(place: FieldPlace, value: Value): FieldOpening<Value> {
-  return { ...unsalted(place, value), salt: randomHex(fieldSaltBytes) } as FieldOpening<Value>;
+  return { ...newSecret(place, value), salt: randomHex(fieldSaltBytes) } as FieldOpening<Value>;
 }
 
 /** The field that commits to an opening. @throws TableError PRIVATE_FIELD_INVALID */

@@ -25,6 +25,8 @@ from .errors import TableError
 
 SALT_BYTES = 16
 PADDING_BYTES = 64
+# The base64 of a salt, one unit of padding and a tag.
+BOX_LENGTH_MIN = 128
 # It can be constant, because each AES key is derived from the hash of its only plaintext.
 IV = bytes(12)
 
@@ -57,7 +59,7 @@ def hide_field(group_key: str, place: Place, value: Any, *, variant: str = "") -
     """Hides a value for the holders of a group key. The same arguments give the same field."""
     if not isinstance(variant, str):
         raise _invalid("a variant is a string")
-    text = _json(value)
+    text = _new_secret(place, value)
     salt = _mac(group_key, b"salt", _place_text(place), _json(variant), text)[:SALT_BYTES]
     digest = _hash(place, salt.hex(), text)
     box = _cipher(group_key, digest).encrypt(IV, _plaintext(salt, text), None)
@@ -94,7 +96,7 @@ def create_opening(place: Place, value: Any) -> Opening:
     Each call draws a new salt, so a retry must use the saved opening.
     """
     _place_text(place)
-    return _opening(place, secrets.token_hex(SALT_BYTES), json.loads(_json(value)))
+    return _opening(place, secrets.token_hex(SALT_BYTES), json.loads(_new_secret(place, value)))
 
 
 def committed_field(opening: object) -> PrivateField:
@@ -139,6 +141,14 @@ def _json(value: object) -> bytes:
         return _value(value, None)
     except TableError as error:
         raise _invalid(error.message) from None
+
+
+def _new_secret(place: Place, value: object) -> bytes:
+    """Refuses a result of `hide_field`. A hash without a box can also be ordinary data."""
+    if is_private_field(value) and len(value.get("box", "")) >= BOX_LENGTH_MIN:
+        what = f"the field {place.field!r} of the row {place.key!r}"
+        raise _invalid(f"{what} is already hidden; give its decrypted value instead")
+    return _json(value)
 
 
 def _place_of(opening: dict[str, Any]) -> Place:

@@ -165,6 +165,30 @@ test('a field that was made for another row is not shown', async () => {
   await expectError('table get trade copy/1 --group-key deal.key', 'PRIVATE_FIELD_MISMATCH');
 });
 
+test('an exported field stays as it is, and a copy of it does not block a range', async () => {
+  const { value } = await succeed('table get trade deal/1');
+  const saveRow = (key: string, row: object) =>
+    writeFileSync(path('export.jsonl'), JSON.stringify({ key, value: row }));
+  const load = 'table apply trade export.jsonl --edit';
+  const groupKey = readFileSync(path('deal.key'), 'utf8').trim();
+  writeFileSync(path('utf16.key'), `\ufeff${groupKey}\r\n`, 'utf16le');
+  saveRow('deal/1', { ...value, note: 'new' });
+  await expectError(`${load} --private price --group-key other.key`, 'PRIVATE_FIELD_INVALID');
+  await succeed(`${load} --private price --group-key utf16.key`);
+  saveRow('deal/0', { price: { hash: value.price.hash } });
+  const preview = await run(`${load} --private price --group-key deal.key --dry-run`);
+  expect(preview.err).toContain('committed');
+  saveRow('deal/0', { '': value.price, price: value.price });
+  await expectError(`${load} --private price --group-key deal.key`, 'PRIVATE_FIELD_INVALID');
+  await succeed(load);
+  const range = 'table get trade deal/ --range --group-key deal.key';
+  expect((await succeed(range)).rows).toEqual([
+    { ...readJson('export.jsonl'), private: {}, rejected: ['', 'price'] },
+    { key: 'deal/1', value: { ...value, note: 'new' }, private: { price } },
+  ]);
+  expect((await run(range)).out).toContain('"rejected":["","price"]');
+});
+
 function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

@@ -138,3 +138,13 @@ test('bad arguments get a typed error that quotes no secret', async () => {
       message: expect.not.stringContaining('7777'),
     });
 });
+
+test('a field is not hidden twice, but data that resembles one is hidden', async () => {
+  const stored = await hideField(groupKey, here, 1);
+  await expect(hideField(groupKey, here, stored)).rejects.toEqual(failure('PRIVATE_FIELD_INVALID'));
+  expect(() => createOpening(here, stored)).toThrow(failure('PRIVATE_FIELD_INVALID'));
+  for (const value of [{ hash: stored.hash }, { ...stored, box: 'A7' }]) {
+    const field = await hideField(groupKey, here, value);
+    expect((await openField(groupKey, here, field)).value).toEqual(value);
+  }
+});
