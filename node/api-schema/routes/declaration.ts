@@ -55,21 +55,21 @@ export type UrlValues<R> = (R extends { readonly params: infer P }
   ? { readonly params: Readonly<Record<keyof z.input<P>, UrlValue>> }
   : { readonly params?: never }) &
   (R extends { readonly query: infer Q }
-    ? { readonly query?: { readonly [K in keyof z.input<Q>]?: UrlValue | undefined } }
+    ? { readonly query?: { readonly [K in keyof z.input<Q>]?: UrlValue | null | undefined } }
     : { readonly query?: never });
 
-/** The path and query string for a route. Query parameters that are undefined are left out. */
+/** The path and query string for a route. Query parameters that are null or undefined are left out. */
 export function urlOf<R extends RouteDeclaration>(route: R, values: UrlValues<R>): string {
   const { params = {}, query = {} } = values as Record<
     string,
-    Record<string, UrlValue | undefined>
+    Record<string, UrlValue | null | undefined>
   >;
   const path = route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
     encodeURIComponent(params[name]!),
   );
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query))
-    if (value !== undefined) search.set(name, String(value));
+    if (value !== undefined && value !== null) search.set(name, String(value));
   return search.size === 0 ? path : `${path}?${search}`;
 }
 

@@ -27,7 +27,7 @@ import { positionAt } from './start.ts';
 /** The options for following a table. */
 export type WatchOptions = {
   /** The last version that you have processed. Without it, the feed begins with a snapshot. */
-  readonly since?: number | undefined;
+  readonly since?: number | null | undefined;
   /** All rows of version `since`, so that the node need not have them any more. */
   readonly rows?: Streamed<TableRow> | undefined;
   /** Replaces the versions that the node no longer has with a snapshot, instead of failing. */
@@ -172,7 +172,9 @@ export async function* watchTable(
   table: Uint8Array,
   options: WatchOptions,
 ): AsyncGenerator<WatchedVersion> {
-  const { since, rows, skipGaps, once, onHead } = options;
+  const { skipGaps, once, onHead } = options;
+  const since = options.since ?? undefined;
+  const rows = options.rows ?? undefined;
   if (rows !== undefined && since === undefined)
     throw new TableError('TABLE_MALFORMED', 'rows need their version in since');
   const source = nodeSource(session, table);

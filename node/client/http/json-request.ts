@@ -34,9 +34,9 @@ export type LatestPage<T> = Page<T> & ReportedFreshness;
 
 /** The options for requesting one page of a list. */
 export type PageOptions = Asking & {
-  readonly cursor?: string | undefined;
+  readonly cursor?: string | null | undefined;
   /** Maximum number of entries. The node may return fewer. */
-  readonly limit?: number | undefined;
+  readonly limit?: number | null | undefined;
 };
 
 /** A block by its height, its hash in hexadecimal, or the last final one. */

@@ -89,6 +89,24 @@ test('the library reads a range whole or in pages', async () => {
   expect((await tables.range('diplomas', 'long/')).rows).toEqual(long);
 });
 
+test('null in an option of a read means that the option is absent', async () => {
+  const { key, value } = own[0]!;
+  const absent = { from: null, after: null, limit: null };
+  expect((await tables.range('diplomas', key, absent)).rows).toEqual([own[0]]);
+  expect((await tables.range('diplomas', key, { ...absent, after: key })).rows).toEqual([]);
+  expect(await tables.get('diplomas', key, { at: null })).toMatchObject({ value });
+  expect(await tables.getMany('diplomas', [key], { at: null })).toMatchObject({ version: 1 });
+  expect((await tables.log('diplomas', { cursor: null, limit: null })).data).toHaveLength(1);
+  const kinds: string[] = [];
+  for await (const { kind } of tables.watch('plain', { since: null, once: true })) kinds.push(kind);
+  expect(kinds).toEqual(['snapshot']);
+});
+
+test('a table is found by the content of a file', () => {
+  for (const name of ['ab'.repeat(32), `${'ab'.repeat(32)}/bank`, 'bank'])
+    expect(tables.address(`\ufeff${name}\r\n`)).toEqual(tables.address(name));
+});
+
 test('a range with more rows than a proof can have is read only in pages', async () => {
   await expect(tables.range('diplomas', 'many/')).rejects.toMatchObject({
     code: 'TABLE_RANGE_TOO_LARGE',

@@ -23,11 +23,11 @@ import { remoteTrie } from './trie-version.ts';
 /** Selects a part of the rows with a prefix. Default: all of them. */
 export type RangeOptions = {
   /** Starts at this key, which must begin with the prefix. */
-  readonly from?: string | undefined;
+  readonly from?: string | null | undefined;
   /** Starts after this key, such as the last one of the previous page. */
-  readonly after?: string | undefined;
+  readonly after?: string | null | undefined;
   /** The maximum number of rows, up to 16,384. */
-  readonly limit?: number | undefined;
+  readonly limit?: number | null | undefined;
 };
 
 /** Rows of one version, in key order. `proof` is for `anwansi verify`. */
@@ -42,14 +42,14 @@ export type RowRange<Value = unknown> = {
 
 /** An unknown option is refused, because ignoring it would prove other rows than the caller expects. */
 function rangeOf(prefix: string, options: RangeOptions): KeyRange {
-  const { from, after, limit = null, ...others } = options ?? {};
+  const { from = null, after = null, limit = null, ...others } = options ?? {};
   if (typeof options !== 'object' || Object.values(others).some((one) => one !== undefined))
     throw new TableError('USAGE', 'expected the options of a range as { from, after, limit }');
-  if (from !== undefined && after !== undefined)
+  if (from !== null && after !== null)
     throw new TableError('TABLE_RANGE', 'a range starts either from a key or after a key');
   if (limit !== null && !(Number.isInteger(limit) && limit >= 1 && limit <= rangeLimits.rows))
     throw new TableError('TABLE_RANGE', `the limit of a range is from 1 to ${rangeLimits.rows}`);
-  const range = { prefix, from: after ?? from ?? prefix, isAfter: after !== undefined, limit };
+  const range = { prefix, from: after ?? from ?? prefix, isAfter: after !== null, limit };
   for (const key of [prefix, range.from]) checkedKey(key, null);
   return range;
 }

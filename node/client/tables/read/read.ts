@@ -42,8 +42,10 @@ export function nullIfUnavailable(error: unknown): null {
 /** The address of a table, by any of its names. A name without an owner needs an account. */
 export function namedTable(
   { network, account }: { readonly network: Uint8Array; readonly account?: Uint8Array },
-  table: string,
+  text: string,
 ): Uint8Array {
+  // The text may be the content of a file, with a line ending or a byte order mark.
+  const table = text?.trim();
   if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
   const [, given, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
   const owner = given === undefined ? account : unhex(given.toLowerCase())!;
