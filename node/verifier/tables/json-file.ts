@@ -1,5 +1,6 @@
 /** Reads messages and exported rows from files of JSON objects, in any encoding or compression. */
 import { parseJson } from '../../../protocol/json.ts';
+import { plainText } from '../../base/text.ts';
 import { decoded } from '../../engines/reader/decode.ts';
 import { jsonObjects } from '../../engines/reader/json.ts';
 import { unpacked } from '../../program/decompress.ts';
@@ -48,8 +49,9 @@ export async function* objectsOf(file: InputFile, options: ReadingOptions) {
       }
       try {
         return [parseJson(text) as Record<string, unknown>, line];
-      } catch {
-        return refuse(file, line, 'begins an object that is not JSON');
+      } catch (error) {
+        const cause = plainText((error as Error).message, 200);
+        return refuse(file, line, `begins an object that is not JSON; in that object: ${cause}`);
       }
     });
 }

@@ -93,6 +93,8 @@ test.each([
   ['{"id":1}\n{"id":9007199254740993}', 'TABLE_FILE', 'line 2 of f has a key that is neither'],
   ['{"id":1,"n":9007199254740993}', 'TABLE_BATCH', 'line 1, key "1": a number is between'],
   ['{"id":1}\n{"id":2', 'TABLE_FILE', 'line 2 of f begins an object that never ends'],
+  ['{"id":1,"cents":NaN}', 'TABLE_FILE', 'NaN'],
+  ['{"id":1,}', 'TABLE_FILE', 'position 8'],
 ])('%j is rejected', async (data, code, said) => {
   await expect(load(data)).rejects.toMatchObject({ code, message: expect.stringContaining(said) });
 });
