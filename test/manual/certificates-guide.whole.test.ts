@@ -115,12 +115,16 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
     });
     await shows(seller, 'main', /Choose your key.*trust\.json.*same site as this page/s);
     await looksTidy(seller, 'welcome');
+    await buyer.evaluate('void (navigator.storage.persist = async () => (window.isAsked = true))');
     await press(seller, 'Create a passkey');
     await press(buyer, 'Create a browser key');
     for (const [name, page] of Object.entries({ seller, buyer })) {
       await shows(page, '#balance', /€0\.00/);
       env[name] = await page.locator('#holder').innerText();
     }
+    expect(await buyer.evaluate('window.isAsked')).toBe(true);
+    const warnings = [seller, buyer].map((page) => page.locator('#key-warning').isVisible());
+    expect(await Promise.all(warnings)).toEqual([false, true]);
     await terminal.paste(block('setUp') + block('issue'));
     await Promise.all([refresh(seller), refresh(buyer)]);
     expect([await meters(seller), await meters(buyer)]).toEqual([['m0', 'm1', 'm2'], []]);

@@ -50,20 +50,49 @@ async function askAuthenticator<Method extends keyof WebAuthnResponses>(
       'SIGNER_UNSUPPORTED',
       'passkeys need a browser with WebAuthn, and a page that is served over HTTPS or from localhost',
     );
-  const canceled = 'the user canceled, the prompt timed out, or the device has no such passkey';
+  const lack =
+    method === 'get'
+      ? 'has no such passkey'
+      : 'lacks ES256; in that case, use a phone or a security key';
+  const canceled = `the user canceled, the prompt timed out, or the device ${lack}`;
   const credential = await credentials[method]({ publicKey }).catch((error: unknown) => {
     const name = exceptionName(error);
     if (name === 'NotAllowedError' || name === 'AbortError')
       throw signerError('SIGNER_CANCELED', canceled, error);
+    if (name === 'OperationError')
+      throw signerError('SIGNER_BUSY', 'a passkey prompt is already open; finish it first', error);
     if (name === null) throw error;
     const message =
       name === 'SecurityError'
         ? "the relying party must be the page's host name or a domain above it, and not an IP address"
-        : `the browser or the authenticator cannot provide a passkey with ES256 (${name})`;
+        : `the browser or the authenticator cannot provide a passkey (${error})`;
     throw signerError('SIGNER_UNSUPPORTED', message, error);
   });
   if (credential === null) throw signerError('SIGNER_CANCELED', canceled);
   return credential;
+}
+
+/** Reads a DER sequence of r and s. Some authenticators pad them with zeros, which strict DER forbids. */
+function signatureOf(der: Uint8Array): InstanceType<typeof p256.Signature> {
+  const contentOf = (tag: number, element: Uint8Array): Uint8Array => {
+    if (element[0] === tag && element[1] === element.length - 2) return element.subarray(2);
+    throw new RangeError('the signature is not a sequence of two integers');
+  };
+  const integer = (element: Uint8Array): bigint => BigInt(`0x${hex(contentOf(0x02, element))}`);
+  const pair = contentOf(0x30, der);
+  const middle = 2 + (pair[1] ?? 0);
+  return new p256.Signature(integer(pair.subarray(0, middle)), integer(pair.subarray(middle)));
+}
+
+/** Null if the key is unavailable. Password managers replace the response, and some do so incorrectly. */
+function reportedKey(response: WebAuthnResponses['create']): string | null {
+  try {
+    const spki = response.getPublicKey?.();
+    if (spki?.byteLength !== keyBytes.spki) return null;
+    return p256.Point.fromBytes(new Uint8Array(spki).slice(-keyBytes.point)).toHex(false);
+  } catch {
+    return null;
+  }
 }
 
 /** Without a credential's id, the user chooses among the passkeys of the relying party. */
@@ -80,7 +109,7 @@ async function assertion(
   try {
     return {
       credentialId: hex(new Uint8Array(rawId)),
-      signature: p256.Signature.fromBytes(new Uint8Array(response.signature), 'der'),
+      signature: signatureOf(new Uint8Array(response.signature)),
       authenticatorData: new Uint8Array(response.authenticatorData),
       clientData: new Uint8Array(response.clientDataJSON),
     };
@@ -106,7 +135,7 @@ async function recoverPasskey(options: Parameters<typeof assertion>[1]): Promise
 
 /**
  * Asks the user to create a passkey, which {@link findPasskey} can find on any device that has it.
- * @throws SignerError SIGNER_CANCELED, SIGNER_UNSUPPORTED
+ * @throws SignerError SIGNER_BUSY, SIGNER_CANCELED, SIGNER_UNSUPPORTED
  */
 export async function createPasskey(
   options: PasskeyOptions & { readonly userName: string },
@@ -127,14 +156,13 @@ export async function createPasskey(
     },
   });
   const named = { relyingParty, credentialId: hex(new Uint8Array(rawId)) };
-  const spki = response.getPublicKey?.();
-  if (spki?.byteLength !== keyBytes.spki) return recoverPasskey(named);
-  return passkeyOf({ ...named, publicKey: hex(new Uint8Array(spki).slice(-keyBytes.point)) });
+  const publicKey = reportedKey(response);
+  return publicKey === null ? recoverPasskey(named) : passkeyOf({ ...named, publicKey });
 }
 
 /**
  * Finds an existing passkey on a device where the page has stored nothing. The user confirms twice.
- * @throws SignerError SIGNER_CANCELED, SIGNER_UNSUPPORTED
+ * @throws SignerError SIGNER_BUSY, SIGNER_CANCELED, SIGNER_UNSUPPORTED
  */
 export function findPasskey({ relyingParty }: PasskeyOptions = {}): Promise<PasskeySigner> {
   return recoverPasskey({ relyingParty });

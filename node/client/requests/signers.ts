@@ -12,7 +12,7 @@ import {
   signerId,
 } from './request.ts';
 
-/** An error of a key or a passkey: SIGNER_CANCELED, SIGNER_INVALID or SIGNER_UNSUPPORTED. */
+/** An error of a key or a passkey: SIGNER_BUSY, SIGNER_CANCELED, SIGNER_INVALID or SIGNER_UNSUPPORTED. */
 export class SignerError extends ProtocolError {}
 
 /** A signer, with the `id` by which a table's program knows it. */

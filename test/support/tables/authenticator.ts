@@ -25,7 +25,9 @@ export type Authenticator = {
   /** The name of the DOMException with which the next prompt ends. */
   failure: string | null;
   /** Some password managers return no public key when they create a passkey. */
-  hidesPublicKey: boolean;
+  getPublicKey?: () => ArrayBuffer | null;
+  /** Changes the DER encoding of each signature. */
+  encode?: (der: Buffer) => Buffer;
 };
 
 const sha256 = (data: string | Buffer): Buffer => createHash('sha256').update(data).digest();
@@ -33,7 +35,7 @@ const bufferOf = (bytes: Buffer): ArrayBuffer => Uint8Array.from(bytes).buffer;
 
 /** Replaces the globals of a page at `origin`. `vi.unstubAllGlobals` restores them. */
 export function installAuthenticator(origin = 'https://wallet.example.com'): Authenticator {
-  const device: Authenticator = { passkeys: [], prompts: 0, failure: null, hidesPublicKey: false };
+  const device: Authenticator = { passkeys: [], prompts: 0, failure: null };
   const { hostname } = new URL(origin);
   const prompt = (relyingParty = hostname): string => {
     if (!`.${hostname}`.endsWith(`.${relyingParty}`)) throw new DOMException('', 'SecurityError');
@@ -52,7 +54,7 @@ export function installAuthenticator(origin = 'https://wallet.example.com'): Aut
     const isDiscoverable = asked.authenticatorSelection?.residentKey === 'required';
     device.passkeys.push({ ...keys, id, relyingParty, isDiscoverable });
     const spki = bufferOf(keys.publicKey.export({ type: 'spki', format: 'der' }));
-    const getPublicKey = () => (device.hidesPublicKey ? null : spki);
+    const getPublicKey = device.getPublicKey ?? (() => spki);
     return { rawId: bufferOf(id), response: { getPublicKey } };
   };
   const get = async ({ publicKey: asked }: { readonly publicKey: Assertion }) => {
@@ -72,7 +74,7 @@ export function installAuthenticator(origin = 'https://wallet.example.com'): Aut
     const response = {
       authenticatorData: bufferOf(data),
       clientDataJSON: bufferOf(Buffer.from(client)),
-      signature: bufferOf(signature),
+      signature: bufferOf(device.encode?.(signature) ?? signature),
     };
     return { rawId: bufferOf(passkey.id), response };
   };

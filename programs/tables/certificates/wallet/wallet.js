@@ -53,11 +53,15 @@ async function start() {
   const stored = await storage((keys) => keys.get('signer'));
   if (stored) return signIn(stored.saved ? passkeyOf(stored.saved) : await signerOf(stored.keys));
   element('welcome').hidden = false;
+  element('key-warning').hidden = false;
 }
 
 async function signIn(chosen) {
   signer = chosen;
   await storage((keys) => keys.put({ saved: signer.saved, keys: signer.keys }, 'signer'));
+  // The browser may decline, or wait for the user, so the wallet goes on and keeps its warning.
+  if (signer.keys) navigator.storage?.persist?.().catch(() => false);
+  element('key-warning').hidden = !signer.keys;
   element('holder').textContent = signer.id;
   element('welcome').hidden = true;
   element('wallet').hidden = false;
@@ -131,7 +135,8 @@ async function relay(request) {
 const choices = {
   'create-passkey': () => createPasskey({ userName: 'Solar certificates' }),
   'find-passkey': () => findPasskey(),
-  'create-key': () => createSigner(),
+  // Older browsers lack Ed25519.
+  'create-key': () => createSigner().catch(() => createSigner('p256')),
 };
 for (const [id, choose] of Object.entries(choices))
   element(id).onclick = () => run(async () => signIn(await choose()));

@@ -76,10 +76,28 @@ test('finds the public key of a passkey from two signatures', async () => {
     expect(await findPasskey()).toMatchObject({ id, saved });
     expect(device.prompts).toBe(2);
   }
-  device.hidesPublicKey = true;
-  const { publicKey } = await createPasskey({ userName: 'jonas' });
-  const spki = device.passkeys.at(-1)!.publicKey.export({ type: 'spki', format: 'der' });
-  expect(Buffer.from(publicKey)).toEqual(spki.subarray(-65));
+  const throwing = () => {
+    throw new TypeError('Illegal invocation');
+  };
+  for (const getPublicKey of [() => null, () => new ArrayBuffer(91), throwing]) {
+    device.getPublicKey = getPublicKey;
+    const { publicKey } = await createPasskey({ userName: 'jonas' });
+    const spki = device.passkeys.at(-1)!.publicKey.export({ type: 'spki', format: 'der' });
+    expect(Buffer.from(publicKey)).toEqual(spki.subarray(-65));
+  }
+});
+
+test('accepts a signature whose integers are padded, but not one that is cut short', async () => {
+  const device = installAuthenticator();
+  const { id } = await createPasskey({ userName: 'ama' });
+  const padded = (integer: Buffer) => [2, integer[1]! + 1, 0, ...integer.subarray(2)];
+  device.encode = (der) => {
+    const integers = [der.subarray(2, 4 + der[3]!), der.subarray(4 + der[3]!)];
+    return Buffer.of(0x30, der[1]! + 2, ...integers.flatMap(padded));
+  };
+  expect((await findPasskey()).id).toBe(id);
+  device.encode = (der) => der.subarray(0, -1);
+  await failsWith(findPasskey(), 'SIGNER_UNSUPPORTED');
 });
 
 test('finds no key if the two signatures have different keys', async () => {
@@ -101,6 +119,8 @@ test('explains why a passkey is not available', async () => {
   device.failure = 'NotSupportedError';
   await failsWith(createPasskey({ userName: 'ama' }), 'SIGNER_UNSUPPORTED');
   const signer = await createPasskey({ userName: 'ama' });
+  device.failure = 'OperationError';
+  await failsWith(signer.sign(text), 'SIGNER_BUSY');
   device.failure = 'NotAllowedError';
   await failsWith(signer.sign(text), 'SIGNER_CANCELED');
   for (const saved of [null, { ...signer.saved, publicKey: '04' }])
