@@ -28,12 +28,12 @@ jobs:
       # A share may have tests that create namespaces, mounts and TUN devices.
       options: --init ${{ matrix.part == 'share' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The compatibility tests run earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Prepare the container
@@ -42,7 +42,7 @@ jobs:
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/run ${{ matrix.part }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: timings-${{ strategy.job-index }}
@@ -53,10 +53,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 22
       - run: |
@@ -64,7 +64,7 @@ jobs:
           mkdir "$RUNNER_TEMP/client"
           npm pack --loglevel=warn --pack-destination "$RUNNER_TEMP/client"
           cp test/support/systems/client-smoke.mts "$RUNNER_TEMP/client"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: client
           path: ${{ runner.temp }}/client/
@@ -78,10 +78,10 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 20
     steps:
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 22
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: client
       - shell: bash
@@ -89,3 +89,5 @@ jobs:
           echo '{}' >package.json
           npm install --no-audit --no-fund ./anwansi-*.tgz
           node client-smoke.mts node_modules/anwansi/node/anwansi.mjs
+      - if: runner.os == 'macOS'
+        run: node node_modules/anwansi/node/anwansi.mjs demo

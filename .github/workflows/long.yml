@@ -24,12 +24,12 @@ jobs:
       # The privileged group creates namespaces, mounts and TUN devices. Docker's AppArmor profile denies mounts.
       options: --init ${{ matrix.group == 'privileged' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The compatibility tests run earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Prepare the container
@@ -38,7 +38,7 @@ jobs:
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/long ${{ matrix.group }} ${{ matrix.shard }}/4
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: timings-${{ matrix.group }}-${{ matrix.shard }}
