@@ -1,6 +1,5 @@
 /** The options with which `table get` proves a range, and `table log` the outcome of one transaction. */
 import { rangeLimits } from '../../../protocol/receipt/table/range.ts';
-import { requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
 import { requestText } from '../../client/tables/text.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
@@ -85,11 +84,10 @@ export async function printOutcome(
     position,
   });
   if (file !== undefined) await saveProof(file, proof, context.output);
-  const { request } = requestField(JSON.stringify(shown.message), shown.reply);
-  printResult(context, { ...shown, request }, [
+  printResult(context, shown, [
     `position ${position} in version ${shown.version}: ${JSON.stringify([shown.key, shown.message])}`,
     shown.cause === null
-      ? `${requestText(request) ?? 'applied'}, with the reply ${JSON.stringify(shown.reply)}`
+      ? `${requestText(shown.request) ?? 'applied'}, with the reply ${JSON.stringify(shown.reply)}`
       : `no effect (${shown.cause}): ${JSON.stringify(shown.refusal)}`,
   ]);
 }

@@ -3,7 +3,6 @@ import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { withoutControls } from '../../base/text.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import { handledRequestOf } from '../../client/requests/reply.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';
 import type { AppliedPiece, MessageOutcomes } from '../../client/tables/write/result.ts';
 import { writeTarget } from '../frame/write-files.ts';
@@ -12,9 +11,10 @@ type UsedUpRequest = TableRefusal & { readonly usedUp: true };
 
 /** The signed requests that were refused or have failed, which the table counts as replies. */
 export function refusedRequests(replies: MessageOutcomes['replies']): readonly UsedUpRequest[] {
-  return (replies ?? []).flatMap(({ key, line, reply }) => {
-    const outcome = handledRequestOf(reply)?.outcome;
-    return outcome?.cause ? [{ key, line, ...outcome, source: null, usedUp: true }] : [];
+  return (replies ?? []).flatMap(({ key, line, request }) => {
+    if (request === undefined || request.status === 'done') return [];
+    const cause = request.status === 'failed' ? 'threw' : 'refused';
+    return [{ key, line, cause, reason: request.reason, source: null, usedUp: true }];
   });
 }
 

@@ -5,6 +5,7 @@ import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { parseJson } from '../../../../protocol/json.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { issueOutcomeProof } from '../../../../protocol/receipt/table/proof.ts';
+import type { SignedOutcome } from '../../../../protocol/receipt/table/signed-outcome.ts';
 import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
 import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
@@ -27,6 +28,8 @@ export type OutcomeProof = {
   /** Why the message had no effect. Both are null if it was applied. */
   readonly refusal: string | null;
   readonly cause: FailureCause | null;
+  /** Set for a signed request, which can be refused although its message has a reply. */
+  readonly request?: SignedOutcome;
   readonly proof: Uint8Array;
 };
 
@@ -75,8 +78,18 @@ export async function proveOutcome(
   const proof = issueOutcomeProof(stateProofIn(receipt), outcomes, position);
   const proved = audited(session, table, proof);
   assert(proved.kind === 'outcome', 'a proof is of the kind that was issued');
-  const { key, refusal, cause } = proved;
+  const { key, refusal, cause, request } = proved;
   const message = parseJson(proved.message);
   const reply = parseJson(proved.reply ?? 'null');
-  return { version: record.version + 1, position, key, message, reply, refusal, cause, proof };
+  return {
+    version: record.version + 1,
+    position,
+    key,
+    message,
+    reply,
+    refusal,
+    cause,
+    ...(request && { request }),
+    proof,
+  };
 }

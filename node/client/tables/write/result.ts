@@ -1,5 +1,9 @@
 /** Turns the receipt of a batch into its result or its error, with its cost and the outcomes of its messages. */
 import { unhex } from '../../../../protocol/bytes.ts';
+import {
+  requestField,
+  type SignedOutcome,
+} from '../../../../protocol/receipt/table/signed-outcome.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { notSmallCode } from '../../../../protocol/table/order-formats.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
@@ -32,6 +36,8 @@ export type TransactionReply = {
   readonly key: string;
   readonly line: number;
   readonly reply: unknown;
+  /** Set for a signed request, which can be refused although its message has a reply. */
+  readonly request?: SignedOutcome;
 };
 
 /** A complete transition, as its audited receipt shows it. */
@@ -97,7 +103,8 @@ export function transactionOutcomes(
   for (const [at, text] of outcomes.entries()) {
     const place = { key: textAt(lines[at]!), line: lineOf(at + 1) };
     const outcome = parseOutcome(text);
-    if (outcome.cause === null) replies.push({ ...place, reply: outcome.reply });
+    if (outcome.cause === null)
+      replies.push({ ...place, reply: outcome.reply, ...requestField(lines[at]!, outcome.reply) });
     else refusals.push({ ...place, ...outcome, source: notes[at]?.source || null });
   }
   return { replies, refusals };
