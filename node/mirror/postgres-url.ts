@@ -384,7 +384,7 @@ export function postgresSettings(url: string, caller: PostgresCaller): PostgresS
     options: given.options,
     applicationName: given.application_name ?? given.fallback_application_name ?? 'anwansi',
     connectMs: (Number(seconds) > 0 ? Number(seconds) : defaultConnectSeconds) * 1_000,
-    queryMs: queryMsOf(inUrl.query_timeout ?? '0'),
+    queryMs: queryMsOf(inUrl.query_timeout || '0'),
     timeouts: Object.fromEntries(
       Object.entries(defaultTimeouts).map(([name, value]) => [name, inUrl[name] ?? value]),
     ),
