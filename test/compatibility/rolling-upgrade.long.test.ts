@@ -11,7 +11,7 @@ import { unhex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { jobCodec } from '../../protocol/job/job.ts';
 import { parseReceipt } from '../../protocol/receipt/job/receipt.ts';
-import { rounds } from '../support/effort.ts';
+import { isLong, rounds } from '../support/effort.ts';
 import { all } from '../support/nodes/client-answers.ts';
 import { founders } from '../support/nodes/consortium.ts';
 import { hasCommit } from '../support/released/commit-sources.ts';
@@ -31,8 +31,8 @@ withRelease('payments continue through upgrades and downgrades', async () => {
   // This table is large enough to be stored as differences.
   const { install, expectEveryPayment } = await startReleasedLedger(20_000);
   for (const name of founders) await install(name, 'current');
-  await install('d', 'old');
-  await install('d', 'current');
+  // Each installation takes most of a minute.
+  if (isLong) for (const release of ['old', 'current'] as const) await install('d', release);
   await install('d', 'old', { losesStore: true });
   await install('d', 'current');
   await expectEveryPayment();
@@ -96,9 +96,10 @@ async function countPrimes(network: LedgerNetwork) {
     const ids = await end();
     let openCount = 0;
     for (const id of ids) {
-      await until('the job ends', async () => (await node.job(id)).endedHeight !== null);
-      const { state, includedHeight, endedHeight } = await node.job(id);
-      expect(state).toBe('settled');
+      await expect
+        .poll(() => node.job(id), { timeout: 150_000 })
+        .toMatchObject({ state: 'settled' });
+      const { includedHeight, endedHeight } = await node.job(id);
       if (includedHeight! >= switchHeight || endedHeight! < switchHeight) continue;
       openCount++;
       expect((await verify(await node.receipt(id), { trust })).verdict).toBe('verified');

@@ -6,7 +6,7 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Started } from '../../support/cli/anwansi-process.ts';
-import { rounds } from '../../support/effort.ts';
+import { isLong, rounds } from '../../support/effort.ts';
 import { founders } from '../../support/nodes/consortium.ts';
 import { newLedgerNetwork, table, timed } from '../../support/tables/ledger-network.ts';
 import { newPayments } from '../../support/tables/payments.ts';
@@ -121,7 +121,8 @@ describe.skipIf(lacksPostgres)('a ledger of 300,000 accounts', () => {
         (await tables.holdings(table)).every(({ due, held }) => held === due);
       await until('every holder has its pages', isHeld);
     });
-    expect(await metric('c', 'anwansi_table_pages_damaged_total')).toBeGreaterThan(0);
+    // A start drops the damaged pages of the newest file without counting them. A small table has no others.
+    if (isLong) expect(await metric('c', 'anwansi_table_pages_damaged_total')).toBeGreaterThan(0);
     // Only repaired copies are left to read.
     await Promise.all(['a', 'd'].map((name) => stop(name)));
     await payments.expectRows('b');
