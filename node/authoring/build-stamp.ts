@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { AuthoringError } from '../program/error.ts';
 import { exportsTransact } from '../sandbox/executor/program.ts';
+import type { ImportHashes } from './javascript/imports.ts';
 import { isJavaScript } from './languages/languages.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
@@ -16,12 +17,15 @@ import { sourceFiles } from './source-files.ts';
 const stampSchema = z.strictObject({
   module: z.string(),
   sources: z.string(),
-  imports: z.string().optional(),
+  imports: z.record(z.string(), z.string()).optional(),
   runtime: z.string().optional(),
 });
 
 /** What a module is built from. `imports` is empty if the program imports only its own sources. */
-export type SourceHashes = { readonly sources: string; readonly imports?: string };
+export type SourceHashes = {
+  readonly sources: string;
+  readonly imports?: ImportHashes | undefined;
+};
 
 /** Tells a runtime from its drafts before its release. */
 function runtimeHash({ recipe }: Project): string {
@@ -61,9 +65,9 @@ function sha256(bytes: Uint8Array): string {
 export async function sourceHashes(project: Project): Promise<SourceHashes> {
   const sources = await sourcesHash(project);
   if (!isJavaScript(project.recipe.language)) return { sources };
-  const { importsHash } = await import('./javascript/imports.ts');
+  const { importHashes } = await import('./javascript/imports.ts');
   // If the imports cannot be resolved, the build says why.
-  return { sources, imports: await importsHash(project).catch(() => 'unresolved') };
+  return { sources, imports: await importHashes(project).catch(() => undefined) };
 }
 
 /** A hash of program.json and the files in source/. */
@@ -107,12 +111,13 @@ async function staleness(project: Project): Promise<string | null> {
   return importStaleness(project);
 }
 
-async function importStaleness(project: Project, stamped?: string): Promise<string | null> {
-  if (!isJavaScript(project.recipe.language) || stamped === '') return null;
+async function importStaleness(project: Project, stamped?: ImportHashes): Promise<string | null> {
+  const hasNone = stamped !== undefined && Object.keys(stamped).length === 0;
+  if (!isJavaScript(project.recipe.language) || hasNone) return null;
   // The bundler is loaded on demand.
   const { haveImportsChanged } = await import('./javascript/imports.ts');
   return (await haveImportsChanged(project, stamped))
-    ? 'a file or package that it imports was changed since it was built'
+    ? 'a file or package that it imports was changed or removed since it was built'
     : null;
 }
 

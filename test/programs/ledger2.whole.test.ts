@@ -187,16 +187,12 @@ const stories: Record<string, Story> = {
       ['transfer.writer === writer ||', ''],
     ],
   },
-  'null means absent except for amounts, and a memo counts characters': {
+  'null means absent except for amounts and expiry, and a memo counts characters': {
     run: async ({ gets, funds }) => {
       const { legs } = payment;
-      await gets(
-        one,
-        'transfer/1',
-        { legs, memo: null, createdMs: null, expiresMs: null },
-        settled,
-      );
+      await gets(one, 'transfer/1', { legs, memo: null, createdMs: null }, settled);
       await gets(one, 'transfer/1', { legs }, settled);
+      await gets(one, 'transfer/h', { ...hold, expiresMs: null }, refused('omit it'));
       await gets(one, 'transfer/h', { ...hold, memo: '🎂'.repeat(141) }, refused('140 characters'));
       await gets(one, 'transfer/h', { ...hold, memo: '🎂'.repeat(140) }, held);
       await gets(one, 'transfer/h', { ...commit, amounts: null }, refused('omit it'));

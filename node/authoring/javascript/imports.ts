@@ -1,5 +1,5 @@
 /** Detects changes to the files that a script imports from outside its project's sources. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
@@ -9,39 +9,49 @@ import type { Project } from '../project.ts';
 import { sourceFiles } from '../source-files.ts';
 import { bundle, lacksPackages, plainBundle } from './bundle.ts';
 
-/**
- * A hash of those files' contents; empty if there are none. Imports are resolved again each time, because
- * an update of a package can replace a link and leave the old files.
- * @throws AuthoringError PROGRAM_BUILD_FAILED, PROGRAM_PROJECT
- */
-export async function importsHash({ folder, recipe }: Project): Promise<string> {
+/** The hashes of those files, by their paths from the source folder, in the order of their imports. */
+export type ImportHashes = Readonly<Record<string, string>>;
+
+/** Leaves out the files that do not exist. */
+function hashesOf(source: string, names: readonly string[]): ImportHashes {
+  const present = names.filter((name) => existsSync(resolve(source, name)));
+  return Object.fromEntries(
+    present.map((name) => [name, hash('sha256', readFileSync(resolve(source, name)))]),
+  );
+}
+
+/** @throws AuthoringError PROGRAM_BUILD_FAILED, PROGRAM_PROJECT */
+export async function importHashes({ folder, recipe }: Project): Promise<ImportHashes> {
   const { bytesByFile } = await plainBundle(recipe);
   const source = realpathSync(recipe.sources[0]);
   const own = new Set((await sourceFiles(folder, source)).map(({ path }) => path));
-  const others = [...bytesByFile.keys()]
-    .map((name) => resolve(source, name))
-    .filter((path) => !own.has(path) && existsSync(path));
-  if (others.length === 0) return '';
-  const hash = createHash('sha256');
-  for (const path of others) {
-    const bytes = readFileSync(path);
-    hash.update(`${bytes.length}\0`).update(bytes);
-  }
-  return hash.digest('hex');
+  return hashesOf(
+    source,
+    [...bytesByFile.keys()].filter((name) => !own.has(resolve(source, name))),
+  );
 }
 
-/** @param stamped - The hash from the build. Without one, the script that the module carries is compared. */
-export async function haveImportsChanged(project: Project, stamped?: string): Promise<boolean> {
+/**
+ * Resolves the imports again, because an update of a package can replace a link and leave the old files.
+ * @param stamped - The hashes from the build. Without them, the script that the module carries is compared.
+ */
+export async function haveImportsChanged(
+  project: Project,
+  stamped?: ImportHashes,
+): Promise<boolean> {
   try {
-    const hash = await importsHash(project);
-    if (stamped !== undefined) return hash !== stamped;
-    const carried = hash === '' ? null : programSource(readFileSync(project.target));
+    const hashes = Object.values(await importHashes(project));
+    if (stamped !== undefined) return hashes.join() !== Object.values(stamped).join();
+    const carried = hashes.length === 0 ? null : programSource(readFileSync(project.target));
     return carried?.isWhole === true && carried.text !== (await bundle(project.recipe)).code;
   } catch (error) {
     // Whoever loads a damaged module reports it.
     if (error instanceof ProgramError) return false;
-    // A built project may be deployed without its packages.
-    if (error instanceof AuthoringError) return !lacksPackages(error);
-    throw error;
+    if (!(error instanceof AuthoringError)) throw error;
+    // A built project may be deployed without its sources, or without its packages.
+    if (error.code === 'PROGRAM_PROJECT') return false;
+    if (!lacksPackages(error)) return true;
+    const left = hashesOf(realpathSync(project.recipe.sources[0]), Object.keys(stamped ?? {}));
+    return Object.keys(left).some((name) => left[name] !== stamped![name]);
   }
 }

@@ -6,7 +6,7 @@
  * all give the same script.
  */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
-import { basename, dirname, join, posix, relative, sep } from 'node:path';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { OnResolveArgs, Plugin, PluginBuild } from 'esbuild';
 
 const namespace = 'portable';
@@ -53,9 +53,11 @@ async function locate(
   if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
   const owner = packageAt(found.path);
   const entersPackage = owner !== null && owner.root !== packageAt(resolveDir)?.root;
+  const source = bundler.initialOptions.absWorkingDir!;
+  const route = resolve(source, dirname(importer), relative(resolveDir, found.path));
   const name = entersPackage
     ? `node_modules/${owner.name}@${manifestAt(owner.root).version ?? ''}${withSlashes(found.path).slice(owner.root.length)}`
-    : posix.join(posix.dirname(importer), withSlashes(relative(resolveDir, found.path)));
+    : withSlashes(relative(source, route));
   const file = realpathSync(found.path);
   // A package.json above the author's own files must not change the program.
   if (!name.startsWith('node_modules/')) return { name, file, sideEffects: true };
@@ -133,6 +135,7 @@ export function portablePaths(
     // A link into node_modules must keep its package's name.
     bundler.initialOptions.preserveSymlinks = true;
     const names: Names = new Map();
+    const nameByFile = new Map<string, string>();
 
     bundler.onResolve({ filter: /./ }, async (asked) => {
       if (asked.pluginData === 'asked') return null;
@@ -143,7 +146,13 @@ export function portablePaths(
         (await addFile(bundler, names, found));
       if (conflict !== null) return { errors: [{ text: conflict }] };
       if (found === null) return null;
-      const { name, sideEffects } = found;
+      const { name, file, sideEffects } = found;
+      const otherName = nameByFile.get(file) ?? name;
+      nameByFile.set(file, name);
+      if (otherName !== name) {
+        const text = `${file} is imported both through a link and by another path, so it would run twice: use one of them`;
+        return { errors: [{ text }] };
+      }
       const isDirect = name.startsWith('node_modules/') && !importer.startsWith('node_modules/');
       return { namespace, path: name, sideEffects, ...(isDirect && ofPackages) };
     });

@@ -78,8 +78,7 @@ export function sentenceOf(value) {
 
 /** The reason for the arguments of `refuse`. All of them are shown, as in a log. */
 export function reasonOf(parts) {
-  const given = parts.filter((part) => part != null);
-  return given.length === 0 ? 'refused' : given.map(sentenceOf).join(' ');
+  return parts.every((part) => part == null) ? 'refused' : parts.map(sentenceOf).join(' ');
 }
 
 /** Describes an exception. The source line is left out unless `hasLine` is set. */

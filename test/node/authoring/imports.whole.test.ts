@@ -122,6 +122,18 @@ test('two copies of a package must be equal unless their versions differ', async
   expect((await bundle(await recipeAt('copies', 2))).code).toMatch(/percent=7.*percent=19/);
 });
 
+test('a file runs once, whichever way it is imported', async () => {
+  const project = projectOf(
+    "import './rows.js'; import '../more.js'; export function transact() {}",
+  );
+  write('twice', {
+    shop: { ...project, 'source/rows.js': 'once()', 'more.js': "import '../shop/source/rows.js'" },
+  });
+  expect((await bundle(await recipeAt('twice', 2))).code.match(/once/g)).toHaveLength(1);
+  write('twice', { link: 'shop/source', shop: { 'more.js': "import '../link/rows.js'" } });
+  await expect(bundle(await recipeAt('twice', 2))).rejects.toThrow('would run twice');
+});
+
 describe.each([undefined, 2])('a build with the runtime %s', (runtime) => {
   const root = `stale-${runtime}`;
   const folders = {
@@ -159,9 +171,12 @@ describe.each([undefined, 2])('a build with the runtime %s', (runtime) => {
     },
   );
 
-  test('can be used without its packages', async () => {
+  test('can be used without its packages, until another import changes', async () => {
+    await program(`build ${root}/shop`);
     rmSync(at(root, 'shop/node_modules'), { recursive: true });
     expect(await state()).toBe('fresh');
+    write(root, { shop: { 'index.js': 'export default 5;' } });
+    expect(await state()).toBe('PROGRAM_STALE');
   });
 });
 

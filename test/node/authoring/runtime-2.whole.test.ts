@@ -304,7 +304,7 @@ describe('arguments', () => {
 
   test.each([
     ['{ code: "NO", missing: 5 }', '{"code":"NO","missing":5}'],
-    ['"short by", 5n', 'short by 5n'],
+    ['"short by", 5n, null', 'short by 5n null'],
     ['[NaN, undefined, Symbol("s"), new Date(NaN)]', '[NaN,undefined,Symbol(s),Invalid Date]'],
     ['new Map([[1, new Set("a")]]), new Uint8Array(1)', 'Map [[1,Set ["a"]]] Uint8Array [0]'],
     ['{ cause: Object.assign(new Error("no"), { code: 1 }) }', '{"cause":Error: no {"code":1}}'],

@@ -5,7 +5,7 @@ const namePattern = /^[\w.:@-]{1,64}$/;
 const currencyPattern = /^[A-Z0-9]{3,12}$/;
 const memoLengthMax = 140;
 const requestFields = ['createdMs', 'legs', 'memo', 'expiresMs'];
-const optionalFields = ['kind', 'createdMs', 'expiresMs', 'memo'];
+const optionalFields = ['kind', 'createdMs', 'memo'];
 const legFields = ['from', 'to', 'amount', 'currency'];
 
 export type Fields = Record<string, unknown>;
@@ -64,6 +64,8 @@ export function requestFlaw(message: unknown): string | null {
 function contentFlaw({ createdMs, expiresMs, legs, memo }: Fields): string | null {
   if (createdMs !== undefined && !isWhole(createdMs))
     return 'createdMs must be milliseconds since 1970';
+  // JSON turns NaN into null, which must not turn a hold into a payment.
+  if (expiresMs === null) return 'expiresMs is null: omit it to pay at once';
   if (expiresMs !== undefined && !isWhole(expiresMs))
     return 'expiresMs must be milliseconds since 1970';
   if (memo !== undefined && !isMemo(memo))
