@@ -1,4 +1,6 @@
 /** Long computations as generators, so that a host can do other work between their steps. */
+import type { Paced } from './pace.ts';
+
 /**
  * Work that yields after every few thousand hashes, which take a few milliseconds. A host with nothing
  * else to do runs it with {@link atOnce}; a busy host calls `next` whenever it is ready.
@@ -9,7 +11,7 @@ export type Resumable<T> = Generator<void, T>;
 export const stretchHashCount = 4_096;
 
 /** Runs work to completion. */
-export function atOnce<T>(work: Resumable<T>): T {
+export function atOnce<T>(work: Resumable<T> | Paced<T>): T {
   for (;;) {
     const { done, value } = work.next();
     if (done === true) return value;

@@ -3,24 +3,53 @@
  *
  * Works in Node and in web pages, because it imports nothing from Node.
  */
+
+import type { Paced } from '../../protocol/pace.ts';
 import type { Resumable } from '../../protocol/steps.ts';
 
 /** Approximate milliseconds of work before yielding to the event loop. */
 const workSliceMs = 8;
 
+/** The end of the slice that all work shares in this turn of the event loop; null if none has begun. */
+let sliceEndMs: number | null = null;
+let lastTurn: Promise<void> = Promise.resolve();
+
+function beginSlice(): number {
+  sliceEndMs = performance.now() + workSliceMs;
+  void immediate().then(() => {
+    sliceEndMs = null;
+  });
+  return sliceEndMs;
+}
+
+/** Whether long work must wait for `nextSlice`. A series of short tasks uses up a slice too. */
+export function isSliceOver(): boolean {
+  return performance.now() >= (sliceEndMs ?? beginSlice());
+}
+
+/** Resumes one caller in each turn of the event loop, so that many tasks delay a vote no longer than one. */
+export async function nextSlice(): Promise<void> {
+  lastTurn = lastTurn.then(immediate);
+  await lastTurn;
+  beginSlice();
+}
+
 /**
  * Runs work to completion, yielding to the event loop every few milliseconds.
  * @throws the signal's reason if it is aborted before the work ends
  */
-export async function runInSlices<T>(work: Resumable<T>, signal?: AbortSignal): Promise<T> {
-  let untilMs = performance.now() + workSliceMs;
-  for (;;) {
+export async function runInSlices<T>(
+  work: Resumable<T> | Paced<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  for (let waitCount = 0; ; ) {
+    if (isSliceOver()) {
+      await nextSlice();
+      // Other work may have used up the first slice, which must not decide whether short work ends.
+      if (waitCount++ > 0) signal?.throwIfAborted();
+    }
     const { done, value } = work.next();
     if (done === true) return value;
-    if (performance.now() < untilMs) continue;
-    await immediate();
-    signal?.throwIfAborted();
-    untilMs = performance.now() + workSliceMs;
   }
 }
 

@@ -19,6 +19,7 @@ import type { Topic } from '../../protocol/replica/input.ts';
 import type {
   RowChannel,
   RowFetch,
+  RowWrite,
   SequenceResult,
   SequenceTask,
 } from '../../protocol/table/transact/sequence.ts';
@@ -327,6 +328,12 @@ export type CallOutcome =
 
 /** The rows of a table, as the host of an order has them. `load` resolves to false if it has failed. */
 export type HostRows = Omit<RowChannel, 'wait'> & {
+  /** Like `range`, but the host does other work meanwhile. */
+  readonly rangeInSlices: (
+    ...asked: Parameters<RowChannel['range']>
+  ) => Promise<ReturnType<RowChannel['range']>>;
+  /** Takes writes that the next range, or the result, would otherwise have to carry. */
+  readonly write: (changes: readonly RowWrite[]) => void;
   readonly load: (wanted: RowFetch) => Promise<boolean>;
 };
 

@@ -1,5 +1,6 @@
 /** What every host of tables does for an order of transactions. */
 import type { TableReply, TableRequest, TransactRequest } from '../../protocol/table/host.ts';
+import { runInSlices } from '../base/async.ts';
 import type { Executor, HostRows, TransactOutcome } from '../base/interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
 
@@ -25,6 +26,8 @@ export async function transactInSandbox(
   const hostRows: HostRows = {
     rows: (keys) => rows.rows(keys),
     range: (query, changes) => rows.range(query, changes),
+    rangeInSlices: (query, changes) => runInSlices(rows.pacedRange(query, changes)),
+    write: (changes) => rows.write(changes),
     load: async (wanted) => {
       const work = rows.load(wanted);
       try {

@@ -31,6 +31,8 @@ export type Codec<T> = {
 
 /** Default maximum number of CBOR items in an encoding: a few milliseconds of work. */
 const headsMaxDefault = 65_536;
+/** Encoding more than this again, only to compare it, would keep a validator from voting. */
+const copiedBytesMax = 16 * 1024 * 1024;
 
 /** The rules of dag-cbor. We never use its links, and supporting them would add 4 kB to a web page. */
 const strictly = {
@@ -104,8 +106,9 @@ function codecBy<T>(
       mark('E6');
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
-    const value = shaped(shape, readPlain(bytes) ?? parse(read, bytes), name);
-    if (!isWrittenAs(shape, value, bytes)) {
+    const plain = readPlain(bytes);
+    const value = shaped(shape, plain ?? parse(read, bytes), name);
+    if (!isWrittenAs(shape, value, bytes, plain)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
     }
@@ -115,9 +118,25 @@ function codecBy<T>(
   return { name, bytesMax, shape, encode, decode };
 }
 
-function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
+function isSameWire(a: Wire, b: Wire | undefined): boolean {
+  if (a instanceof Uint8Array && b instanceof Uint8Array) return a === b || sameBytes(a, b);
+  if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
+  return a.length === b.length && a.every((item, at) => isSameWire(item, b[at]));
+}
+
+/** @param plain - What `readPlain` has made of the bytes, which are then its canonical encoding. */
+function isWrittenAs<T>(
+  shape: Shape<T>,
+  value: T,
+  bytes: Uint8Array,
+  plain: Wire | undefined,
+): boolean {
   try {
-    return sameBytes(viewPlain(shape.write(value)), bytes);
+    const wire = shape.write(value);
+    return (
+      (bytes.length > copiedBytesMax && isSameWire(wire, plain)) ||
+      sameBytes(viewPlain(wire), bytes)
+    );
   } catch (error) {
     // A string that started with two U+FEFF characters still starts with one after decoding.
     if (error instanceof CodecError) return false;

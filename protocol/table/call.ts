@@ -2,17 +2,18 @@
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import type { StepReply } from '../machine/turn.ts';
+import { isDue, type Paced, pause } from '../pace.ts';
 import { fuelCallMax } from '../params.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
 import { byteFuel } from './limits.ts';
+import { decodeLines } from './lines.ts';
 import { callBaseFuel, type RoundInput } from './round-formats.ts';
 import {
   blaming,
   bytesOfLines,
   InvalidRow,
   keyText,
-  linesOfBytes,
   parseJsonText,
   parseTuple,
   valueText,
@@ -95,7 +96,7 @@ export function* runRows(
         key: called.length === 1 ? called[0]!.key : null,
       });
     }
-    readAnswer(reply.value, called, round.round, tally);
+    yield* readAnswer(reply.value, called, round.round, tally);
     check();
   }
 }
@@ -104,12 +105,12 @@ export function* runRows(
  * The host fills in the key and the sender itself, because it does not trust a program's output.
  * @see spec/protocol/table.md Z16
  */
-function readAnswer(
+function* readAnswer(
   answer: Uint8Array,
   rows: readonly AddressedRow[],
   round: number,
   tally: StepTally,
-): void {
+): Paced<void> {
   mark('Z16');
   let at = 0;
   const blame = () => ({ code: 'STEP_OUTPUT', key: rows[at]?.key ?? null, line: null });
@@ -117,8 +118,9 @@ function readAnswer(
     lines.push(line);
     tally.length += line.length + 1;
   };
-  blaming(blame, () => {
-    for (const line of linesOfBytes(answer)) {
+  yield* blaming(blame, function* () {
+    for (const line of yield* decodeLines(answer)) {
+      if (isDue(line.length)) yield pause;
       const row = rows[at];
       if (row === undefined) throw new InvalidRow('it has too many rows');
       if (line[0] === '=') {

@@ -8,7 +8,7 @@ import { byteFuel } from './limits.ts';
 import type { GroupLog } from './order-formats.ts';
 import { gatherPages } from './paged/gather.ts';
 import { PageOverlay } from './paged/overlay.ts';
-import { type PageLimits, pageLimits, readPageList } from './paged/page.ts';
+import { indexPages, type PageLimits, pageLimits, readPageList } from './paged/page.ts';
 import { stepPagedPart } from './paged/step.ts';
 import { newPartTally, type PartTally } from './part.ts';
 import {
@@ -30,7 +30,8 @@ export function* openGroupRows(
   limits: PageLimits,
 ): TableWork<GroupRows> {
   if (format === 2) return yield* TrieOverlay.open(root, patch ?? null);
-  return new PageOverlay(root, yield* readPageList(root), limits);
+  const pages = yield* readPageList(root);
+  return new PageOverlay(root, pages, yield* indexPages(pages), limits);
 }
 
 /** The result of a gather, and the fuel that it has used. @see spec/protocol/table.md Z10 to Z13 */

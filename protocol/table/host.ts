@@ -1,9 +1,17 @@
 /** The requests that table computations make to their host: blobs, program calls and pauses. */
 import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../machine/turn.ts';
+import type { Paced } from '../pace.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
-import type { RowChannel, RowFetch, SequenceResult, SequenceTask } from './transact/sequence.ts';
+import type { StoredRange } from './transact/message.ts';
+import type {
+  RowChannel,
+  RowFetch,
+  RowWrite,
+  SequenceResult,
+  SequenceTask,
+} from './transact/sequence.ts';
 import type { TrieNode } from './trie/node.ts';
 import type { TrieQuery, TrieView } from './trie/view.ts';
 
@@ -32,6 +40,10 @@ export type TransactRequest = {
 
 /** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
 export type TransactRows = Omit<RowChannel, 'wait'> & {
+  /** Like `range`, for a sandbox that can wait for the answer. */
+  readonly pacedRange: (...asked: Parameters<RowChannel['range']>) => Paced<StoredRange | null>;
+  /** Takes writes that the next range, or the result, would otherwise have to carry. */
+  readonly write: (changes: readonly RowWrite[]) => void;
   readonly load: (wanted: RowFetch) => TableWork<void>;
 };
 
@@ -72,10 +84,6 @@ export type TableRequest =
 export type TableReply = readonly Uint8Array[] | StepReply | TrieView | SequenceResult | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 
-export const pause: TableRequest = { kind: 'pause' };
-/** The number of lines processed between two pauses. */
-export const stretchLineCount = 4_096;
-
 export function* blobsOf(
   request: Extract<TableRequest, { kind: 'read' | 'write' | 'write-list' }>,
 ): TableWork<readonly Uint8Array[]> {
@@ -110,22 +118,4 @@ export function* unlessFailed<T>(
       return { failure: tableFailure('TABLE_DAMAGED') };
     throw error;
   }
-}
-
-/**
- * A stable sort with pauses. Sorting millions of lines at once would keep a seat from voting for
- * seconds.
- */
-export function* sortedBy<T>(all: readonly T[], compare: (a: T, b: T) => number): TableWork<T[]> {
-  if (all.length <= stretchLineCount) return all.toSorted(compare);
-  const left = yield* sortedBy(all.slice(0, all.length >> 1), compare);
-  const right = yield* sortedBy(all.slice(all.length >> 1), compare);
-  const merged: T[] = [];
-  let a = 0;
-  let b = 0;
-  while (merged.length < all.length) {
-    const isLeft = b === right.length || (a < left.length && compare(left[a]!, right[b]!) <= 0);
-    if (merged.push(isLeft ? left[a++]! : right[b++]!) % stretchLineCount === 0) yield pause;
-  }
-  return merged;
 }

@@ -2,16 +2,11 @@
 import { mark } from '../assert.ts';
 import type { Codec } from '../codec/codec.ts';
 import { textEnd } from '../json.ts';
+import { isDue, mapPaced, type Paced, pause, sortedBy } from '../pace.ts';
 import { valueBytesMax } from '../params.ts';
 import { TableFault, tableFailure } from './failure.ts';
-import {
-  blobsOf,
-  pause,
-  sortedBy,
-  stretchLineCount,
-  type TableWork,
-  writeUnlessEmpty,
-} from './host.ts';
+import { blobsOf, type TableWork, writeUnlessEmpty } from './host.ts';
+import { decodeLines, encodeLines } from './lines.ts';
 import {
   type FailedPart,
   type GatherInput,
@@ -20,11 +15,9 @@ import {
 } from './round-formats.ts';
 import {
   blaming,
-  bytesOfLines,
   compareKeys,
   keyText,
   lineCountMax,
-  linesOfBytes,
   parseTuple,
   textAt,
   valueText,
@@ -50,7 +43,12 @@ export function* readRound<Done extends DonePartOutput>(
 ): TableWork<readonly Done[]> {
   mark('Z10');
   const values = yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: valueBytesMax });
-  const parts = values.flatMap((value) => format.decode(value)).sort((a, b) => a.part - b.part);
+  const lanes = yield* mapPaced(
+    values,
+    (value) => format.decode(value),
+    ({ length }) => length,
+  );
+  const parts = lanes.flat().sort((a, b) => a.part - b.part);
   const done = parts.map((part) => {
     if (part.kind === 'failed') throw new TableFault(part.failure);
     return part;
@@ -80,29 +78,37 @@ export function* numberedLines(batch: Uint8Array): TableWork<readonly string[]> 
   mark('Z11');
   let line: number | null = null;
   const blame = () => ({ code: 'TABLE_BATCH', key: null, line });
-  const lines = blaming(blame, () => linesOfBytes(batch));
-  let length = 0;
-  for (const [at, text] of lines.entries()) {
-    line = at + 1;
-    lines[at] = blaming(blame, () => {
+  return yield* blaming(blame, function* () {
+    const lines = yield* decodeLines(batch);
+    let length = 0;
+    for (const [at, text] of lines.entries()) {
+      line = at + 1;
+      if (isDue(text.length)) yield pause;
       const [key, message] = parseTuple(text, 2);
-      return `[${keyText(key)},${at + 1},${valueText(message)}]`;
-    });
-    // A number such as 1e15 grows when it is written out.
-    length += lines[at].length;
-    if (length > 2 * roundBytesMax) throw tooLarge('the messages of the batch are too long');
-    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
-  }
-  return lines;
+      lines[at] = `[${keyText(key)},${line},${valueText(message)}]`;
+      // A number such as 1e15 grows when it is written out.
+      length += lines[at].length;
+      if (length > 2 * roundBytesMax) throw tooLarge('the messages of the batch are too long');
+    }
+    return lines;
+  });
+}
+
+/** A line `[key, from, message]` as its row gets it. */
+export function withoutKey(line: string): string {
+  return `[${line.slice(textEnd(line, 1) + 1)}`;
+}
+
+/** Sorts the messages of one row. The sort is stable, so each sender's messages stay in order. */
+export function sortedBySender(messages: readonly string[]): Paced<string[]> {
+  return sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
 }
 
 /** Returns the lines of each blob. The line limit applies to all blobs together. */
 function* readLines(cids: readonly Uint8Array[]): TableWork<readonly (readonly string[])[]> {
   const all: string[][] = [];
-  for (const blob of yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax })) {
-    all.push(linesOfBytes(blob, lineCountMax - sum(all, ({ length }) => length)));
-    yield pause;
-  }
+  for (const blob of yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax }))
+    all.push(yield* decodeLines(blob, lineCountMax - sum(all, ({ length }) => length)));
   return all;
 }
 
@@ -114,11 +120,13 @@ export function* writeRefusals(
   for (const lines of parts)
     for (const text of lines) {
       const line = Number.parseInt(text.slice(textEnd(text, 1) + 1), 10) || 0;
-      if (all.push({ text, key: textAt(text), line }) % stretchLineCount === 0) yield pause;
+      all.push({ text, key: textAt(text), line });
+      if (isDue(text.length)) yield pause;
     }
   const sorted = yield* sortedBy(all, (a, b) => a.line - b.line || compareKeys(a.key, b.key));
+  const texts = yield* mapPaced(sorted, ({ text }) => text);
   return {
-    refusals: yield* writeUnlessEmpty(bytesOfLines(sorted.map(({ text }) => text))),
+    refusals: yield* writeUnlessEmpty(yield* encodeLines(texts)),
     refused: sorted.length,
   };
 }

@@ -1,11 +1,13 @@
 /** What the steps of both table formats share: the limits of a part, its fuel, and its output. */
 import { mark } from '../assert.ts';
+import { isDue, pause } from '../pace.ts';
 import { type AddressedRow, runRows, type StepTally } from './call.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import { type TableWork, writeUnlessEmpty } from './host.ts';
 import { byteFuel } from './limits.ts';
+import { encodeLines } from './lines.ts';
 import { callBaseFuel, type PartOutput, type RoundInput, roundBytesMax } from './round-formats.ts';
-import { bytesOfLines, lineCountMax, tooManyLines } from './row.ts';
+import { lineCountMax, tooManyLines } from './row.ts';
 
 /**
  * The maximum total length of the values that the steps of one part return, in UTF-16 code units. The
@@ -47,12 +49,13 @@ export function* stepRows(
     const last = row.messages.at(-1)!;
     row.value = last.slice(last.indexOf(',') + 1, -1);
     tally.made += row.value.length;
+    if (isDue(last.length)) yield pause;
   }
 }
 
 export function* writeOutput(tally: PartTally): TableWork<PartOutput> {
-  const sent = bytesOfLines(tally.sent);
-  const refused = bytesOfLines(tally.refused);
+  const sent = yield* encodeLines(tally.sent);
+  const refused = yield* encodeLines(tally.refused);
   const bytes = sent.length + refused.length;
   checkSize({ ...tally, length: bytes });
   tally.fuel += byteFuel * BigInt(bytes);

@@ -3,6 +3,7 @@
 import { mark } from '../assert.ts';
 import { utf8 } from '../bytes.ts';
 import { parseJson, textEnd } from '../json.ts';
+import type { Paced } from '../pace.ts';
 import type { TableFailure } from './failure.ts';
 import { TableFault, tableFailure } from './failure.ts';
 
@@ -130,9 +131,12 @@ export function parseTuple(text: string, length: number): readonly unknown[] {
 }
 
 /** Runs `work`, and converts an invalid key or value into a failure of the transition. */
-export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () => T): T {
+export function* blaming<T>(
+  blame: () => Omit<TableFailure, 'detail'>,
+  work: () => Paced<T>,
+): Paced<T> {
   try {
-    return work();
+    return yield* work();
   } catch (error) {
     if (error instanceof InvalidRow) throw new TableFault({ ...blame(), detail: error.detail });
     throw error;

@@ -1,5 +1,5 @@
 /** Runs an order of transactions in a sandbox process, which loads this file for its first such order. */
-import type { RowChannel, RowFetch } from '../../../protocol/table/transact/sequence.ts';
+import type { RowChannel, RowFetch, RowWrite } from '../../../protocol/table/transact/sequence.ts';
 import { askParent } from './channel.ts';
 import { HostFailure } from './instance.ts';
 import { sentWriteCountMax } from './row-channel.ts';
@@ -13,23 +13,38 @@ function awaitRows({ isNeeded }: RowFetch): void {
     throw new HostFailure('unavailable', 'rows of the table are unavailable');
 }
 
+/** The parent decodes and checks a result without a pause, so that has at most this many writes. */
+const resultWriteCountMax = 16_384;
+
+/** Sends writes to the parent until at most `countMax` are left, and returns those. */
+function sendExcess(
+  changes: readonly RowWrite[],
+  countMax: number,
+  step?: () => void,
+): readonly RowWrite[] {
+  let at = 0;
+  for (; changes.length - at > countMax; at += sentWriteCountMax) {
+    askParent(['writes', null, changes.slice(at, at + sentWriteCountMax)]);
+    step?.();
+  }
+  return changes.slice(at);
+}
+
 /** `row-channel.ts` answers these questions. */
 const parentRows: RowChannel = {
   rows: (keys) => askParent(['rows', keys]),
-  range: ({ prefix, from, limit }, changes) => {
-    let at = 0;
-    for (; changes.length - at > sentWriteCountMax; at += sentWriteCountMax)
-      askParent(['writes', null, changes.slice(at, at + sentWriteCountMax)]);
-    return askParent(['range', [prefix, from, limit], changes.slice(at)]);
-  },
+  range: ({ prefix, from, limit }, changes) =>
+    askParent(['range', [prefix, from, limit], sendExcess(changes, sentWriteCountMax)]),
   wait: () => awaitRows({ isNeeded: true }),
 };
 
 /** @throws errors that `localFailure` converts */
 export function runInChild(task: TransactTask, { programAt, step }: TaskHost): TaskResult {
   const run = runTransactTask(task, programAt(task.programPath), parentRows, step);
-  for (let next = run.next(); ; next = run.next()) {
-    if (next.done) return next.value;
-    awaitRows(next.value);
-  }
+  let next = run.next();
+  for (; !next.done; next = run.next()) awaitRows(next.value);
+  const ended = next.value;
+  if (ended.kind !== 'transacted' || ended.result.end !== 'done') return ended;
+  const changes = sendExcess(ended.result.changes, resultWriteCountMax, step);
+  return { ...ended, result: { ...ended.result, changes } };
 }

@@ -49,10 +49,9 @@ export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows):
   // A written key counts twice here, and so does a spare byte that a guess and a scout both use. The rest
   // covers the answers with which an honest child exceeds its allowances.
   let bytesLeft = 3 * largeOrderLimits.rowBytes + 2 * Math.max(spare.bytes, 0);
-  const writes: RowWrite[] = [];
   return {
     lengthMax: questionLengthMax,
-    answer: (question) => {
+    answer: async (question) => {
       const [kind, asked, changes] = question as [string, string[], RowWrite[]];
       check(bytesLeft >= 0);
       if (kind === 'load') return rows.load({ isNeeded: Boolean(asked) });
@@ -66,10 +65,9 @@ export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows):
       }
       check((kind === 'writes' || kind === 'range') && changes.length <= sentWriteCountMax);
       bytesLeft -= checkWrites(changes, bytesLeft);
-      writes.push(...changes);
-      if (kind === 'writes') return null;
+      if (kind === 'writes') return rows.write(changes);
       const query = rangeQueryOf(asked, separator);
-      const range = rows.range(query, writes.splice(0));
+      const range = await rows.rangeInSlices(query, changes);
       if (range !== null) bytesLeft -= rangeCost(query, range).bytes;
       return range;
     },

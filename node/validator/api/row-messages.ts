@@ -1,5 +1,6 @@
 /** Searches the journal, backward, for the transitions whose input may have a message for one row. */
 import { transitionCodec } from '../../../protocol/ledger/tables/store.ts';
+import { isDue, type Paced, pause } from '../../../protocol/pace.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import {
@@ -7,6 +8,7 @@ import {
   rowChangeCountMax,
   searchedInputBytesMax,
 } from '../../api-schema/routes/tables.ts';
+import { runInSlices } from '../../base/async.ts';
 import type { NodeTables } from '../runtime/tables/node-tables.ts';
 import { type RowSearch, searchLimits } from './row-changes.ts';
 
@@ -14,9 +16,11 @@ import { type RowSearch, searchLimits } from './row-changes.ts';
 const keyPattern = /\[\s*(?="([^"\\]{0,200})(["\\]))/g;
 
 /** Never false if a line has the key, however it is spelled. A group's log has its lines as they are. */
-function mayAddress(input: Uint8Array, key: string): boolean {
-  for (const [, start, end] of new TextDecoder().decode(input).matchAll(keyPattern))
+function* mayAddress(input: Uint8Array, key: string): Paced<boolean> {
+  for (const [, start, end] of new TextDecoder().decode(input).matchAll(keyPattern)) {
     if (end === '"' ? key === start : key.startsWith(start!)) return true;
+    if (isDue()) yield pause;
+  }
   return false;
 }
 
@@ -46,7 +50,8 @@ export async function searchRowMessages(
     else if (outcome.kind === 'done' && batch !== null) {
       const input = batch.bytes > searchedInputBytesMax ? null : await journal.input(table, number);
       bytes += input?.length ?? 0;
-      if (input === null || mayAddress(input, key)) found.candidates.push(number);
+      if (input === null || (await runInSlices(mayAddress(input, key), signal)))
+        found.candidates.push(number);
     }
     const isSpent =
       count >= limits.transitions || bytes >= limits.bytes || performance.now() >= endMs;

@@ -1,6 +1,7 @@
 /** Reads the versions of tables for the API: their roots, their lists of pages, and the pages. */
 
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import type { Digest } from '../../../protocol/crypto/hash.ts';
 import {
   type TableHead,
   type TableStore,
@@ -9,24 +10,34 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { leafHash } from '../../../protocol/merkle/list.ts';
 import {
+  type LeafHasher,
+  type ListTree,
+  listTreeStretches,
+  treeProof,
+} from '../../../protocol/merkle/tree.ts';
+import { mapPaced, type Paced } from '../../../protocol/pace.ts';
+import {
+  decodePageList,
   emptyTableList,
-  pageFinder,
-  pagesOfList,
+  indexPages,
+  pageCodec,
   type TablePage,
 } from '../../../protocol/table/paged/page.ts';
+import { placeOf } from '../../../protocol/table/paged/step.ts';
 import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { isTrieRoot, nodeWork, TrieNode } from '../../../protocol/table/trie/node.ts';
 import {
   linesOfPage,
   outlineQuery,
+  pageOfSubtree,
   pageQuery,
-  pagesOfOutline,
 } from '../../../protocol/table/trie/pages.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
-import { withTimeout } from '../../base/async.ts';
+import { runInSlices, turns, withTimeout } from '../../base/async.ts';
 import type { WantedTrie } from '../runtime/tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../storage/pages/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
@@ -41,7 +52,39 @@ export type PageList = {
   readonly pages: readonly TablePage[];
   /** The index of the page that contains a path. */
   readonly find: (path: Uint8Array) => number;
+  /** The Merkle path of a page's entry. */
+  readonly prove: (index: number) => Promise<Digest[]>;
 };
+
+/** The pages of a version, in the order of their prefixes. In format 2, each is described only on demand. */
+export type IndexedPages = Pick<readonly TablePage[], 'length' | 'at'>;
+
+function* readOutline(view: TrieView): Paced<IndexedPages> {
+  const pieces = yield* view.pacedPieces(outlineQuery);
+  return pagesOfStubs(yield* mapPaced(pieces, (piece) => TrieNode.stub(piece), nodeWork));
+}
+
+function pagesOfStubs(stubs: readonly TrieNode[]): IndexedPages {
+  return { length: stubs.length, at: (index) => stubs[index] && pageOfSubtree(stubs[index]) };
+}
+
+function* readList(root: Uint8Array, bytes: Uint8Array): Paced<PageList> {
+  const pages = yield* decodePageList(root, bytes);
+  const hashLeaf: LeafHasher = (index, target, at) =>
+    target.set(leafHash(pageCodec.encode(pages[index]!)), at);
+  let tree: Promise<ListTree> | undefined;
+  const prove: PageList['prove'] = async (index) => {
+    tree ??= runInSlices(listTreeStretches(pages.length, hashLeaf));
+    return treeProof(await tree, index, hashLeaf);
+  };
+  return { bytes, pages, find: yield* indexPages(pages), prove };
+}
+
+/** Whether a version has a page with the same prefix and rows. */
+export function hasPage(pages: IndexedPages, { prefix, cid }: TablePage): boolean {
+  const found = pages.at(placeOf((index) => pages.at(index)!.prefix, prefix, 0, pages.length));
+  return found?.prefix === prefix && sameBytes(found.cid, cid);
+}
 
 /** The number of the oldest record that the state keeps. */
 export function oldestRecord({ transitions }: TableHead): number {
@@ -87,7 +130,9 @@ export function rootOfVersion(
 
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export function tableReader({ tables }: ApiParts['node']) {
-  const outlines = recent<readonly TablePage[]>(listCountMax);
+  const outlines = recent<IndexedPages>(listCountMax);
+  /** A listing has the upper part of a trie in memory, so those of one table run in turn. */
+  const listings = turns();
   const lists = recent<PageList>(listCountMax);
   const resume = resumableWork<Uint8Array | null>('fetching the page', workMsMax);
   const read = async (
@@ -104,7 +149,10 @@ export function tableReader({ tables }: ApiParts['node']) {
     if (bytes !== null) return bytes;
     throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(wanted.cid) });
   };
-  const provided = async <T>({ root }: WantedTrie, work: Promise<T | null>): Promise<T> => {
+  const provided = async <T>(
+    { root }: Pick<WantedTrie, 'root'>,
+    work: Promise<T | null>,
+  ): Promise<T> => {
     const found = await withTimeout(work, workMsMax, () => {
       throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
     });
@@ -113,6 +161,18 @@ export function tableReader({ tables }: ApiParts['node']) {
   };
   const trie = (asked: WantedTrie, signal: AbortSignal): Promise<TrieView> =>
     provided(asked, tables.openTrie(asked, signal));
+  const outline = async (
+    table: Uint8Array,
+    root: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<IndexedPages | null> => {
+    const known = outlines.get(hex(root));
+    if (known !== undefined || signal.aborted) return known ?? null;
+    const view = await tables.openTrie({ table, root, queries: [outlineQuery] }, signal);
+    const pages = view && (await runInSlices(readOutline(view)));
+    if (pages !== null) outlines.set(hex(root), pages);
+    return pages;
+  };
   const reader = {
     trie,
     witness: (asked: WantedTrie, signal: AbortSignal): Promise<Uint8Array> => {
@@ -125,13 +185,15 @@ export function tableReader({ tables }: ApiParts['node']) {
       table: Uint8Array,
       root: Uint8Array,
       signal: AbortSignal,
-    ): Promise<readonly TablePage[]> => {
+    ): Promise<IndexedPages> => {
       if (!isTrieRoot(root)) return (await reader.list(table, root, signal)).pages;
-      const pages =
+      return (
         outlines.get(hex(root)) ??
-        pagesOfOutline(await trie({ table, root, queries: [outlineQuery] }, signal));
-      outlines.set(hex(root), pages);
-      return pages;
+        provided(
+          { root },
+          listings.exclusive(hex(table), () => outline(table, root, signal)),
+        )
+      );
     },
     list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal): Promise<PageList> => {
       if (isTrieRoot(root)) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 2 });
@@ -140,8 +202,7 @@ export function tableReader({ tables }: ApiParts['node']) {
       const bytes = sameBytes(root, emptyTableList.cid)
         ? emptyTableList.bytes
         : await read(table, { cid: root, prefix: null, bytesMax: listBlobBytesMax }, signal);
-      const pages = pagesOfList(root, bytes);
-      const list = { bytes, pages, find: pageFinder(pages) };
+      const list = await runInSlices(readList(root, bytes));
       lists.set(hex(root), list);
       return list;
     },

@@ -9,7 +9,8 @@ import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { allPaths, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.ts';
-import { witnessOf } from '../../../protocol/table/trie/witness.ts';
+import { answerBytes, pacedWitness } from '../../../protocol/table/trie/witness.ts';
+import { runInSlices } from '../../base/async.ts';
 import type { tableReader } from './table-pages.ts';
 
 const sampledKeyCount = 256;
@@ -21,19 +22,22 @@ type WantedRow = {
   readonly key: string;
 };
 /** The value is JSON. `state` is a proof of the head. */
-type FoundRow = { readonly value: () => string; readonly proof: (state: Uint8Array) => Uint8Array };
+type FoundRow = {
+  readonly value: () => string;
+  readonly proof: (state: Uint8Array) => Promise<Uint8Array>;
+};
 
 async function pagedRow(
   reader: TableReader,
   { table, head: { root }, key }: WantedRow,
   signal: AbortSignal,
 ): Promise<FoundRow> {
-  const { pages, find } = await reader.list(table, root, signal);
+  const { pages, find, prove } = await reader.list(table, root, signal);
   const index = find(pathOf(key));
   const lines = await reader.page(table, root, pages[index]!, signal);
   return {
     value: () => rowInPage(lines, key) ?? 'null',
-    proof: (state) => issueRowProof({ state, key, pages, index, lines }),
+    proof: async (state) => issueRowProof({ state, key, pages, index, lines }, await prove(index)),
   };
 }
 
@@ -47,7 +51,8 @@ async function trieRow(
   const view = await reader.trie({ table, root, queries }, signal);
   return {
     value: () => valueOfLine(view.find(path).row?.line, quoted(key)),
-    proof: (state) => issueTrieRowProof(state, key, witnessOf(view, queries)),
+    proof: async (state) =>
+      issueTrieRowProof(state, key, await runInSlices(pacedWitness(view, queries, answerBytes))),
   };
 }
 
@@ -78,7 +83,7 @@ export async function firstKeys(
 ): Promise<readonly string[]> {
   const { root } = head;
   if (!isTrieRoot(root)) {
-    const [page] = await reader.pages(table, root, signal);
+    const page = (await reader.pages(table, root, signal)).at(0);
     return linesOfBytes(await reader.page(table, root, page!, signal)).map((line) => textAt(line));
   }
   const query = spanQuery(grains.rows, allPaths, sampledKeyCount);

@@ -38,6 +38,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
+import { isSliceOver, nextSlice } from '../../base/async.ts';
 import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -47,7 +48,7 @@ import { bytesResponse, json, type ParamsOf, type Route, route } from './route.t
 import { type RowSearch, searchRowChanges } from './row-changes.ts';
 import { searchRowMessages } from './row-messages.ts';
 import { finalFreshness } from './status-view.ts';
-import { oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
+import { hasPage, oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
 import { readRow } from './table-row.ts';
 import { workView } from './table-work-view.ts';
 
@@ -84,13 +85,23 @@ function tableAt(node: ApiParts['node'], address: string) {
 
 function headRoutes({ node }: ApiParts): readonly Route[] {
   return [
-    route(routes.tables, ({ query: { cursor, limit, owner } }) => {
-      const data: TableView[] = [];
+    route(routes.tables, async ({ query: { cursor, limit, owner } }) => {
+      const freshness = finalFreshness(node);
+      const listed: ReturnType<typeof tableAt>[] = [];
+      let next: string | null = null;
       for (const address of node.tables.addresses(cursor, owner)) {
-        if (data.length === limit) return json({ data, next: address, ...finalFreshness(node) });
-        data.push(tableView(tableAt(node, address)));
+        if (listed.length === limit) {
+          next = address;
+          break;
+        }
+        listed.push(tableAt(node, address));
       }
-      return json({ data, next: null, ...finalFreshness(node) });
+      const data: TableView[] = [];
+      for (const table of listed) {
+        if (isSliceOver()) await nextSlice();
+        data.push(tableView(table));
+      }
+      return json({ data, next, ...freshness });
     }),
     route(routes.table, ({ params }) =>
       json({ ...tableView(tableAt(node, params.address)), ...finalFreshness(node) }),
@@ -168,18 +179,20 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
   return [
     route(
       routes.transitions,
-      ({ params, query: { cursor = Infinity, limit, since = 0, ...wanted } }) => {
+      async ({ params, query: { cursor = Infinity, limit, since = 0, ...wanted } }) => {
         const { store, table, head } = tableAt(node, params.address);
+        const freshness = finalFreshness(node);
         const minNumber = Math.max(since, oldestRecord(head));
         const data: TransitionView[] = [];
         for (let at = Math.min(cursor, head.transitions - 1); at >= minNumber; at--) {
-          if (data.length === limit) return json({ data, next: `${at}`, ...finalFreshness(node) });
+          if (data.length === limit) return json({ data, next: `${at}`, ...freshness });
+          if (isSliceOver()) await nextSlice();
           const record = store.transition(table, at).get()!;
           const own = { writer: hex(record.writer), tag: `${record.tag}`, version: record.version };
           if (Object.entries(wanted).every(([name, one]) => own[name as keyof typeof own] === one))
             data.push(transitionView(record));
         }
-        return json({ data, next: null, ...finalFreshness(node) });
+        return json({ data, next: null, ...freshness });
       },
     ),
     route(routes.transitionReceipt, async ({ params }) => {
@@ -290,7 +303,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       const head = state === null ? latest : headIn(state);
       if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
       const row = await readRow(reader, { table, head, key }, signal);
-      if (state !== null) return bytesResponse(row.proof(state), cborType);
+      if (state !== null) return bytesResponse(await row.proof(state), cborType);
       const value = parseJson(row.value());
       return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
     },
@@ -368,7 +381,10 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
     }),
     route(routes.tableWitness, ({ params, body, request }) =>
       witnessSlots(request)(async () => {
-        const asked = { ...rootOf(params), queries: queriesCodec.decode(await body()) };
+        const version = rootOf(params);
+        const bytes = await body();
+        if (isSliceOver()) await nextSlice();
+        const asked = { ...version, queries: queriesCodec.decode(bytes) };
         const witness = await reader.witness(asked, request.signal).catch(explain(params));
         return bytesResponse(witness, cborType);
       }),
@@ -378,28 +394,26 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
       async ({ params, query: { cursor = 0, limit }, request: { signal } }) => {
         const pages = await pagesOf(params, signal);
         const soon = AbortSignal.any([signal, AbortSignal.timeout(comparisonMsMax)]);
-        const before = await pagesOf({ ...params, version: params.version - 1 }, soon).then(
-          (list) => new Map(list.map(({ prefix, cid }) => [prefix, hex(cid)])),
+        const before = await pagesOf({ ...params, version: params.version - 1 }, soon).catch(
           (error: unknown) => {
-            if (error instanceof ApiServerError) return null;
+            if (error instanceof ApiServerError || soon.aborted) return null;
             throw error;
           },
         );
-        const data = pages.slice(cursor, cursor + limit).map(
-          (page, at): TablePageView => ({
-            index: cursor + at,
-            ...page,
-            cid: cidView(page.cid),
-            changed: before && before.get(page.prefix) !== hex(page.cid),
-          }),
-        );
+        const data: TablePageView[] = [];
+        for (let index = cursor; index < Math.min(cursor + limit, pages.length); index++) {
+          if (isSliceOver()) await nextSlice();
+          const page = pages.at(index)!;
+          const changed = before && !hasPage(before, page);
+          data.push({ index, ...page, cid: cidView(page.cid), changed });
+        }
         return json({ data, next: cursor + limit < pages.length ? `${cursor + limit}` : null });
       },
     ),
     route(routes.tablePage, async ({ params, request: { signal } }) => {
       const { table, root } = rootOf(params);
       const pages = await pagesOf(params, signal);
-      const page = pages[params.index] ?? unknown(`no page ${params.index}`);
+      const page = pages.at(params.index) ?? unknown(`no page ${params.index}`);
       const bytes = await reader.page(table, root, page, signal).catch(explain(params));
       return bytesResponse(bytes, bytesType);
     }),

@@ -78,8 +78,10 @@ export type RowProofPieces = {
   readonly lines: Uint8Array;
 };
 
-export function issueRowProof({ state, key, pages, index, lines }: RowProofPieces): Uint8Array {
-  const path = inclusionProof(pages.map(pageCodec.encode), index);
+export function issueRowProof(
+  { state, key, pages, index, lines }: RowProofPieces,
+  path: readonly Uint8Array[] = inclusionProof(pages.map(pageCodec.encode), index),
+): Uint8Array {
   return tableProofCodec.encode({
     ...front,
     state,

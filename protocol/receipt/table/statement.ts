@@ -38,7 +38,7 @@ import { pageLimits } from '../../table/paged/page.ts';
 import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
 import { grains, select, spanQuery } from '../../table/trie/view.ts';
-import { viewOfWitness } from '../../table/trie/witness.ts';
+import { viewOfWitness, witnessRowCount } from '../../table/trie/witness.ts';
 import { handoverCountMax, handoverShape } from '../handover.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
@@ -245,6 +245,8 @@ function witnessedLines(
   { witness, key }: Pick<TrieStatementRequest, 'witness' | 'key'>,
 ): CheckOutcome<readonly Uint8Array[]> {
   mark('Z115');
+  const count = witnessRowCount(witness);
+  if (count > pageLimits.rows) return fails('AUDIT_ROW', `the witness has ${count} rows`);
   if (key !== null) {
     const rows = checkTrieRows(root, witness, [key]);
     return { ...rows, value: rows.value && [lineOf(key, rows.value[0]!.value)] };
@@ -252,7 +254,7 @@ function witnessedLines(
   const view = viewOfWitness(root, witness);
   if (view === null) return fails('AUDIT_ROW', "the witness does not match the table's root hash");
   const { pieces } = select(view.top, spanQuery(grains.rows), view.tryOpen);
-  return pieces.length > 0 && pieces.length <= pageLimits.rows
+  return pieces.length > 0
     ? holds(
         'the witness matches the root',
         pieces.map(({ line }) => utf8(line!)),

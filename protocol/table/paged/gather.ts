@@ -1,8 +1,10 @@
 /** Gathers on a table of format 1: merge a round's new pages into the page list, and sort the next round's messages by page. */
 
 import { mark } from '../../assert.ts';
+import { groupPaced, isDue, pause } from '../../pace.ts';
 import { pathOf } from '../holders.ts';
-import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { encodeLines } from '../lines.ts';
 import {
   type GatherMeter,
   gatherRefusals,
@@ -24,11 +26,11 @@ import {
   steppedCodec,
   tableBytesMax,
 } from '../round-formats.ts';
-import { bytesOfLines, InvalidRow, textAt } from '../row.ts';
+import { InvalidRow, textAt } from '../row.ts';
 import {
+  indexPages,
   joinPages,
   type PageLimits,
-  pageFinder,
   planJoins,
   readPageList,
   type TablePage,
@@ -54,14 +56,10 @@ export function* gatherPages(
     throw tooLarge(`a table has at most ${tableBytesMax} bytes in ${pageCountMax} pages`);
   meter.bytes +=
     listEntryCost * pages.length + (batch?.bytes ?? 0) + sum(done, ({ bytes }) => bytes);
-  const find = pageFinder(pages);
+  const find = yield* indexPages(pages);
   const inboxes = new Map<number, string[]>();
   for (const lines of yield* readMessages(batch, done))
-    for (const [at, line] of lines.entries()) {
-      const place = find(pathOf(textAt(line)));
-      if (inboxes.get(place)?.push(line) === undefined) inboxes.set(place, [line]);
-      if (at % stretchLineCount === stretchLineCount - 1) yield pause;
-    }
+    yield* groupPaced(lines, (line) => find(pathOf(textAt(line))), inboxes);
   const work = pages.flatMap((page, at) => {
     const lines = inboxes.get(at) ?? [];
     const count = lines.length + (isEach ? page.rows : 0);
@@ -121,18 +119,22 @@ function* writeParts(
   let before = 0;
   let partBytes = 0;
   for (const one of work) {
-    const entry = { page: one.page, messages: bytesOfLines(one.lines) };
+    const entry = { page: one.page, messages: yield* encodeLines(one.lines) };
     const run = Math.floor(before / share);
     if (runs.get(run)?.push(entry) === undefined) runs.set(run, [entry]);
     before += costOf(one);
     partBytes += one.page.bytes + entry.messages.length;
-    if (one.lines.length >= stretchLineCount / 16) yield pause;
+    if (isDue()) yield pause;
   }
   if (
     sum([...runs.values()].flat(), ({ messages }) => messages.length) >
     partBytesMax - roundBytesMax
   )
     throw tooLarge('the messages of the batch are too long');
-  const blobs = [...runs.values()].map(roundPartCodec.encode);
+  const blobs: Uint8Array[] = [];
+  for (const run of runs.values()) {
+    blobs.push(roundPartCodec.encode(run));
+    yield pause;
+  }
   return { parts: yield* blobsOf({ kind: 'write', of: 'other', blobs }), partBytes };
 }

@@ -1,5 +1,6 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
 import { groupBy } from '../../group-by.ts';
+import { groupPaced, isDue, pause, sortedBy } from '../../pace.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import { pathOf } from '../holders.ts';
@@ -7,15 +8,14 @@ import type { TableWork } from '../host.ts';
 import { byteFuel } from '../limits.ts';
 import { sum } from '../messages.ts';
 import { listEntryCost, pageCountMax, type TableSize } from '../round-formats.ts';
-import { compareKeys, lineAt, type PageText, pageText, quoted, textAt } from '../row.ts';
+import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
 import { replacePages } from './gather.ts';
 import {
   type DraftPage,
   joinPages,
   type PageLimits,
-  pageFinder,
   planJoins,
-  readPageBytes,
+  readPageTexts,
   type TablePage,
   writePageList,
   writePages,
@@ -35,11 +35,16 @@ export class PageOverlay implements GroupRows {
   readonly #rows = new Map<string, OverlaidRow>();
   readonly #changed = new Set<OverlaidRow>();
 
-  constructor(root: Uint8Array, pages: readonly TablePage[], limits: PageLimits) {
+  constructor(
+    root: Uint8Array,
+    pages: readonly TablePage[],
+    find: (path: Uint8Array) => number,
+    limits: PageLimits,
+  ) {
     this.#root = root;
     this.#pages = pages;
     this.#limits = limits;
-    this.#find = pageFinder(pages);
+    this.#find = find;
   }
 
   get listBytes(): number {
@@ -52,16 +57,23 @@ export class PageOverlay implements GroupRows {
 
   /** Returns the rows in page order and then key order, including those that do not exist. */
   *read(keys: readonly string[], allowance: ReadCost): TableWork<RowsRead> {
-    const byPage = groupBy(keys, (key) => this.#rows.get(key)?.page ?? this.#find(pathOf(key)));
+    const byPage = yield* groupPaced(
+      keys,
+      (key) => this.#rows.get(key)?.page ?? this.#find(pathOf(key)),
+    );
     const bytes = sum([...byPage.keys()], (page) => this.#pages[page]!.bytes);
     const cost = { fuel: byteFuel * BigInt(bytes), pages: byPage.size };
     if (cost.fuel > allowance.fuel || cost.pages > allowance.pages) return { ...cost, rows: null };
     const unread = [...byPage.keys()].filter((page) => !this.#texts.has(page));
-    const blobs = yield* readPageBytes(unread.map((page) => this.#pages[page]!));
-    for (const [at, page] of unread.entries()) this.#texts.set(page, pageText(blobs[at]!));
+    const texts = yield* readPageTexts(unread.map((page) => this.#pages[page]!));
+    for (const [at, page] of unread.entries()) this.#texts.set(page, texts[at]!);
     for (const [page, own] of byPage)
-      for (const key of own) if (!this.#rows.has(key)) this.#rows.set(key, this.#locate(page, key));
-    return { ...cost, rows: keys.map((key) => this.#rows.get(key)!).sort(inPageOrder) };
+      for (const key of own) {
+        if (!this.#rows.has(key)) this.#rows.set(key, this.#locate(page, key));
+        if (isDue(key.length)) yield pause;
+      }
+    const rows = keys.map((key) => this.#rows.get(key)!);
+    return { ...cost, rows: yield* sortedBy(rows, inPageOrder) };
   }
 
   #locate(page: number, key: string): OverlaidRow {
@@ -96,7 +108,8 @@ export class PageOverlay implements GroupRows {
     const limits = this.#limits;
     if (this.#changed.size === 0) return this.#pages;
     const drafts: DraftPage[] = [];
-    for (const [page, rows] of groupBy([...this.#changed].sort(inPageOrder), ({ page }) => page))
+    const changed = yield* sortedBy([...this.#changed], inPageOrder);
+    for (const [page, rows] of groupBy(changed, ({ page }) => page))
       drafts.push(
         ...(yield* withRows(this.#pages[page]!.prefix, this.#texts.get(page)!, rows, limits)),
       );

@@ -4,11 +4,21 @@ import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { CodecError } from '../../codec/error.ts';
 import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
-import { blobCid, listBlob, listBlobBytesMax, verifyListBlob } from '../../merkle/blob.ts';
+import { blobCid, listBlob, listBlobBytesMax, readListStretches } from '../../merkle/blob.ts';
+import { isDue, mapPaced, type Paced, pacedSteps, pause, unpaced } from '../../pace.ts';
 import { cidBytes } from '../../params.ts';
 import { pathOf } from '../holders.ts';
-import { blobsOf, pause, stretchLineCount, type TableWork } from '../host.ts';
-import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, textAt } from '../row.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { encodeLines } from '../lines.ts';
+import {
+  bytesOfLines,
+  compareKeys,
+  InvalidRow,
+  linesOfBytes,
+  type PageText,
+  pageText,
+  textAt,
+} from '../row.ts';
 
 /** The maximum size of a page. Tests use smaller limits. */
 export type PageLimits = { readonly rows: number; readonly bytes: number };
@@ -53,9 +63,14 @@ export function isUnder(path: Uint8Array, prefix: string): boolean {
 
 /** Verifies a page list against its root and decodes it. @throws InvalidRow, CodecError */
 export function pagesOfList(root: Uint8Array, bytes: Uint8Array): readonly TablePage[] {
-  const entries = verifyListBlob(root, bytes);
-  if (entries === null) throw new InvalidRow('it is no list');
-  return entries.map(pageCodec.decode);
+  return unpaced(decodePageList(root, bytes));
+}
+
+/** The same with pauses. */
+export function* decodePageList(root: Uint8Array, bytes: Uint8Array): Paced<readonly TablePage[]> {
+  const list = yield* pacedSteps(readListStretches(root, bytes));
+  if (list === null) throw new InvalidRow('it is no list');
+  return yield* mapPaced(new Array(list.count).keys(), (at) => pageCodec.decode(list.entry(at)));
 }
 
 export function* readPageList(root: Uint8Array): TableWork<readonly TablePage[]> {
@@ -66,21 +81,31 @@ export function* readPageList(root: Uint8Array): TableWork<readonly TablePage[]>
     cids: [root],
     bytesMax: listBlobBytesMax,
   });
-  return pagesOfList(root, bytes!);
+  return yield* decodePageList(root, bytes!);
 }
 
 /** Returns the root. @see spec/protocol/table.md Z5 */
 export function* writePageList(pages: readonly TablePage[]): TableWork<Uint8Array> {
   mark('Z5');
-  return (yield* blobsOf({ kind: 'write-list', entries: pages.map(pageCodec.encode) }))[0]!;
+  const entries = yield* mapPaced(pages, pageCodec.encode);
+  return (yield* blobsOf({ kind: 'write-list', entries }))[0]!;
 }
 
 /** The lines of each page. */
 export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
-  return (yield* readPageBytes(pages)).map((blob) => linesOfBytes(blob));
+  const blobs = yield* readPageBytes(pages);
+  return yield* mapPaced(
+    blobs,
+    (blob) => linesOfBytes(blob),
+    ({ length }) => length,
+  );
 }
 
-export function* readPageBytes(pages: readonly TablePage[]): TableWork<Uint8Array[]> {
+export function* readPageTexts(pages: readonly TablePage[]): TableWork<PageText[]> {
+  return yield* mapPaced(yield* readPageBytes(pages), pageText, ({ length }) => length);
+}
+
+function* readPageBytes(pages: readonly TablePage[]): TableWork<Uint8Array[]> {
   const filled = pages.filter(({ rows }) => rows > 0);
   const cids = filled.map(({ cid }) => cid);
   const prefixes = filled.map(({ prefix }) => prefix);
@@ -103,12 +128,20 @@ type PageTree = number | readonly [PageTree, PageTree];
  * @throws InvalidRow if the pages leave a gap or overlap
  */
 export function pageFinder(pages: readonly TablePage[]): (path: Uint8Array) => number {
+  return unpaced(indexPages(pages));
+}
+
+/** The same with pauses. */
+export function* indexPages(pages: readonly TablePage[]): Paced<(path: Uint8Array) => number> {
   let next = 0;
-  const treeOf = (prefix: string): PageTree => {
+  function* treeOf(prefix: string): Paced<PageTree> {
+    if (isDue()) yield pause;
     if (!pages[next]?.prefix.startsWith(prefix)) throw new InvalidRow('its pages leave a gap');
-    return pages[next]!.prefix === prefix ? next++ : [treeOf(`${prefix}0`), treeOf(`${prefix}1`)];
-  };
-  const root = treeOf('');
+    return pages[next]!.prefix === prefix
+      ? next++
+      : [yield* treeOf(`${prefix}0`), yield* treeOf(`${prefix}1`)];
+  }
+  const root = yield* treeOf('');
   if (next < pages.length) throw new InvalidRow('its pages overlap');
   return (path) => {
     let tree = root;
@@ -141,7 +174,7 @@ export function* splitPage(
   known?: readonly Uint8Array[],
 ): TableWork<readonly DraftPage[]> {
   mark('Z4');
-  const blob = lines.length <= limits.rows ? bytesOfLines(lines) : null;
+  const blob = lines.length <= limits.rows ? yield* encodeLines(lines) : null;
   if (blob !== null && blob.length <= limits.bytes) return [{ prefix, rows: lines.length, blob }];
   if (prefix.length === pathBits) throw new InvalidRow('it has a key twice');
   const halves = [0, 1].map(() => ({ lines: [] as string[], paths: [] as Uint8Array[] }));
@@ -150,7 +183,7 @@ export function* splitPage(
     const half = halves[bitOf(path, prefix.length)]!;
     half.lines.push(line);
     half.paths.push(path);
-    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+    if (isDue(line.length)) yield pause;
   }
   const pages: (readonly DraftPage[])[] = [];
   for (const [bit, half] of halves.entries())

@@ -2,9 +2,11 @@
 
 import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
-import { textEnd } from '../../json.ts';
+import { isDue, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { decodeLines } from '../lines.ts';
+import { sortedBySender, withoutKey } from '../messages.ts';
 import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import {
   type PartOutput,
@@ -13,19 +15,11 @@ import {
   type RoundPart,
   roundPartCodec,
 } from '../round-formats.ts';
-import {
-  compareKeys,
-  lineAt,
-  linesOfBytes,
-  type PageText,
-  pageText,
-  quoted,
-  textAt,
-} from '../row.ts';
+import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
 import {
   type DraftPage,
   type PageLimits,
-  readPageBytes,
+  readPageTexts,
   splitPage,
   type TablePage,
   writePages,
@@ -58,10 +52,10 @@ function* stepGroup(
   limits: PageLimits,
   tally: PartTally,
 ): TableWork<readonly TablePage[]> {
-  const read = (yield* readPageBytes(group.map(({ page }) => page))).map(pageText);
+  const read = yield* readPageTexts(group.map(({ page }) => page));
   const rows: (readonly PlacedRow[])[] = [];
   for (const [at, { page, messages }] of group.entries()) {
-    const waiting = linesOfBytes(messages);
+    const waiting = yield* decodeLines(messages);
     const count = waiting.length + (round.each === null ? 0 : page.rows);
     allowWork(tally, round, {
       bytes: page.bytes + messages.length,
@@ -70,7 +64,8 @@ function* stepGroup(
     });
     rows.push(yield* addressedRows(read[at]!, waiting, round));
   }
-  yield* stepRows(rows.flat(), round, tally);
+  // `flat` takes many times as long.
+  yield* stepRows(([] as PlacedRow[]).concat(...rows), round, tally);
   checkSize(tally);
   mark('Z17');
   const drafts: (readonly DraftPage[])[] = [];
@@ -90,11 +85,11 @@ function* addressedRows(
   const count = page.starts.length - 1;
   if (each !== null)
     for (let at = 0; at < count; at++) inbox.set(textAt(lineAt(page, at)), [`[0,${each}]`]);
-  for (const [at, line] of waiting.entries()) {
+  for (const line of waiting) {
     const key = textAt(line);
-    const message = `[${line.slice(textEnd(line, 1) + 1)}`;
+    const message = withoutKey(line);
     if (inbox.get(key)?.push(message) === undefined) inbox.set(key, [message]);
-    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+    if (isDue(line.length)) yield pause;
   }
   let end = 0;
   const rows: PlacedRow[] = [];
@@ -103,15 +98,14 @@ function* addressedRows(
   const keyAt = (index: number): string => (keys[index] ??= textAt(lineAt(page, index)));
   for (const key of yield* sortedBy([...inbox.keys()], compareKeys)) {
     let messages = inbox.get(key)!;
-    // The sort is stable, so each sender's messages stay in order.
-    if (round > 1 && messages.length > 1)
-      messages = yield* sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
+    if (round > 1 && messages.length > 1) messages = yield* sortedBySender(messages);
     const first = placeOf(keyAt, key, end, count);
     const name = quoted(key);
     const exists = first < count && keyAt(first) === key;
     end = exists ? first + 1 : first;
     const value = exists ? lineAt(page, first).slice(name.length + 2, -1) : 'null';
-    if (rows.push({ key, name, value, messages, first, end }) % stretchLineCount === 0) yield pause;
+    rows.push({ key, name, value, messages, first, end });
+    if (isDue(name.length)) yield pause;
   }
   return rows;
 }
@@ -147,21 +141,25 @@ export function* withRows(
     if (value !== 'null') pieces.push(`[${name},${value}]\n`);
     rows += Number(value !== 'null') - (end - first);
     copied = end;
+    if (isDue()) yield pause;
   }
   pieces.push(text.slice(starts[copied]));
-  const blob = rows <= limits.rows ? utf8(pieces.join('')) : null;
+  const mayFit =
+    rows <= limits.rows && (yield* sumPaced(pieces, ({ length }) => length)) <= limits.bytes;
+  const blob = mayFit ? utf8(pieces.join('')) : null;
   if (blob !== null && blob.length <= limits.bytes) return [{ prefix, rows, blob }];
-  return yield* splitPage(prefix, changedLines({ text, starts }, changed), limits);
+  return yield* splitPage(prefix, yield* changedLines({ text, starts }, changed), limits);
 }
 
 /** Not derived from the new text: the `each` value of an edit is one row even if it has line breaks. */
-function changedLines(page: PageText, rows: readonly PlacedRow[]): readonly string[] {
+function* changedLines(page: PageText, rows: readonly PlacedRow[]): Paced<readonly string[]> {
   const next: string[] = [];
   let copied = 0;
   for (const { name, value, first, end } of rows) {
     while (copied < first) next.push(lineAt(page, copied++));
     if (value !== 'null') next.push(`[${name},${value}]`);
     copied = end;
+    if (isDue()) yield pause;
   }
   while (copied < page.starts.length - 1) next.push(lineAt(page, copied++));
   return next;

@@ -19,12 +19,12 @@ import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
+import { encodeLines } from '../lines.ts';
 import { numberedLines } from '../messages.ts';
 import type { GroupLog, TableOrder } from '../order-formats.ts';
-import { bytesOfLines } from '../row.ts';
 import type { TrieOverlay } from '../trie/overlay.ts';
 import type { TransactCost } from './message.ts';
-import { isApplied, outcomesRoot } from './outcomes.ts';
+import { hashOutcomes, isApplied } from './outcomes.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
 import type { SequenceResult } from './sequence.ts';
 
@@ -97,9 +97,9 @@ export class GroupTransactions {
     this.#spare = result.spare;
     if (result.end === 'exceeded') return exceeded();
     const values = yield* rows.valuesAfter(result.changes);
-    const outcomes = bytesOfLines(result.outcomes);
+    const outcomes = yield* encodeLines(result.outcomes);
     const refused = result.outcomes.filter((line) => !isApplied(line)).length;
-    const root = outcomesRoot(order.lines, outcomes);
+    const root = yield* hashOutcomes(order.lines, outcomes);
     return { used: result.used, messages, done: { values, outcomes, root, refused } };
   }
 }

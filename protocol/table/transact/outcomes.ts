@@ -3,7 +3,8 @@ import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, struct } from '../../codec/schema.ts';
-import { listRoot } from '../../merkle/list.ts';
+import { leafHash, listRootOfHashes } from '../../merkle/list.ts';
+import { mapPaced, type Paced, unpaced } from '../../pace.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { InvalidRow, linesOfBytes, parseTuple } from '../row.ts';
 
@@ -45,8 +46,14 @@ export function outcomeLeaves(lines: Uint8Array, outcomes: Uint8Array): Uint8Arr
 
 /** @throws InvalidRow @see spec/protocol/transactions.md Z138 */
 export function outcomesRoot(lines: Uint8Array, outcomes: Uint8Array): Uint8Array {
+  return unpaced(hashOutcomes(lines, outcomes));
+}
+
+/** The same with pauses. */
+export function* hashOutcomes(lines: Uint8Array, outcomes: Uint8Array): Paced<Uint8Array> {
   mark('Z138');
-  return listRoot(outcomeLeaves(lines, outcomes));
+  const leaves = outcomeLeaves(lines, outcomes);
+  return listRootOfHashes(yield* mapPaced(leaves, leafHash, ({ length }) => length));
 }
 
 export type OrderOutcomes = { readonly lines: Uint8Array; readonly outcomes: Uint8Array };

@@ -1,20 +1,26 @@
 /** The host's side of an order of transactions: answers the sandbox from the trie, without waiting. */
 import { assert } from '../../assert.ts';
+import { mapPaced, type Paced, unpaced } from '../../pace.ts';
 import type { GroupRow } from '../group-rows.ts';
 import type { TableWork, TransactRows } from '../host.ts';
-import { withChanges } from '../trie/changes.ts';
 import type { TrieNode } from '../trie/node.ts';
-import { changesOf, type TrieOverlay, type TrieRow } from '../trie/overlay.ts';
+import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
 import { rangeSpan } from '../trie/path.ts';
 import {
   grains,
   type NodeOpener,
   pathQuery,
-  select,
+  selectPaced,
   spanQuery,
   type TrieQuery,
 } from '../trie/view.ts';
-import { type RangeQuery, type StoredRange, type StoredRow, transactLimits } from './message.ts';
+import {
+  type RangeQuery,
+  rowCost,
+  type StoredRange,
+  type StoredRow,
+  transactLimits,
+} from './message.ts';
 import type { RowFetch, RowWrite } from './sequence.ts';
 
 /** `hintBytes` is what the group may still fetch of rows that no message needs yet. */
@@ -25,10 +31,13 @@ const hintedRowCountMax = 4_096;
 const nodeBytes = 64;
 /** A range fetches this many rows at a time, because its limit allows 32 times the bytes that it pays for. */
 const rangeFetchRowCount = 256;
+/** An answer leaves out further guesses once its rows cost this much: about 200 typical rows, or 3 of the deepest. */
+const answerFuelMax = 2n ** 25n;
 
 export class OrderRows implements TransactRows {
   readonly #group: RowsOfGroup;
-  /** The order's writes that the sandbox has sent. */
+  /** The order's writes that the sandbox has sent: since the last range, and before it. */
+  readonly #newer: RowWrite[] = [];
   readonly #values = new Map<TrieRow, string>();
   /** The trie with those writes, once a range has needed it. */
   #top: TrieNode | null | undefined;
@@ -45,23 +54,41 @@ export class OrderRows implements TransactRows {
   rows(keys: readonly string[]): readonly (StoredRow | null)[] {
     const { overlay } = this.#group;
     this.#needed = [];
-    return keys.map((key, at) => {
+    const found: (StoredRow | null)[] = [];
+    let fuel = 0n;
+    for (const key of keys) {
+      if (fuel >= answerFuelMax) break;
       const row = overlay.rowAtHand(key);
-      if (row !== null) return [row.value, row.depth];
-      const query = pathQuery(overlay.view.pathOf(key));
-      if (at === 0) this.#needed = [query];
-      this.#noteLack(query);
-      return null;
-    });
+      const stored: StoredRow | null = row && [row.value, row.depth];
+      if (stored !== null) fuel += rowCost(key, stored).fuel;
+      else {
+        const query = pathQuery(overlay.view.pathOf(key));
+        if (found.length === 0) this.#needed = [query];
+        this.#noteLack(query);
+      }
+      found.push(stored);
+    }
+    return found;
   }
 
-  range({ prefix, from, limit }: RangeQuery, changes: readonly RowWrite[]): StoredRange | null {
+  write(changes: readonly RowWrite[]): void {
+    for (const change of changes) this.#newer.push(change);
+  }
+
+  range(query: RangeQuery, changes: readonly RowWrite[]): StoredRange | null {
+    return unpaced(this.pacedRange(query, changes));
+  }
+
+  *pacedRange(
+    { prefix, from, limit }: RangeQuery,
+    changes: readonly RowWrite[],
+  ): Paced<StoredRange | null> {
     const { view } = this.#group.overlay;
-    const top = this.#topAfter(changes);
+    const top = yield* this.#topAfter(changes);
     const span = rangeSpan(prefix, from, view.separator);
     let bytes = 0;
     let hasGaps = false;
-    const { pieces } = select(top, spanQuery(grains.rows, span, limit), (node) => {
+    const { pieces } = yield* selectPaced(top, spanQuery(grains.rows, span, limit), (node) => {
       if (hasGaps || bytes > transactLimits.rangeBytes) return null;
       const opened = view.tryOpen(node);
       hasGaps = opened === null;
@@ -74,7 +101,9 @@ export class OrderRows implements TransactRows {
     const ends = paths.map((path) => view.tryFind(path));
     const next = spanQuery(grains.rows, span, Math.min(limit, pieces.length + rangeFetchRowCount));
     this.#needed = [
-      ...(hasGaps ? select(top, next, view.tryOpen).gaps.map(({ query }) => query) : []),
+      ...(hasGaps
+        ? (yield* selectPaced(top, next, view.tryOpen)).gaps.map(({ query }) => query)
+        : []),
       ...paths.filter((_, at) => ends[at] === null).map((path) => pathQuery(path)),
     ];
     for (const query of this.#needed) this.#noteLack(query);
@@ -100,7 +129,7 @@ export class OrderRows implements TransactRows {
       else group.hintBytes -= nodeBytes + (opened.line === null ? 0 : opened.bytes);
       return opened;
     };
-    for (const query of hints) select(view.top, query, count);
+    for (const query of hints) yield* selectPaced(view.top, query, count);
   }
 
   #noteLack(query: TrieQuery): void {
@@ -110,25 +139,27 @@ export class OrderRows implements TransactRows {
 
   /** All of the order's writes, given those that no question has carried. */
   *valuesAfter(changes: readonly RowWrite[]): TableWork<Map<GroupRow, string>> {
-    yield* this.#group.overlay.load(changes.map(([key]) => key));
-    this.#note(changes);
+    const all = this.#newer.splice(0).concat(changes);
+    yield* this.#group.overlay.load(all.map(([key]) => key));
+    yield* this.#note(all);
     return this.#values;
   }
 
-  #note(changes: readonly RowWrite[]): readonly (readonly [TrieRow, string])[] {
-    return changes.map(([key, value]) => {
+  #note(changes: readonly RowWrite[]): Paced<(readonly [TrieRow, string])[]> {
+    return mapPaced(changes, ([key, value]) => {
       const row = this.#group.overlay.rowAtHand(key);
       assert(row !== null, 'a row is read before it is written');
       this.#values.set(row, value);
-      return [row, value];
+      return [row, value] as const;
     });
   }
 
   /** Deleted rows leave the trie, so a range never has to pass over them. */
-  #topAfter(changes: readonly RowWrite[]): TrieNode | null {
+  *#topAfter(changes: readonly RowWrite[]): Paced<TrieNode | null> {
     const { overlay } = this.#group;
-    const before = this.#top === undefined ? overlay.present() : this.#top;
-    this.#top = withChanges(before, changesOf(this.#note(changes)), overlay.view.open);
+    const before = this.#top === undefined ? yield* overlay.present() : this.#top;
+    const values = yield* this.#note(this.#newer.splice(0).concat(changes));
+    this.#top = yield* overlay.withValues(before, values);
     return this.#top;
   }
 }

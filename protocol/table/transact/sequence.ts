@@ -2,7 +2,7 @@
 import { textEnd } from '../../json.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { utf8Length } from '../row.ts';
-import { KeyGuesser, Scout, type ScoutingRun } from './look-ahead.ts';
+import { KeyGuesser, lookAheadCount, Scout, type ScoutingRun } from './look-ahead.ts';
 import {
   type MessageRows,
   type MessageRun,
@@ -45,7 +45,7 @@ export type SequenceResult =
 
 /** How the sandbox reaches the host's rows. An answer is null if the host must first fetch something. */
 export type RowChannel = {
-  /** The keys after the first are guesses. */
+  /** The keys after the first are guesses, and the answer may end before the last of them. */
   readonly rows: (keys: readonly string[]) => readonly (StoredRow | null)[];
   /** @param changes - The order's writes since the last such question. */
   readonly range: (query: RangeQuery, changes: readonly RowWrite[]) => StoredRange | null;
@@ -66,6 +66,14 @@ class RowsMissing extends Error {}
 const missingRow: StoredRow = ['null', 64];
 const missingRange: StoredRange = { lines: [], depth: 128 };
 
+/** Nobody pays for a wrong guess. An order may guess this many rows for each of its first lines, and for each paid read. */
+const guessesPer = { line: 8, read: 4 } as const;
+
+/** A deep or long row counts as several. */
+function rowCountOf(row: StoredRow | null): number {
+  return row === null ? 1 : 1 + (row[1] >> 5) + (row[0].length >> 12);
+}
+
 class Sequence {
   /** The number of times that a message has had to wait for rows. */
   waitCount = 0;
@@ -76,12 +84,14 @@ class Sequence {
   readonly #guesser: KeyGuesser;
   readonly #known = new Map<string, StoredRow>();
   readonly #unsent = new Map<string, string>();
+  #guessesLeft: number;
 
   constructor(task: SequenceTask, channel: RowChannel, call: SequenceCall) {
     this.#task = task;
     this.#channel = channel;
     this.#call = call;
     this.#guesser = new KeyGuesser(task.lines);
+    this.#guessesLeft = guessesPer.line * Math.min(task.lines.length, lookAheadCount);
     this.spare = task.spare;
   }
 
@@ -92,7 +102,11 @@ class Sequence {
   /** @throws RowsMissing */
   run(at: number, allowance: TransactCost): MessageRun {
     const rows: MessageRows = {
-      row: (key) => this.#waitFor(() => this.#row(key, at)),
+      row: (key) => {
+        const row = this.#waitFor(() => this.#row(key, at));
+        this.#guessesLeft += guessesPer.read * rowCountOf(row);
+        return row;
+      },
       range: (query) => this.#waitFor(() => this.#range(query)),
     };
     const { separator, fuel } = this.#task;
@@ -149,12 +163,14 @@ class Sequence {
   #row(key: string, at: number): StoredRow | null {
     const known = this.#known.get(key);
     if (known !== undefined) return known;
-    const guesses = this.hasSpare ? this.#guesser.after(key, at) : [];
+    const guesses = this.hasSpare && this.#guessesLeft > 0 ? this.#guesser.after(key, at) : [];
     const keys = [...new Set([key, ...guesses])].filter((one) => !this.#known.has(one));
     const found = this.#channel.rows(keys);
     for (const [place, row] of found.entries()) {
       if (row !== null) this.#known.set(keys[place]!, row);
-      if (place > 0) this.#spend(rowCost(keys[place]!, row ?? missingRow));
+      if (place === 0) continue;
+      this.#guessesLeft -= rowCountOf(row);
+      this.#spend(rowCost(keys[place]!, row ?? missingRow));
     }
     return found[0]!;
   }

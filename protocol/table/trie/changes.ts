@@ -1,14 +1,17 @@
 /** Applies changed rows to a trie. The work depends only on their number and depth. */
-import { pause, type TableWork } from '../host.ts';
+
+import { type Paced, pause } from '../../pace.ts';
+import { digestBytes } from '../../params.ts';
 import { TrieNode, trieOf } from './node.ts';
-import { bitAt, sideOf } from './path.ts';
+import { bitAt, sharedBits, sideOf } from './path.ts';
 import type { TrieView } from './view.ts';
 
 /** `line` is `[key,value]`, where null deletes the row. */
 export type RowChange = { readonly path: string; readonly line: string };
 
-/** The number of changes between two pauses. */
+/** The most changes between two pauses, and the most levels within partitions that they can pass. */
 const stretchChangeCount = 256;
+const stretchLevelCount = 2_048;
 
 function rowsOf(changes: readonly RowChange[], from: number, to: number): TrieNode[] {
   const rows: TrieNode[] = [];
@@ -62,15 +65,34 @@ export function withChanges(
   return change(top, 0, changes.length, 0);
 }
 
-/** Like {@link withChanges}, with pauses. The result is hashed. */
+/**
+ * Only a damaged list has a path twice. Whether that fails its transition depends on the multiples of
+ * `stretchChangeCount`, so a stretch ends at each of them, and nowhere else between equal paths.
+ */
+function stretchEnd(changes: readonly RowChange[], from: number): number {
+  let end = from + 1;
+  for (let levels = 0; end < changes.length && end % stretchChangeCount !== 0; end++) {
+    const { path } = changes[end]!;
+    const before = changes[end - 1]!.path;
+    const bits = 8 * path.length;
+    levels += bits - Math.max(sharedBits(path, before, bits), 8 * digestBytes);
+    if (levels > stretchLevelCount && path !== before) break;
+  }
+  return end;
+}
+
+/** Like {@link withChanges}, with pauses. */
 export function* applyChanges(
   { top, open }: Pick<TrieView, 'top' | 'open'>,
   changes: readonly RowChange[],
-): TableWork<TrieNode | null> {
+  { hashes } = { hashes: true },
+): Paced<TrieNode | null> {
   let changed = top;
-  for (let at = 0; at < changes.length; at += stretchChangeCount) {
-    changed = withChanges(changed, changes.slice(at, at + stretchChangeCount), open);
-    void changed?.digest;
+  for (let at = 0; at < changes.length; ) {
+    const end = stretchEnd(changes, at);
+    changed = withChanges(changed, changes.slice(at, end), open);
+    if (hashes) void changed?.digest;
+    at = end;
     yield pause;
   }
   return changed;

@@ -1,7 +1,9 @@
 /** Gathers on a table of format 2: divide a round's work by paths, or build the trie after the last round. */
 import { mark } from '../../assert.ts';
-import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { isDue, mapPaced, type Paced, pause, sortedBy } from '../../pace.ts';
+import { blobsOf, type TableWork } from '../host.ts';
 import { byteFuel } from '../limits.ts';
+import { encodeLines } from '../lines.ts';
 import {
   type GatherMeter,
   gatherRefusals,
@@ -19,8 +21,8 @@ import {
   partCountMax,
   roundBytesMax,
 } from '../round-formats.ts';
-import { bytesOfLines, InvalidRow, textAt, utf8Length } from '../row.ts';
-import { isTrieRoot, stubsOf, trieBytesMax, trieOf } from './node.ts';
+import { InvalidRow, textAt, utf8Length } from '../row.ts';
+import { hashedTrieOf, isTrieRoot, stubsOf, type TrieNode, trieBytesMax } from './node.ts';
 import {
   type ChangeList,
   checkListCount,
@@ -36,7 +38,6 @@ import {
   partChangesCodec,
   rowWorkBytes,
   steppedTrieCodec,
-  type TriePart,
   triePartCodec,
 } from './round-formats.ts';
 import { grains, spanQuery, TrieView } from './view.ts';
@@ -68,7 +69,8 @@ export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWo
     : changes.flatMap((one) => one.lists);
   meter.bytes +=
     listEntryCost * lists.length + (input.batch?.bytes ?? 0) + sum(done, ({ bytes }) => bytes);
-  const messages = (yield* readMessages(input.batch, done)).flat();
+  // `flat` takes many times as long.
+  const messages = ([] as string[]).concat(...(yield* readMessages(input.batch, done)));
   const { separator, top } = yield* openTrie(root, []);
   const isLast = done.length > 0 && messages.length === 0;
   const size = isLast
@@ -93,9 +95,11 @@ function* readPartChanges(cids: readonly Uint8Array[]): TableWork<readonly PartC
 
 function* pagesAsLists(root: Uint8Array): TableWork<readonly ChangeList[]> {
   mark('Z113');
-  return (yield* readPageList(root))
-    .filter(({ rows, bytes }) => rows > 0 && bytes > 0)
-    .map((page) => ({ ...page, first: trimmedPath(prefixOfBitText(page.prefix).prefix) }));
+  const pages = (yield* readPageList(root)).filter(({ rows, bytes }) => rows > 0 && bytes > 0);
+  return yield* mapPaced(pages, (page) => ({
+    ...page,
+    first: trimmedPath(prefixOfBitText(page.prefix).prefix),
+  }));
 }
 
 /** @see spec/protocol/trie.md Z111 */
@@ -105,11 +109,13 @@ function* publishParts(
   changes: Parameters<typeof publishVersion>[1],
 ): ReturnType<typeof publishVersion> {
   mark('Z111');
-  const pieces = parts.flatMap((part) => {
+  const pieces: TrieNode[] = [];
+  for (const part of parts) {
     if (part.pieces === null) throw new InvalidRow('a part has no pieces');
-    return stubsOf(part.pieces);
-  });
-  const view = new TrieView(separator, trieOf(pieces));
+    for (const stub of stubsOf(part.pieces)) pieces.push(stub);
+    yield pause;
+  }
+  const view = new TrieView(separator, yield* hashedTrieOf(pieces));
   if (view.gaps([spanQuery(grains.buckets)]).length > 0)
     throw new InvalidRow('a piece is in several buckets');
   if ((view.top?.bytes ?? 0) > trieBytesMax)
@@ -128,7 +134,7 @@ function* divideRound(
   const { rows = 0, bytes = 0 } = view.top ?? {};
   const eachGrain = { ...grains.whole, rows: Math.max(1, Math.floor(rows / eachItemCount)) };
   const query = spanQuery(eachGrain);
-  const subtrees = isEach ? (yield* openTrie(root, [query])).pieces(query) : [];
+  const subtrees = isEach ? yield* (yield* openTrie(root, [query])).pacedPieces(query) : [];
   meter.bytes += listEntryCost * subtrees.length;
   const messageCost = rowCost + fuel;
   const itemOf = (path: string, size: Omit<ChangeList, 'first' | 'cid'>, cost: bigint) => ({
@@ -137,22 +143,18 @@ function* divideRound(
     cost: cost * BigInt(size.rows) + byteFuel * BigInt(size.bytes),
   });
   const items: WorkItem[] = [
-    ...subtrees.map((subtree) => itemOf(trimmedPath(subtree.prefix), subtree, messageCost)),
-    ...lists.map((list) => itemOf(list.first, list, rowCost)),
+    ...(yield* mapPaced(subtrees, (one) => itemOf(trimmedPath(one.prefix), one, messageCost))),
+    ...(yield* mapPaced(lists, (list) => itemOf(list.first, list, rowCost))),
   ];
   let lineBytes = 0;
   for (const line of lines) {
     lineBytes += utf8Length(line) + 1;
-    const count = items.push({ path: view.pathOf(textAt(line)), line, cost: messageCost });
-    if (count % stretchLineCount === 0) yield pause;
+    items.push({ path: view.pathOf(textAt(line)), line, cost: messageCost });
+    if (isDue(line.length)) yield pause;
   }
   if (lineBytes > partBytesMax - 2 * roundBytesMax)
     throw tooLarge('the messages of the batch are too long');
-  const blobs: Uint8Array[] = [];
-  for (const part of partsOf(yield* sortedBy(items, inPathOrder), lists)) {
-    blobs.push(triePartCodec.encode(part));
-    yield pause;
-  }
+  const blobs = yield* encodeParts(yield* sortedBy(items, inPathOrder), lists);
   const averageRow = rows === 0 ? 0 : Math.floor(bytes / rows);
   const stored = sum([...subtrees, ...lists], (one) => one.bytes + rowWorkBytes * one.rows);
   return {
@@ -163,28 +165,37 @@ function* divideRound(
 }
 
 /** Cuts all paths into spans with about equal work. The messages of one row stay together. */
-function* partsOf(items: readonly WorkItem[], lists: readonly ChangeList[]): Generator<TriePart> {
-  const total = items.reduce((all, { cost }) => all + cost, 0n);
+function* encodeParts(
+  items: readonly WorkItem[],
+  lists: readonly ChangeList[],
+): Paced<Uint8Array[]> {
+  let total = 0n;
+  for (const { cost } of items) {
+    total += cost;
+    if (isDue()) yield pause;
+  }
   const even = total / BigInt(partCountMax) + 1n;
   const share = even > partCostMin ? even : partCostMin;
-  const partOf = (from: string, to: string | null, lines: readonly string[]): TriePart => ({
-    from,
-    to,
-    messages: bytesOfLines(lines),
-    lists: segmentsOf({ from, to }, lists).flatMap(({ list }) => list ?? []),
-  });
+  const blobs: Uint8Array[] = [];
+  function* addPart(from: string, to: string | null, lines: readonly string[]): Paced<void> {
+    const own = segmentsOf({ from, to }, lists).flatMap(({ list }) => list ?? []);
+    blobs.push(triePartCodec.encode({ from, to, messages: yield* encodeLines(lines), lists: own }));
+    yield pause;
+  }
   const lines: string[] = [];
   let from = '';
   let before = 0n;
   let nextRun = share;
   for (const [at, { path, line, cost }] of items.entries()) {
     if (before >= nextRun && trimmedPath(path) > trimmedPath(items[at - 1]!.path)) {
-      yield partOf(from, path, lines.splice(0));
+      yield* addPart(from, path, lines.splice(0));
       from = path;
       nextRun = (before / share + 1n) * share;
     }
     if (line !== null) lines.push(line);
     before += cost;
+    if (isDue()) yield pause;
   }
-  if (items.length > 0) yield partOf(from, null, lines);
+  if (items.length > 0) yield* addPart(from, null, lines);
+  return blobs;
 }

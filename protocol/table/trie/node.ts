@@ -3,6 +3,7 @@ import { mark } from '../../assert.ts';
 import { byteText, utf8 } from '../../bytes.ts';
 import { sha256OfParts, sha256Text } from '../../crypto/hash.ts';
 import { type Cid, cidCodec, rawCid, rawCodec } from '../../merkle/cid.ts';
+import { isDue, type Paced, pause, unpaced } from '../../pace.ts';
 import { digestBytes } from '../../params.ts';
 import { InvalidRow, rowValueBytesMax, utf8Length } from '../row.ts';
 import { bitAt, type PathPrefix, pathBytesMax, prefixOf, sharedBits } from './path.ts';
@@ -197,6 +198,11 @@ export function stubsOf(summaries: Uint8Array): TrieNode[] {
   return stubs;
 }
 
+/** The work of reading a node from a disk or of hashing it, for `isDue`. A host stores nearby rows together. */
+export function nodeWork({ bytes }: TrieNode): number {
+  return 128 + (Math.min(bytes, 65_536) >> 7);
+}
+
 /** Whether two subtrees have the same rows. */
 export function isSameTrie(a: TrieSummary | null, b: TrieSummary | null): boolean {
   if (a === null || b === null) return a === b;
@@ -210,6 +216,15 @@ export function isSameTrie(a: TrieSummary | null, b: TrieSummary | null): boolea
  * @see spec/protocol/trie.md Z101
  */
 export function trieOf(pieces: readonly TrieNode[]): TrieNode | null {
+  return unpaced(joinPieces(pieces, false));
+}
+
+/** The same with pauses. It also hashes the branches, which `digest` would otherwise do all at once. */
+export function hashedTrieOf(pieces: readonly TrieNode[]): Paced<TrieNode | null> {
+  return joinPieces(pieces, true);
+}
+
+function* joinPieces(pieces: readonly TrieNode[], hashes: boolean): Paced<TrieNode | null> {
   mark('Z101');
   // The left children that still lack their siblings, with ascending split bits.
   const waiting: TrieNode[] = [];
@@ -217,8 +232,12 @@ export function trieOf(pieces: readonly TrieNode[]): TrieNode | null {
   let top = pieces[0] ?? null;
   for (let at = 1; at <= pieces.length; at++) {
     const split = at < pieces.length ? splitBit(pieces[at - 1]!, pieces[at]!) : -1;
-    for (; splits.length > 0 && splits.at(-1)! > split; splits.pop())
+    for (; splits.length > 0 && splits.at(-1)! > split; splits.pop()) {
       top = TrieNode.branch(waiting.pop()!, top!);
+      if (!hashes) continue;
+      void top.digest;
+      if (isDue(nodeWork(top))) yield pause;
+    }
     if (split < 0) break;
     waiting.push(top!);
     splits.push(split);

@@ -1,18 +1,20 @@
 /** The rows of a group on a table of format 2. Changes stay in memory until the group ends. */
 import { assert, mark } from '../../assert.ts';
 import { minBigInt } from '../../machine/value.ts';
+import { groupPaced, isDue, mapPaced, type Paced, pause, sortedBy } from '../../pace.ts';
 import type { GroupRow, GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
 import { rowWeight, type TableOutcomeSize } from '../round-formats.ts';
 import { quoted } from '../row.ts';
-import { applyChanges, type RowChange, withChanges } from './changes.ts';
+import { applyChanges, type RowChange } from './changes.ts';
 import type { TrieNode } from './node.ts';
 import { ChangeWriter, openTrie, publishVersion } from './patch.ts';
 import { inPathOrder } from './path.ts';
 import {
   type FoundTrieRow,
   grains,
+  levelWork,
   pathQuery,
   spanQuery,
   type TrieQuery,
@@ -34,12 +36,12 @@ export function valueOfLine(line: string | null | undefined, name: string): stri
 }
 
 /** New values of rows, as the changes of a trie. */
-export function changesOf(values: Iterable<readonly [TrieRow, string]>): RowChange[] {
-  const changes = Array.from(values, ([{ path, name }, value]) => ({
+function* changesOf(values: Iterable<readonly [TrieRow, string]>): Paced<RowChange[]> {
+  const changes = yield* mapPaced(values, ([{ path, name }, value]) => ({
     path,
     line: `[${name},${value}]`,
   }));
-  return changes.sort(inPathOrder);
+  return yield* sortedBy(changes, inPathOrder);
 }
 
 /** @see spec/protocol/trie.md Z108 */
@@ -82,12 +84,14 @@ export class TrieOverlay implements GroupRows {
       yield* this.load(fetched);
       for (const key of fetched) {
         const row = this.#rows.get(key)!;
-        fuel += BigInt(levelFuel * (row.depth + 1)) + byteFuel * BigInt(bytesOf(row));
+        const bytes = bytesOf(row);
+        fuel += BigInt(levelFuel * (row.depth + 1)) + byteFuel * BigInt(bytes);
         if (fuel > allowance.fuel) return { rows: null, fuel, pages: 0 };
         rows.push(row);
+        if (isDue(bytes)) yield pause;
       }
     }
-    return { rows: rows.sort(inPathOrder), fuel, pages: 0 };
+    return { rows: yield* sortedBy(rows, inPathOrder), fuel, pages: 0 };
   }
 
   /** Makes the view answer the queries, and the hints if that is possible. */
@@ -99,12 +103,14 @@ export class TrieOverlay implements GroupRows {
 
   /** Brings the rows of some keys to hand. */
   *load(keys: readonly string[]): TableWork<void> {
-    const unknown = keys.filter((key) => !this.#rows.has(key));
-    if (unknown.length === 0) return;
-    const paths = unknown.map((key) => this.view.pathOf(key));
+    const unknown = (yield* groupPaced(keys, (key) => this.#rows.has(key))).get(false);
+    if (unknown === undefined) return;
+    const paths = yield* mapPaced(unknown, (key) => this.view.pathOf(key));
     yield* this.open(paths.map((path) => pathQuery(path)));
-    for (const [at, key] of unknown.entries())
-      this.#keep(key, paths[at]!, this.view.find(paths[at]!));
+    for (const [at, key] of unknown.entries()) {
+      const { depth } = this.#keep(key, paths[at]!, this.view.find(paths[at]!));
+      if (isDue(levelWork * depth)) yield pause;
+    }
   }
 
   /** Null if the host would have to fetch the row. */
@@ -131,17 +137,29 @@ export class TrieOverlay implements GroupRows {
   }
 
   /** The trie with the changes so far. Nothing in it is hashed. */
-  present(): TrieNode | null {
-    this.#top = withChanges(this.#top, changesOf(this.#newer), this.view.open);
+  *present(): Paced<TrieNode | null> {
+    this.#top = yield* this.withValues(this.#top, this.#newer);
     this.#newer.clear();
     return this.#top;
+  }
+
+  *withValues(
+    top: TrieNode | null,
+    values: Iterable<readonly [TrieRow, string]>,
+  ): Paced<TrieNode | null> {
+    const changes = yield* changesOf(values);
+    return yield* applyChanges({ top, open: this.view.open }, changes, { hashes: false });
   }
 
   *write(): TableWork<TableOutcomeSize> {
     const { view } = this;
     const base = this.#root;
-    const changed = [...this.#rows.values()].filter(({ value, start }) => value !== start);
-    const changes = changesOf(changed.map((row) => [row, row.value]));
+    const changed: [TrieRow, string][] = [];
+    for (const row of this.#rows.values()) {
+      if (row.value !== row.start) changed.push([row, row.value]);
+      if (isDue()) yield pause;
+    }
+    const changes = yield* changesOf(changed);
     yield* this.open([spanQuery(grains.buckets)]);
     const top = yield* applyChanges(view, changes);
     const writer = new ChangeWriter();

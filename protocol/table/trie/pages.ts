@@ -4,25 +4,30 @@ import { byteText } from '../../bytes.ts';
 import { codec, tryDecode } from '../../codec/codec.ts';
 import { bytesUpTo, struct } from '../../codec/schema.ts';
 import { type Cid, cidDigest, rawCid } from '../../merkle/cid.ts';
+import type { Paced } from '../../pace.ts';
 import { bucketBits } from '../holders.ts';
 import type { TablePage } from '../paged/page.ts';
 import { bytesOfLines } from '../row.ts';
 import { TrieNode } from './node.ts';
 import { bitText, pathBytes, prefixOfBitText, separatorShape, spanOf } from './path.ts';
 import { grains, spanQuery, type TrieGrain, type TrieQuery, type TrieView } from './view.ts';
-import { viewOfWitness } from './witness.ts';
+import { checkWitness } from './witness.ts';
 
 /** Asks for the summaries of all pages, which are the version's *outline*. */
 export const outlineQuery: TrieQuery = /* @__PURE__ */ spanQuery(grains.pages);
 
-/** The id of a page has the digest of its subtree, and not that of its lines. */
 export function pagesOfOutline(view: TrieView): readonly TablePage[] {
-  return view.pieces(outlineQuery).map((page) => ({
+  return view.pieces(outlineQuery).map(pageOfSubtree);
+}
+
+/** The id of a page has the digest of its subtree, and not that of its lines. */
+export function pageOfSubtree(page: TrieNode): TablePage {
+  return {
     prefix: bitText(page),
     cid: rawCid(pathBytes(page.digest)),
     rows: page.rows,
     bytes: page.bytes,
-  }));
+  };
 }
 
 export function stubOfPage({ prefix, cid, rows, bytes }: TablePage): TrieNode {
@@ -61,6 +66,6 @@ const offerCodec = /* @__PURE__ */ codec(
 );
 
 /** Null unless the witness matches the root. Its size is checked first, because that bounds the hashing. */
-export function readOffer(root: Uint8Array, witness: Uint8Array): TrieView | null {
-  return tryDecode(offerCodec, witness) && viewOfWitness(root, witness);
+export function* readOffer(root: Uint8Array, witness: Uint8Array): Paced<TrieView | null> {
+  return tryDecode(offerCodec, witness) && (yield* checkWitness(root, witness));
 }

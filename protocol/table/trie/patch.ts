@@ -3,12 +3,14 @@ import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
+import { isDue, type Paced, pause, sortedBy } from '../../pace.ts';
 import { blobBlockBytes } from '../../params.ts';
 import { bucketBits } from '../holders.ts';
-import { blobsOf, pause, stretchLineCount, type TableWork, type TrieRequest } from '../host.ts';
+import { blobsOf, type TableWork, type TrieRequest } from '../host.ts';
+import { decodeLines } from '../lines.ts';
 import { tooLarge } from '../messages.ts';
 import { cidShape, type TableOutcomeSize } from '../round-formats.ts';
-import { bytesOfLines, linesOfBytes, textAt, utf8Length } from '../row.ts';
+import { bytesOfLines, textAt, utf8Length } from '../row.ts';
 import type { RowChange } from './changes.ts';
 import { TrieNode, trieRoot } from './node.ts';
 import { bitText, commonSpan, inPathOrder, isBefore, type PathSpan, triePathOf } from './path.ts';
@@ -105,15 +107,15 @@ export function* changesIn(
   blob: Uint8Array,
   separator: string | null,
   { from, to }: PathSpan,
-): TableWork<RowChange[]> {
+): Paced<RowChange[]> {
   const changes: RowChange[] = [];
-  for (const [at, line] of linesOfBytes(blob).entries()) {
+  for (const line of yield* decodeLines(blob)) {
     const path = triePathOf(textAt(line), separator);
     if (path >= from && isBefore(path, to)) changes.push({ path, line });
-    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+    if (isDue(line.length)) yield pause;
   }
   // In a conversion, the list is a page of format 1, which is in key order.
-  return changes.sort(inPathOrder);
+  return yield* sortedBy(changes, inPathOrder);
 }
 
 export function* readChanges(

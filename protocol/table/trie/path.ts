@@ -133,9 +133,15 @@ export function bucketPrefix(index: number): PathPrefix {
   return { prefix: String.fromCharCode(index << (8 - bucketBits)), bits: bucketBits };
 }
 
+const byteTexts = /* @__PURE__ */ Array.from({ length: 256 }, (_, byte) =>
+  byte.toString(2).padStart(8, '0'),
+);
+
 /** A prefix as zeros and ones, which is how pages and `bucketOf` name it. */
 export function bitText({ prefix, bits }: PathPrefix): string {
-  return Array.from({ length: bits }, (_, bit) => bitAt(prefix, bit)).join('');
+  let text = '';
+  for (let at = 0; 8 * at < bits; at++) text += byteTexts[prefix.charCodeAt(at) || 0];
+  return text.slice(0, bits);
 }
 
 export function prefixOfBitText(text: string): PathPrefix {
@@ -145,5 +151,7 @@ export function prefixOfBitText(text: string): PathPrefix {
 }
 
 export function pathBytes(path: string): Uint8Array {
-  return Uint8Array.from(path, (unit) => unit.charCodeAt(0));
+  const bytes = new Uint8Array(path.length);
+  for (let at = 0; at < path.length; at++) bytes[at] = path.charCodeAt(at);
+  return bytes;
 }

@@ -1,14 +1,16 @@
 /** Steps on a table of format 2: apply the messages of one span of paths, a slice at a time. */
 import { mark } from '../../assert.ts';
-import { textEnd } from '../../json.ts';
+import { isDue, mapPaced, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import { blobsOf, pause, sortedBy, stretchLineCount, type TableWork } from '../host.ts';
+import { blobsOf, type TableWork } from '../host.ts';
 import { levelFuel } from '../limits.ts';
+import { decodeLines } from '../lines.ts';
+import { sortedBySender, withoutKey } from '../messages.ts';
 import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import { partBytesMax, type RoundInput } from '../round-formats.ts';
-import { compareKeys, InvalidRow, linesOfBytes, quoted, textAt, utf8Length } from '../row.ts';
+import { InvalidRow, quoted, textAt, utf8Length } from '../row.ts';
 import { applyChanges, type RowChange } from './changes.ts';
-import { summariesOf, TrieNode, trieOf } from './node.ts';
+import { hashedTrieOf, nodeWork, summariesOf, TrieNode } from './node.ts';
 import { valueOfLine } from './overlay.ts';
 import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
 import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
@@ -19,7 +21,15 @@ import {
   type TriePart,
   triePartCodec,
 } from './round-formats.ts';
-import { type FoundTrieRow, grains, pathQuery, select, spanQuery, TrieView } from './view.ts';
+import {
+  type FoundTrieRow,
+  grains,
+  levelWork,
+  pathQuery,
+  selectPaced,
+  spanQuery,
+  TrieView,
+} from './view.ts';
 
 /** The number of rows that are in memory at once. A call never includes rows from two slices. */
 const sliceRowCount = 1_024;
@@ -61,7 +71,8 @@ export function* stepTriePart(
     for (const segment of segmentsOf(part, part.lists)) {
       const { rows = 0, bytes = 0 } = segment.list ?? {};
       allowWork(tally, round, { bytes: bytes + rowWorkBytes * rows, messages: 0, eachRows: 0 });
-      yield* stepSegment(step, takeInboxes(segment.to), yield* readChanges(segment, separator));
+      const inboxes = yield* takeInboxes(segment.to);
+      yield* stepSegment(step, inboxes, yield* readChanges(segment, separator));
     }
   const lists = yield* step.writer.finish();
   const pieces = tally.sent.length === 0 ? yield* piecesAfter(step, part, lists) : null;
@@ -73,18 +84,27 @@ export function* stepTriePart(
 /** Returns a function that takes the next entries of a sorted list, up to a path. */
 function pathReader<T extends { readonly path: string }>(
   all: readonly T[],
-): (end: string | null) => T[] {
+): (end: string | null) => Paced<T[]> {
   let next = 0;
-  return (end) => {
+  return function* (end) {
     const first = next;
-    while (next < all.length && isBefore(all[next]!.path, end)) next++;
+    for (; next < all.length && isBefore(all[next]!.path, end); next++) if (isDue()) yield pause;
     return all.slice(first, next);
   };
 }
 
+function* byPath<T extends { readonly path: string }>(all: readonly T[]): Paced<Map<string, T>> {
+  const found = new Map<string, T>();
+  for (const one of all) {
+    found.set(one.path, one);
+    if (isDue()) yield pause;
+  }
+  return found;
+}
+
 function* inboxesOf(part: TriePart, { round, separator }: TrieStep): TableWork<RowInbox[]> {
   const inboxes: RowInbox[] = [];
-  for (const [at, line] of linesOfBytes(part.messages).entries()) {
+  for (const line of yield* decodeLines(part.messages)) {
     const key = textAt(line);
     const last = inboxes.at(-1);
     if (key !== last?.key) {
@@ -93,15 +113,14 @@ function* inboxesOf(part: TriePart, { round, separator }: TrieStep): TableWork<R
       if (!isInOrder || !isBefore(path, part.to)) throw new InvalidRow('a message is out of place');
       inboxes.push({ path, key, messages: [] });
     }
-    inboxes.at(-1)!.messages.push(`[${line.slice(textEnd(line, 1) + 1)}`);
-    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+    inboxes.at(-1)!.messages.push(withoutKey(line));
+    if (isDue(line.length)) yield pause;
   }
   if (round.round === 1) return inboxes;
   for (const [at, inbox] of inboxes.entries()) {
-    if (inbox.messages.length === 1) continue;
-    // The sort is stable, so each sender's messages stay in order.
-    const messages = yield* sortedBy(inbox.messages, (a, b) => compareKeys(textAt(a), textAt(b)));
-    inboxes[at] = { ...inbox, messages };
+    if (inbox.messages.length > 1)
+      inboxes[at] = { ...inbox, messages: yield* sortedBySender(inbox.messages) };
+    if (isDue()) yield pause;
   }
   return inboxes;
 }
@@ -110,18 +129,20 @@ function* inboxesOf(part: TriePart, { round, separator }: TrieStep): TableWork<R
 function* stepEachRow(
   step: TrieStep,
   span: PathSpan,
-  takeInboxes: (end: string | null) => RowInbox[],
+  takeInboxes: (end: string | null) => Paced<RowInbox[]>,
 ): TableWork<void> {
   const { root, each } = step.round;
   for (let from: string | null = span.from; from !== null; ) {
     const query = spanQuery(grains.rows, { from, to: span.to }, sliceRowCount);
     const view: TrieView = yield* openTrie(root, [query]);
-    const rows = view.pieces(query);
+    const rows: TrieNode[] = yield* view.pacedPieces(query);
     from = rows.length < sliceRowCount ? null : spanOf(rows.at(-1)!).to;
-    const inboxes = new Map(takeInboxes(from ?? span.to).map((inbox) => [inbox.path, inbox]));
+    const inboxes = yield* byPath(yield* takeInboxes(from ?? span.to));
     for (const { prefix: path, line } of rows) {
       const messages = [`[0,${each}]`].concat(inboxes.get(path)?.messages ?? []);
-      inboxes.set(path, { path, key: textAt(line!), messages, found: view.find(path) });
+      const found = view.find(path);
+      inboxes.set(path, { path, key: textAt(line!), messages, found });
+      if (isDue(levelWork * found.depth + messages.length)) yield pause;
     }
     yield* stepSegment(step, yield* sortedBy([...inboxes.values()], inPathOrder), []);
   }
@@ -136,12 +157,12 @@ function* stepSegment(
   const takeEarlier = pathReader(earlier);
   for (let first = 0; first < inboxes.length; first += sliceRowCount) {
     const end = inboxes[first + sliceRowCount]?.path ?? null;
-    const changes = new Map(takeEarlier(end).map((change) => [change.path, change]));
+    const changes = yield* byPath(yield* takeEarlier(end));
     const slice = inboxes.slice(first, first + sliceRowCount);
     for (const change of yield* stepSlice(step, slice, changes)) changes.set(change.path, change);
-    yield* step.writer.add([...changes.values()].sort(inPathOrder));
+    yield* step.writer.add(yield* sortedBy([...changes.values()], inPathOrder));
   }
-  yield* step.writer.add(takeEarlier(null));
+  yield* step.writer.add(yield* takeEarlier(null));
 }
 
 /** Returns the rows that the slice has changed. */
@@ -156,7 +177,8 @@ function* stepSlice(
   const queries = unknown.map(({ path }) => pathQuery(path));
   const view = queries.length === 0 ? null : yield* openTrie(round.root, queries);
   const work = { bytes: rowWorkBytes * inboxes.length, messages: 0, eachRows: 0 };
-  const rows = inboxes.map((inbox): AddressedRow => {
+  const rows: AddressedRow[] = [];
+  for (const inbox of inboxes) {
     const { key, path, messages } = inbox;
     const name = quoted(key);
     const found = isUnread(inbox) ? view!.find(path) : inbox.found;
@@ -165,11 +187,12 @@ function* stepSlice(
       tally.fuel += BigInt(levelFuel * (found.depth - coveredDepthMax));
     const value = valueOfLine(line, name);
     if (value !== 'null') work.bytes += utf8Length(line!) + 1;
-    for (const message of messages) work.bytes += utf8Length(message);
+    work.bytes += yield* sumPaced(messages, utf8Length);
     work.messages += messages.length;
     work.eachRows += Number(inbox.found !== undefined);
-    return { key, name, value, messages };
-  });
+    rows.push({ key, name, value, messages });
+    if (isDue(value.length + levelWork * (found?.depth ?? 0))) yield pause;
+  }
   const before = rows.map(({ value }) => value);
   allowWork(tally, round, work);
   tally.made = 0;
@@ -192,11 +215,12 @@ function* piecesAfter(
   for (const segment of segmentsOf(span, lists)) {
     const changes = yield* readChanges(segment, separator);
     const outline = spanQuery(grains.buckets, segment);
-    const queries = changes.map(({ path }) => pathQuery(path, grains.whole));
+    const queries = yield* mapPaced(changes, ({ path }) => pathQuery(path, grains.whole));
     const view = yield* openTrie(root, [outline, ...queries]);
     const top = yield* applyChanges(view, changes);
-    for (const piece of select(top, outline, view.open).pieces) stubs.push(TrieNode.stub(piece));
+    const { pieces } = yield* selectPaced(top, outline, view.open);
+    stubs.push(...(yield* mapPaced(pieces, (piece) => TrieNode.stub(piece), nodeWork)));
   }
-  const joined = new TrieView(separator, trieOf(stubs));
+  const joined = new TrieView(separator, yield* hashedTrieOf(stubs));
   return summariesOf(joined.pieces(spanQuery(grains.buckets, span)));
 }

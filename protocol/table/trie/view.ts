@@ -10,8 +10,9 @@
  * The rules are in spec/protocol/trie.md.
  */
 import { assert } from '../../assert.ts';
+import { isDue, type Paced, pause, unpaced } from '../../pace.ts';
 import { bucketBits } from '../holders.ts';
-import { type TrieNode, trieRoot } from './node.ts';
+import { nodeWork, type TrieNode, trieRoot } from './node.ts';
 import {
   allPaths,
   bitAt,
@@ -59,23 +60,37 @@ export type TrieSelection = { readonly pieces: TrieNode[]; readonly gaps: TrieGa
 /** Returns a node that is not a stub, or null if it is not at hand. */
 export type NodeOpener = (node: TrieNode) => TrieNode | null;
 
-/** Adds the pieces that a query asks for to `found`, in order, and the gaps among them. */
-export function select(
+/** A node to visit. A bound is null once the node is known to be on its inner side. */
+type TrieVisit = {
+  readonly node: TrieNode;
+  readonly low: string | null;
+  readonly high: string | null;
+  readonly known: number;
+};
+
+/** The pieces that a query asks for, in order, and the gaps among them. */
+export function select(top: TrieNode | null, query: TrieQuery, open: NodeOpener): TrieSelection {
+  return unpaced(selectPaced(top, query, open));
+}
+
+/** The same with pauses. It adds to `found`. */
+export function* selectPaced(
   top: TrieNode | null,
   query: TrieQuery,
   open: NodeOpener,
   found: TrieSelection = { pieces: [], gaps: [] },
-): TrieSelection {
+): Paced<TrieSelection> {
   const { grain } = query;
   const from = trimmedPath(query.from);
   const to = query.to === null ? null : trimmedPath(query.to);
   let { count } = query;
-  /** A bound is null once the nodes are known to be on its inner side. */
-  const visit = (node: TrieNode, low: string | null, high: string | null, known: number): void => {
+  const waiting: TrieVisit[] = top === null ? [] : [{ node: top, low: from, high: to, known: 0 }];
+  while (count > 0 && waiting.length > 0) {
+    const { node, low, high, known } = waiting.pop()!;
     const { prefix, bits, rows, bytes } = node;
     const lowSide = low === null ? -1 : sideOf(low, node, known);
     const highSide = high === null ? 1 : sideOf(high, node, known);
-    if (count <= 0 || lowSide > 0 || highSide < 0 || (highSide === 0 && prefix >= high!)) return;
+    if (lowSide > 0 || highSide < 0 || (highSide === 0 && prefix >= high!)) continue;
     const isInside = highSide > 0 && (lowSide < 0 || prefix >= low!);
     const fits = rows <= grain.rows && (rows === 1 || bytes <= grain.bytes) && bits >= grain.bits;
     const opened = isInside && fits ? node : open(node);
@@ -89,15 +104,20 @@ export function select(
     } else {
       const nextLow = lowSide === 0 ? low : null;
       const nextHigh = highSide === 0 ? high : null;
-      visit(opened.left!, nextLow, nextHigh, bits);
-      visit(opened.right!, nextLow, nextHigh, bits);
+      waiting.push(
+        { node: opened.right!, low: nextLow, high: nextHigh, known: bits },
+        { node: opened.left!, low: nextLow, high: nextHigh, known: bits },
+      );
     }
-  };
-  if (top !== null) visit(top, from, to, 0);
+    if (isDue(opened === node ? 0 : nodeWork(node))) yield pause;
+  }
   return found;
 }
 
 export type FoundTrieRow = { readonly row: TrieNode | null; readonly depth: number };
+
+/** The work of passing one branch on the way to a row, for `isDue`. */
+export const levelWork = 16;
 
 export class TrieView {
   readonly separator: string | null;
@@ -139,16 +159,26 @@ export class TrieView {
 
   /** What is missing to answer the queries. */
   gaps(queries: readonly TrieQuery[]): TrieGap[] {
+    return unpaced(this.pacedGaps(queries));
+  }
+
+  *pacedGaps(queries: readonly TrieQuery[]): Paced<TrieGap[]> {
     const found: TrieSelection = { pieces: [], gaps: [] };
-    for (const query of queries)
-      if (!query.isPath || this.#descend(query.from, this.tryOpen) === null)
-        select(this.top, query, this.tryOpen, found);
+    for (const query of queries) {
+      const end = query.isPath ? this.#descend(query.from, this.tryOpen) : null;
+      if (end === null) yield* selectPaced(this.top, query, this.tryOpen, found);
+      else if (isDue(levelWork * end.depth)) yield pause;
+    }
     return found.gaps;
   }
 
   /** The query must have no gaps. */
   pieces(query: TrieQuery): TrieNode[] {
-    return select(this.top, query, this.open).pieces;
+    return unpaced(this.pacedPieces(query));
+  }
+
+  *pacedPieces(query: TrieQuery): Paced<TrieNode[]> {
+    return (yield* selectPaced(this.top, query, this.open)).pieces;
   }
 
   /** The row with a path, or null, and the number of branches on the way. Its query must have no gaps. */

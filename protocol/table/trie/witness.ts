@@ -1,15 +1,16 @@
 /** Witnesses: parts of a table's trie that anybody can check against its root. */
 import { mark } from '../../assert.ts';
-import { byteText, sameBytes } from '../../bytes.ts';
+import { byteText, lineFeed, sameBytes } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type Shape, struct, uint } from '../../codec/schema.ts';
-import { atOnce, type Resumable } from '../../steps.ts';
-import { bytesOfLines, InvalidRow, keyText, linesOfBytes, textAt } from '../row.ts';
-import { stubsOf, summariesOf, summaryLength, TrieNode, trieOf } from './node.ts';
+import { isDue, mapPaced, type Paced, pause, unpaced } from '../../pace.ts';
+import { decodeLines } from '../lines.ts';
+import { bytesOfLines, InvalidRow, keyText, textAt } from '../row.ts';
+import { hashedTrieOf, nodeWork, stubsOf, summariesOf, summaryLength, TrieNode } from './node.ts';
 import { pathBytes, pathBytesMax, separatorShape, triePathOf } from './path.ts';
 import {
   type NodeOpener,
-  select,
+  selectPaced,
   type TrieGap,
   type TrieQuery,
   type TrieSelection,
@@ -69,18 +70,30 @@ export function witnessOf(
   queries: readonly TrieQuery[],
   bytesMax: number = witnessBytesMax / 2,
 ): Uint8Array {
-  return atOnce(answerQueries(view, queries, bytesMax)).witness();
+  return unpaced(pacedWitness(view, queries, bytesMax));
+}
+
+/** The same with pauses. */
+export function* pacedWitness(
+  view: TrieView,
+  queries: readonly TrieQuery[],
+  bytesMax: number,
+): Paced<Uint8Array> {
+  return yield* (yield* answerQueries(view, queries, bytesMax)).witness();
 }
 
 /** `gaps` are those that the view could not open before the answer was full. */
-export type QueryAnswer = { readonly witness: () => Uint8Array; readonly gaps: readonly TrieGap[] };
+export type QueryAnswer = {
+  readonly witness: () => Paced<Uint8Array>;
+  readonly gaps: readonly TrieGap[];
+};
 
 /** @param bytesMax - Also bounds the work, however the queries overlap. */
 export function* answerQueries(
   view: TrieView,
   queries: readonly TrieQuery[],
   bytesMax: number,
-): Resumable<QueryAnswer> {
+): Paced<QueryAnswer> {
   const shown = new Map<TrieNode, TrieNode>();
   const found: TrieSelection = { pieces: [], gaps: [] };
   let gapCount = Infinity;
@@ -93,25 +106,20 @@ export function* answerQueries(
     bytes += opened.line === null ? summaryLength(opened.right!) : opened.bytes;
     return opened;
   };
-  for (const query of queries) {
-    select(view.top, query, open, found);
-    yield;
-  }
+  for (const query of queries) yield* selectPaced(view.top, query, open, found);
   return { witness: () => shownWitness(view, shown), gaps: found.gaps.slice(0, gapCount) };
 }
 
-function shownWitness(view: TrieView, shown: ReadonlyMap<TrieNode, TrieNode>): Uint8Array {
+function* shownWitness(view: TrieView, shown: ReadonlyMap<TrieNode, TrieNode>): Paced<Uint8Array> {
   const pieces: TrieNode[] = [];
-  const add = (node: TrieNode): void => {
+  for (const waiting = view.top === null ? [] : [view.top]; waiting.length > 0; ) {
+    const node = waiting.pop()!;
     const opened = shown.get(node);
     if (opened === undefined) pieces.push(TrieNode.stub(node));
     else if (opened.line !== null) pieces.push(opened);
-    else {
-      add(opened.left!);
-      add(opened.right!);
-    }
-  };
-  if (view.top !== null) add(view.top);
+    else waiting.push(opened.right!, opened.left!);
+    if (isDue(nodeWork(node))) yield pause;
+  }
   return encodeWitness(view.separator, pieces);
 }
 
@@ -133,14 +141,25 @@ export function mergedPieces(a: readonly TrieNode[], b: readonly TrieNode[]): Tr
   return merged.concat(b.slice(next));
 }
 
+/** Counts the rows of a witness without hashing them. 0 if it is malformed. */
+export function witnessRowCount(bytes: Uint8Array): number {
+  const lines = tryDecode(witnessCodec, bytes)?.lines;
+  return lines?.reduce((count, byte) => count + Number(byte === lineFeed), 0) ?? 0;
+}
+
 /** Null if the witness is malformed. The caller must compare its root. */
 export function decodeWitness(bytes: Uint8Array): TrieView | null {
+  return unpaced(readWitness(bytes));
+}
+
+function* readWitness(bytes: Uint8Array): Paced<TrieView | null> {
   const witness = tryDecode(witnessCodec, bytes);
   if (witness === null) return null;
   const { separator, stubs, lines } = witness;
   try {
-    const rows = linesOfBytes(lines, lines.length).map((line) => rowOfLine(line, separator));
-    return new TrieView(separator, trieOf(mergedPieces(stubsOf(stubs), rows)));
+    const texts = yield* decodeLines(lines, lines.length);
+    const rows = yield* mapPaced(texts, (line) => rowOfLine(line, separator));
+    return new TrieView(separator, yield* hashedTrieOf(mergedPieces(stubsOf(stubs), rows)));
   } catch (error) {
     if (error instanceof InvalidRow) return null;
     throw error;
@@ -149,7 +168,12 @@ export function decodeWitness(bytes: Uint8Array): TrieView | null {
 
 /** Null unless the witness matches the root. @see spec/protocol/trie.md Z104 */
 export function viewOfWitness(root: Uint8Array, bytes: Uint8Array): TrieView | null {
+  return unpaced(checkWitness(root, bytes));
+}
+
+/** The same with pauses. */
+export function* checkWitness(root: Uint8Array, bytes: Uint8Array): Paced<TrieView | null> {
   mark('Z104');
-  const view = decodeWitness(bytes);
+  const view = yield* readWitness(bytes);
   return view !== null && sameBytes(view.root, root) ? view : null;
 }

@@ -417,6 +417,13 @@ describe('an order', () => {
     ]);
   });
 
+  test('keeps more writes than the result of a sandbox process carries', async () => {
+    const writing = 'for (let at = 0; at < 1000; at++) db.set(at + context.key, at)';
+    const lines = Array.from({ length: 17 }, (_, at) => [`k${at}`, writing]);
+    const { result } = await run(none, [orderOf(lines, { fuel: 2n ** 28n })], { inChild: true });
+    expect(result.rows).toBe(17_000);
+  });
+
   test('commits to each signed line with its outcome', async () => {
     const lines = utf8('[ "k", "return 1e2" ]\n["k","context.refuse(1)"]\n');
     const { result } = await run(none, [orderOf([], { lines })]);

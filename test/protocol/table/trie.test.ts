@@ -7,7 +7,6 @@ import { fillView } from '../../../node/program/local-tries.ts';
 import { byteText, hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { atOnce } from '../../../protocol/steps.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
 import { compareKeys, textAt } from '../../../protocol/table/row.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
@@ -23,7 +22,6 @@ import {
 import {
   answerBytes,
   answerBytesMax,
-  answerQueries,
   decodeWitness,
   encodeWitness,
   viewOfWitness,
@@ -51,9 +49,6 @@ function changed(view: TrieView, values: ReadonlyMap<string, unknown>): TrieView
     .sort(inPathOrder);
   return new TrieView(view.separator, withChanges(view.top, changes, view.open));
 }
-
-const answerOf = (...asked: Parameters<typeof answerQueries>): Uint8Array =>
-  atOnce(answerQueries(...asked)).witness();
 
 const keysOf = (rows: readonly TrieNode[]): string[] => rows.map(({ line }) => textAt(line!));
 
@@ -135,7 +130,7 @@ describe('the root', () => {
     const { key, rows } = deepChain();
     const view = changed(new TrieView('/', null), rows);
     expect(view.root).toEqual(definedTrie(rows, '/').root);
-    const witness = answerOf(view, [pathQuery(view.pathOf(key))], answerBytes);
+    const witness = witnessOf(view, [pathQuery(view.pathOf(key))], answerBytes);
     const { row, depth } = viewOfWitness(view.root, witness)!.find(view.pathOf(key));
     expect([row?.line, depth]).toEqual([`["${key}",1]`, 1_592]);
     const others = [...rows.keys()].slice(1).map((one) => [one, null] as const);
@@ -193,7 +188,7 @@ describe('queries', () => {
     const filled = closed();
     const isFilled = await fillView(filled, all, async (queries) => {
       answers++;
-      return answerOf(view, queries, 16_384);
+      return witnessOf(view, queries, 16_384);
     });
     expect([isFilled, answers > 2]).toEqual([true, true]);
     expect(keysOf(filled.pieces(all[0]!))).toEqual(sortedLog.filter((key) => key[4] === '2'));
@@ -205,7 +200,7 @@ describe('queries', () => {
   test('an answer stays within its limit, whatever is asked', () => {
     const wide = viewOf(numberedRows(200, 'x'.repeat(16_000)), null);
     const queries = new Array(2_048).fill(spanQuery(grains.rows));
-    const answer = answerOf(wide, queries, answerBytes);
+    const answer = witnessOf(wide, queries, answerBytes);
     expect(viewOfWitness(wide.root, answer)).not.toBeNull();
     expect([answer.length < answerBytesMax, wide.top!.bytes > answerBytesMax]).toEqual([
       true,

@@ -19,10 +19,10 @@ import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest, TrieRequest } from '../../../../protocol/table/host.ts';
 import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
-import { boundedWork, immediate, runInSlices } from '../../../base/async.ts';
+import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../../base/async.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';
 import type { Executor } from '../../../base/interfaces.ts';
-import { nameBlob } from '../../../base/name-blob.ts';
+import { nameBlobPaced } from '../../../base/name-blob.ts';
 import { transactInSandbox } from '../../../program/transact-host.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { type NamedPage, retiredMs, type TableShelf } from '../../storage/pages/page-store.ts';
@@ -33,8 +33,6 @@ import { readingAhead } from './read-ahead.ts';
 import type { TableSupply } from './supply.ts';
 import type { TrieKeeper } from './trie/keeper.ts';
 
-/** Milliseconds of work after which the lane yields, so that consensus can run. */
-const timeSliceMs = 8;
 /** Maximum background writes per lane. */
 const writeCountMax = 8;
 /** Bytes of pages that a lane collects for one write. */
@@ -137,14 +135,9 @@ async function compute(
   const work = runTableLane(task, duty, pageLimits, () => {
     progress.done += 1;
   });
-  let untilMs = performance.now() + timeSliceMs;
   for (let next = work.next(); ; ) {
     if (next.done === true) return next.value;
     const reply = await answer(next.value);
-    if (performance.now() >= untilMs) {
-      await immediate();
-      untilMs = performance.now() + timeSliceMs;
-    }
     if (signal.aborted) throw new Abstention('killed');
     next = work.next(reply);
   }
@@ -210,8 +203,10 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   };
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     hasPages ||= request.of === 'page';
-    const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
-    for (const [at, { cid, bytes, manifest }] of named.entries()) {
+    const cids: Uint8Array[] = [];
+    for (const [at, bytes] of request.blobs.entries()) {
+      const { cid, manifest } = await runInSlices(nameBlobPaced(bytes));
+      cids.push(cid);
       if (manifest !== null) await store(cid, bytes, manifest);
       else {
         unwritten.push({ cid, bytes, prefix: request.prefixes?.[at] });
@@ -221,7 +216,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         await writePages();
       }
     }
-    return named.map(({ cid }) => cid);
+    return cids;
   };
   const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
     const open = (asked: typeof queries) =>
@@ -232,6 +227,11 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     return view;
   };
   const answer = async (request: TableRequest): Promise<TableReply> => {
+    const reply = await perform(request);
+    if (isSliceOver()) await nextSlice();
+    return reply;
+  };
+  const perform = async (request: TableRequest): Promise<TableReply> => {
     switch (request.kind) {
       case 'pause':
         return undefined;

@@ -12,7 +12,7 @@ import {
   pageCodec,
   type TablePage,
 } from '../../../../protocol/table/paged/page.ts';
-import { boundedWork, runInSlices } from '../../../base/async.ts';
+import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../../base/async.ts';
 import type { PageFetch, PageFetcher } from '../../network/fetch/page-fetch.ts';
 import { askedPageCountMax, type PageBases } from '../../network/fetch/page-requests.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
@@ -23,6 +23,8 @@ import type { NamedPage, TableShelf } from '../../storage/pages/page-store.ts';
 export const readTimeoutMs = 1_000;
 /** Maximum concurrent page requests per caller. */
 const requestCountMax = 6;
+/** The store checks the pages of one read without a pause. */
+const readCountMax = 256;
 /** Number of decoded lists to cache. A transition uses the list before it and the list after it. */
 const listCountMax = 4;
 /** Number of recently used tables whose pages can be fetched as deltas. */
@@ -153,10 +155,12 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     fetch,
     blob,
     pages: async (of, wanted, limits) => {
-      const found = await shelf.read(
-        of.table,
-        wanted.map(({ cid }) => cid),
-      );
+      const found: (Uint8Array | null)[] = [];
+      for (let at = 0; at < wanted.length; at += readCountMax) {
+        if (isSliceOver()) await nextSlice();
+        const cids = wanted.slice(at, at + readCountMax).map(({ cid }) => cid);
+        found.push(...(await shelf.read(of.table, cids)));
+      }
       const missing = wanted.filter((_, at) => found[at] === null);
       if (missing.length === 0) return found;
       const fetched = new Map<Hex, Uint8Array>();

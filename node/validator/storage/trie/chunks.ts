@@ -7,8 +7,10 @@
  * A chunk consists of a CRC-32, the number of its stubs, each stub's summary and place, and its rows.
  */
 import { crc32 } from 'node:zlib';
+import { isDue, type Paced, pause, unpaced } from '../../../../protocol/pace.ts';
 import { textAt } from '../../../../protocol/table/row.ts';
 import {
+  nodeWork,
   readCount,
   readSummary,
   summaryLength,
@@ -47,6 +49,16 @@ export function unlessLost<T>(work: () => T): T | undefined {
   } catch (error) {
     if (error instanceof LostChunk) return undefined;
     throw error;
+  }
+}
+
+/** The same for work with pauses. */
+export function* unlessLostPaced<T>(work: Paced<T>): Paced<T | undefined> {
+  for (;;) {
+    const next = unlessLost(() => work.next());
+    if (next === undefined) return undefined;
+    if (next.done) return next.value;
+    yield pause;
   }
 }
 
@@ -134,6 +146,11 @@ export class Chunks {
 
   /** Stores what is new in a subtree, and returns its stub. @throws LostChunk for a stub without a place */
   save(top: TrieNode): TrieNode {
+    return unpaced(this.savePaced(top));
+  }
+
+  /** The same with pauses, during which the caller must keep the segments pinned. */
+  *savePaced(top: TrieNode): Paced<TrieNode> {
     if (top.isStub) {
       if (top.place === null) throw new LostChunk();
       return top;
@@ -143,7 +160,7 @@ export class Chunks {
     let text = '';
     const add = (node: TrieNode, depth: number): void => {
       const isApart = depth > 0 && (depth > 2 * chunkBits || levelOf(node) < level);
-      if (node.isStub || isApart) stubs.push(this.save(node));
+      if (node.isStub || isApart) stubs.push(node);
       else if (node.line !== null) text += `${node.line}\n`;
       else {
         add(node.left!, depth + 1);
@@ -151,6 +168,9 @@ export class Chunks {
       }
     };
     add(top, 0);
+    for (let at = 0; at < stubs.length; at++)
+      if (stubs[at]!.place === null) stubs[at] = yield* this.savePaced(stubs[at]!);
+    if (isDue(nodeWork(top))) yield pause;
     return TrieNode.stub(top, this.write({ stubs, text }));
   }
 

@@ -8,16 +8,11 @@ import { buildVersion, Replica } from '../../../../node/client/feed/replica.ts';
 import type { FeedSource } from '../../../../node/client/feed/source.ts';
 import { TableBlobs } from '../../../../node/program/local-table.ts';
 import { LocalTries } from '../../../../node/program/local-tries.ts';
-import { atOnce } from '../../../../protocol/steps.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { runTransition } from '../../../../protocol/table/table.ts';
 import { trieOf } from '../../../../protocol/table/trie/node.ts';
 import { TrieView } from '../../../../protocol/table/trie/view.ts';
-import {
-  answerQueries,
-  rowOfLine,
-  viewOfWitness,
-} from '../../../../protocol/table/trie/witness.ts';
+import { rowOfLine, viewOfWitness, witnessOf } from '../../../../protocol/table/trie/witness.ts';
 import { chance } from '../../../simulation/random.ts';
 
 type Rows = ReadonlyMap<string, string>;
@@ -47,7 +42,7 @@ function newNode() {
     list: async (_, root) => blobs.get(root)!,
     page: async (_, __, { cid }) => blobs.get(cid)!,
     witness: async (_, root, queries) => {
-      const bytes = atOnce(answerQueries(tries.get(root)!, queries, 60_000)).witness();
+      const bytes = witnessOf(tries.get(root)!, queries, 60_000);
       sent.bytes += bytes.length;
       return viewOfWitness(root, bytes);
     },

@@ -4,7 +4,6 @@ import { describe, expect, test } from 'vitest';
 import { openRows, openVersion } from '../../../../node/client/tables/read/version.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import { pagesOf } from '../../../../node/verifier/tables/pages.ts';
-import { atOnce } from '../../../../protocol/steps.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { trieOf } from '../../../../protocol/table/trie/node.ts';
 import {
@@ -15,7 +14,6 @@ import {
 } from '../../../../protocol/table/trie/view.ts';
 import {
   answerBytes,
-  answerQueries,
   encodeWitness,
   rowOfLine,
   witnessOf,
@@ -34,7 +32,7 @@ const rows = view.pieces(spanQuery(grains.rows));
 const name = { version: 3, root: view.root };
 
 type Answer = (queries: readonly TrieQuery[]) => Uint8Array;
-const honest: Answer = (queries) => atOnce(answerQueries(view, queries, answerBytes)).witness();
+const honest: Answer = (queries) => witnessOf(view, queries, answerBytes);
 
 function nodeOf(answer: Answer) {
   const sizes: number[] = [];
@@ -64,7 +62,7 @@ test('an export has every row in path order, and fetches several pages in a requ
 });
 
 test('small answers are continued, and an empty table has no pages', async () => {
-  const small: Answer = (queries) => atOnce(answerQueries(view, queries, 200_000)).witness();
+  const small: Answer = (queries) => witnessOf(view, queries, 200_000);
   expect(await exported(nodeOf(small))).toHaveLength(lines.length);
   const empty = viewOf([]);
   const node = nodeOf((queries) => witnessOf(empty, queries));

@@ -24,6 +24,8 @@ const longest = `"${'a'.repeat(16_382)}"`;
 const rows: HostRows = {
   rows: (keys) => keys.map(() => [longest, 0]),
   range: () => ({ lines: null, depth: 0 }),
+  rangeInSlices: async () => ({ lines: null, depth: 0 }),
+  write: () => undefined,
   load: async () => true,
 };
 const range = ['p/', 'p/', 1];

@@ -89,6 +89,8 @@ test('a transaction that is retried has the same reads and price as in baseline 
   const rows = {
     rows: (keys: readonly string[]) => keys.map(() => ['null', 0] as const),
     range: () => null,
+    rangeInSlices: async () => null,
+    write: () => undefined,
     load: async () => false,
   };
   const runWith = async (flag: string) => {

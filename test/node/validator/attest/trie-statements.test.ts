@@ -11,7 +11,7 @@ import { deriveClaim } from '../../../../protocol/receipt/table/statement.ts';
 import { rowOfLeaf } from '../../../../protocol/receipt/table/statement-audit.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
-import { witnessFor } from '../../../support/tables/trie-model.ts';
+import { numberedRows, viewOf, witnessFor } from '../../../support/tables/trie-model.ts';
 import { deepRowProof, trieScene } from '../../../support/tables/trie-scene.ts';
 
 reachEveryLine('table', linesElsewhere('table', [[115, 115]]));
@@ -45,6 +45,17 @@ test.each([
   ['no rows', witnessOf(), null],
 ])('refuses to show %s', (_, witness, key) => {
   expect(derive(latest, witness, key)).toMatchObject({ code: 'AUDIT_ROW', value: null });
+});
+
+test.each([
+  [1_024, "the witness does not match the table's root hash"],
+  [1_025, 'the witness has 1025 rows'],
+])('a witness is hashed only if a claim can have its %i rows', (count, because) => {
+  const rows = numberedRows(count, 1);
+  expect(derive(latest, witnessFor(viewOf(rows, null), [...rows.keys()]), null)).toMatchObject({
+    code: 'AUDIT_ROW',
+    because,
+  });
 });
 
 test('only the version that a conversion made is marked, and not as an edit', () => {

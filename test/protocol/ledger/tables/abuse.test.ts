@@ -13,8 +13,8 @@ import { type TableRun, tableStore } from '../../../../protocol/ledger/tables/st
 import { noteStored } from '../../../../protocol/ledger/tables/storing.ts';
 import { stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import { builtInAddress } from '../../../../protocol/machine/capability.ts';
+import { sortedBy } from '../../../../protocol/pace.ts';
 import { gather } from '../../../../protocol/table/format.ts';
-import { sortedBy } from '../../../../protocol/table/host.ts';
 import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import { TableHost } from '../../../support/tables/model.ts';
@@ -64,12 +64,12 @@ test.each([
 
 test('the resumable sort matches the stable sort', () => {
   const { below } = stream(hash('dev', 'sorted'));
-  for (const count of [0, 1, 4_096, 4_097, 13_000]) {
+  for (const count of [0, 1, 256, 257, 13_000]) {
     const all = Array.from({ length: count }, (_, at) => ({ at, rank: below(50) }));
     const byRank = (a: { rank: number }, b: { rank: number }): number => a.rank - b.rank;
     const ats = (some: typeof all): string => some.map(({ at }) => at).join();
     expect(ats(new TableHost().run(sortedBy(all, byRank)))).toBe(ats(all.toSorted(byRank)));
-    expect(sortedBy(all, byRank).next().done).toBe(count <= 4_096);
+    expect([...sortedBy(all, byRank)].length).toBeGreaterThanOrEqual(count >> 9);
   }
 });
 

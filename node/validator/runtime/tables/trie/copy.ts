@@ -1,6 +1,11 @@
 /** Copies a bucket of a version from its holders. Pages that this node already has intact are reused. */
 import { mark } from '../../../../../protocol/assert.ts';
-import { isSameTrie, TrieNode, trieOf } from '../../../../../protocol/table/trie/node.ts';
+import {
+  hashedTrieOf,
+  isSameTrie,
+  TrieNode,
+  trieOf,
+} from '../../../../../protocol/table/trie/node.ts';
 import { spanOf } from '../../../../../protocol/table/trie/path.ts';
 import {
   grains,
@@ -10,7 +15,12 @@ import {
   TrieView,
 } from '../../../../../protocol/table/trie/view.ts';
 import { mapLimit, runInSlices } from '../../../../base/async.ts';
-import { type Chunks, LostChunk, unlessLost } from '../../../storage/trie/chunks.ts';
+import {
+  type Chunks,
+  LostChunk,
+  unlessLost,
+  unlessLostPaced,
+} from '../../../storage/trie/chunks.ts';
 import type { StoredTrie, TrieVersions } from '../../../storage/trie/versions.ts';
 import type { TrieReader, TrieSource } from './reader.ts';
 
@@ -57,7 +67,8 @@ export async function copyBucket(
     return (await runInSlices(isReadable(chunks, own!), source.signal)) ? chunks.save(own!) : null;
   };
   let isLacking = false;
-  const saved = await mapLimit(outline.pieces(pagesQuery), concurrentPageCount, async (page) => {
+  const pages = await runInSlices(outline.pacedPieces(pagesQuery), source.signal);
+  const saved = await mapLimit(pages, concurrentPageCount, async (page) => {
     const query = spanQuery(grains.rows, spanOf(page));
     const own = isLacking ? null : await ownPage(page, query);
     if (own !== null || isLacking) return own;
@@ -69,8 +80,11 @@ export async function copyBucket(
     return null;
   });
   if (isLacking) return false;
+  const joined = await runInSlices(hashedTrieOf(saved as TrieNode[]), source.signal);
   // A copy is trusted by the offset of its first chunk, so that one is always new.
-  const top = unlessLost(() => chunks.save(chunks.open(trieOf(saved as TrieNode[])!)));
+  const opened = unlessLost(() => chunks.open(joined!));
+  const top =
+    opened && (await runInSlices(unlessLostPaced(chunks.savePaced(opened)), source.signal));
   if (top === undefined || !versions.isIntact(top)) return false;
   const buckets = version.buckets.map((one) => one && TrieNode.stub(one));
   versions.put(version.root, buckets.with(bucket, top));

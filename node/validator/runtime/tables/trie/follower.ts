@@ -4,11 +4,12 @@ import { hex, sameBytes } from '../../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../../protocol/codec/codec.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import { cidCodec, isCid, rawCodec } from '../../../../../protocol/merkle/cid.ts';
+import { type Paced, pause } from '../../../../../protocol/pace.ts';
 import { bucketCount } from '../../../../../protocol/table/holders.ts';
 import type { TableRequest } from '../../../../../protocol/table/host.ts';
 import { sum } from '../../../../../protocol/table/messages.ts';
 import { InvalidRow } from '../../../../../protocol/table/row.ts';
-import { type RowChange, withChanges } from '../../../../../protocol/table/trie/changes.ts';
+import { applyChanges, type RowChange } from '../../../../../protocol/table/trie/changes.ts';
 import { isSameTrie, TrieNode } from '../../../../../protocol/table/trie/node.ts';
 import {
   type ChangeList,
@@ -21,7 +22,7 @@ import { grains, select, spanQuery } from '../../../../../protocol/table/trie/vi
 import { viewOfWitness } from '../../../../../protocol/table/trie/witness.ts';
 import { runInSlices, turns } from '../../../../base/async.ts';
 import { askedPageCountMax } from '../../../network/fetch/page-requests.ts';
-import { unlessLost } from '../../../storage/trie/chunks.ts';
+import { unlessLost, unlessLostPaced } from '../../../storage/trie/chunks.ts';
 import {
   type Buckets,
   bucketsOf,
@@ -229,40 +230,39 @@ class VersionDraft {
     for (const bucket of due) this.#buckets.set(bucket, base.buckets[bucket]!);
   }
 
-  #change(bucket: number, work: (stub: TrieNode | null) => TrieNode | null): void {
+  /** Stores the new trie of a bucket. `node` is undefined if making it has needed a lost chunk. */
+  *#store(bucket: number, node: TrieNode | null | undefined): Paced<void> {
     const before = this.#buckets.get(bucket);
-    if (before === undefined) return;
-    const after = unlessLost(() => {
-      const node = work(before);
-      return node && this.#versions.chunks.save(node);
-    });
+    const after = node && (yield* unlessLostPaced(this.#versions.chunks.savePaced(node)));
     if (after !== undefined) this.#buckets.set(bucket, after);
     else {
       this.#buckets.delete(bucket);
       this.#versions.distrust(this.#base.buckets[bucket] ?? before!);
     }
+    yield pause;
   }
 
-  *take({ base, top }: MadeTrie, changed: readonly number[]): Generator<void, void> {
+  *take({ base, top }: MadeTrie, changed: readonly number[]): Paced<void> {
     const made = bucketsOf(select(top, spanQuery(grains.buckets), base.open).pieces);
-    for (const bucket of changed) yield this.#change(bucket, () => made[bucket]!);
+    for (const bucket of changed) yield* this.#store(bucket, made[bucket]!);
   }
 
-  *applyList(blob: Uint8Array, changed: readonly number[]): Generator<void, void> {
+  *applyList(blob: Uint8Array, changed: readonly number[]): Paced<void> {
     const { separator, chunks } = this.#versions;
-    const reading = changesIn(blob, separator, allPaths);
-    let next = reading.next();
-    for (; !next.done; next = reading.next()) yield;
-    const byBucket = Map.groupBy(next.value, ({ path }: RowChange) => bucketIndexOf(path));
+    const all = yield* changesIn(blob, separator, allPaths);
+    const byBucket = Map.groupBy(all, ({ path }: RowChange) => bucketIndexOf(path));
     for (const [bucket, own] of byBucket)
       for (let at = 0; changed.includes(bucket) && at < own.length; at += sliceCount) {
+        const top = this.#buckets.get(bucket);
+        if (top === undefined) break;
         const changes = own.slice(at, at + sliceCount);
-        yield this.#change(bucket, (stub) => withChanges(stub, changes, chunks.open));
+        const work = applyChanges({ top, open: chunks.open }, changes, { hashes: false });
+        yield* this.#store(bucket, yield* unlessLostPaced(work));
       }
   }
 
   /** Moves old chunks in proportion to those just written, so that garbage cannot outgrow the rows. */
-  *relocate(extraCount = sliceCount): Generator<void, void> {
+  *relocate(extraCount = sliceCount): Paced<void> {
     const { chunks } = this.#versions;
     const offset = this.#versions.relocationOffset(this.#buckets);
     const countMax = chunks.writeCount + 2 * (chunks.writeCount - this.#firstCount) + extraCount;
@@ -270,7 +270,10 @@ class VersionDraft {
       for (let count = -1; count !== chunks.writeCount && chunks.writeCount < countMax; ) {
         count = chunks.writeCount;
         const sliceMax = count + sliceCount;
-        yield this.#change(bucket, (stub) => stub && chunks.relocate(stub, offset, sliceMax));
+        const stub = this.#buckets.get(bucket);
+        if (!stub) break;
+        const moved = unlessLost(() => chunks.relocate(stub, offset, sliceMax));
+        yield* this.#store(bucket, moved);
       }
   }
 

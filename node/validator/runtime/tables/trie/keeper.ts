@@ -24,7 +24,7 @@ import {
   type TrieQuery,
   TrieView,
 } from '../../../../../protocol/table/trie/view.ts';
-import { answerBytes, answerQueries } from '../../../../../protocol/table/trie/witness.ts';
+import { answerBytes, pacedWitness } from '../../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../../base/async.ts';
 import type { TrieAnswers } from '../../../network/fetch/trie-requests.ts';
 import type { TrieStore } from '../../../storage/trie/trie-store.ts';
@@ -237,9 +237,7 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     },
     witness: async ({ table, root, queries }) => {
       const view = store.has(table) ? await ownView({ table, root, state: finalState() }) : null;
-      return (
-        view && (await runInSlices(answerQueries(view, queries, answerBytes), signal)).witness()
-      );
+      return view && runInSlices(pacedWitness(view, queries, answerBytes), signal);
     },
     claim: async (table) => {
       const head = finalState().head(table).get();

@@ -9,7 +9,7 @@ import {
   answerBytes,
   answerBytesMax,
   answerQueries,
-  viewOfWitness,
+  checkWitness,
 } from '../../../../../protocol/table/trie/witness.ts';
 import { mapLimit, runInSlices } from '../../../../base/async.ts';
 import type { HolderAsker } from '../../../network/fetch/ask-holders.ts';
@@ -19,8 +19,6 @@ import type { FetchTimeouts, HeldTable } from '../supply.ts';
 /** Concurrent requests of one caller, and the queries in each. */
 const requestCountMax = 6;
 const askedQueryCountMax = 512;
-/** The number of queries between two chances for other work. */
-const stretchQueryCount = 64;
 
 export type TrieReaderParts = {
   readonly askHolders: HolderAsker;
@@ -37,15 +35,6 @@ export function holdersOfIndex(of: HeldTable, rules: LedgerRules): readonly (rea
   return holders.map((_, index) => holders[bucketOf(of.table, bitText(bucketPrefix(index)))]!);
 }
 
-function* gapsOf(view: TrieView, queries: readonly TrieQuery[]): Generator<void, TrieGap[]> {
-  const gaps: TrieGap[][] = [];
-  for (let at = 0; at < queries.length; at += stretchQueryCount) {
-    gaps.push(view.gaps(queries.slice(at, at + stretchQueryCount)));
-    yield;
-  }
-  return gaps.flat();
-}
-
 export type TrieReader = ReturnType<typeof trieReader>;
 
 export function trieReader({ askHolders, rules }: TrieReaderParts) {
@@ -54,7 +43,7 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
     source: TrieSource,
     seats: readonly number[],
     queries: () => readonly TrieQuery[],
-    take: (answer: TrieView, bytes: number) => boolean,
+    take: (answer: TrieView, bytes: number) => boolean | Promise<boolean>,
   ): Promise<void> => {
     const { table, root } = source;
     let isDone = false;
@@ -66,9 +55,10 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
       ask: async (send) => {
         const bytes = await send(encodeWitnessRequest({ table, root, queries: queries() }));
         if (bytes.length === 0) return 0;
-        const answer = bytes.length <= answerBytesMax ? viewOfWitness(root, bytes) : null;
+        const answer =
+          bytes.length <= answerBytesMax ? await runInSlices(checkWitness(root, bytes)) : null;
         if (answer === null) return null;
-        const isEnough = take(answer, bytes.length);
+        const isEnough = await take(answer, bytes.length);
         isDone ||= isEnough;
         return isEnough ? Math.max(1, queries().length) : 0;
       },
@@ -84,9 +74,9 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
       source,
       seats,
       () => queries,
-      (answer, bytes) => {
+      async (answer, bytes) => {
         const isNew = view.graft(answer);
-        const left = view.gaps(queries).map(({ query }) => query);
+        const left = (await runInSlices(view.pacedGaps(queries))).map(({ query }) => query);
         if (left.length > 0) queries = fittingQueries(left);
         isBetter ||= isNew || left.length === 0;
         // A peer that sends only a little at a time must not keep the others from being asked.
@@ -138,7 +128,7 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
     /** Returns false unless the view can then answer all the queries. @throws the signal's reason */
     fill: async (source: TrieSource, view: TrieView, queries: readonly TrieQuery[]) => {
       for (;;) {
-        const gaps = await runInSlices(gapsOf(view, queries), source.signal);
+        const gaps = await runInSlices(view.pacedGaps(queries), source.signal);
         if (gaps.length === 0) return true;
         if (!(await fetchAll(source, view, requestsFor(source, gaps)))) return false;
       }
@@ -148,7 +138,10 @@ export function trieReader({ askHolders, rules }: TrieReaderParts) {
       for (let hasFetched = false; ; hasFetched = true) {
         const answer = await runInSlices(answerQueries(view, queries, answerBytes), source.signal);
         const { gaps } = answer;
-        const witness = gaps.length === 0 || hasFetched ? answer.witness() : null;
+        const witness =
+          gaps.length === 0 || hasFetched
+            ? await runInSlices(answer.witness(), source.signal)
+            : null;
         // A small answer may only lead up to lost rows. To the client, that would look like a lie.
         if (witness !== null && (gaps.length === 0 || witness.length >= answerBytes / 4))
           return witness;

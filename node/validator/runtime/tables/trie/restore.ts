@@ -8,7 +8,6 @@ import { mark } from '../../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../../../../protocol/bytes.ts';
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { type TableStore, tableStore } from '../../../../../protocol/ledger/tables/store.ts';
-import { atOnce } from '../../../../../protocol/steps.ts';
 import { formatOf } from '../../../../../protocol/table/round-formats.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../../../../protocol/table/trie/node.ts';
 import { bucketPageGrain, readOffer } from '../../../../../protocol/table/trie/pages.ts';
@@ -22,13 +21,14 @@ import {
 } from '../../../../../protocol/table/trie/view.ts';
 import {
   answerBytes,
-  answerQueries,
+  checkWitness,
+  pacedWitness,
   queryCountMax,
   viewOfWitness,
   witnessOf,
 } from '../../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../../api-schema/table-views.ts';
-import { immediate } from '../../../../base/async.ts';
+import { runInSlices } from '../../../../base/async.ts';
 import { placeOfStub, unlessLost } from '../../../storage/trie/chunks.ts';
 import { type Buckets, bucketsOf, type TrieVersions } from '../../../storage/trie/versions.ts';
 import type { ShareParts } from '../share.ts';
@@ -53,8 +53,8 @@ export type TrieRestorer = Pick<TrieKeeper, 'witness'> & {
 
 const bucketsQuery = spanQuery(grains.buckets);
 
-const answerOf = (view: TrieView, queries: readonly TrieQuery[]): Uint8Array =>
-  atOnce(answerQueries(view, queries, answerBytes)).witness();
+const answerOf = (view: TrieView, queries: readonly TrieQuery[]): Promise<Uint8Array> =>
+  runInSlices(pacedWitness(view, queries, answerBytes));
 
 const bucketsIn = (view: TrieView): Buckets =>
   bucketsOf(view.pieces(bucketsQuery).map((bucket) => TrieNode.stub(bucket)));
@@ -100,14 +100,15 @@ export function trieRestorer(
   ) => {
     const known = await offersFor(table);
     const offered = known && offeredView(known, root);
-    const answer = offered && viewOfWitness(root, answerOf(offered, queries));
+    const answer =
+      offered && (await runInSlices(checkWitness(root, await answerOf(offered, queries))));
     return answer ? view.graft(answer) : false;
   };
 
   /** @see spec/protocol/storage.md B45 */
   const restore: TrieRestorer['restore'] = async ({ table, root, witness }, signal) => {
     mark('B45');
-    const view = readOffer(root, witness);
+    const view = await runInSlices(readOffer(root, witness), signal);
     if (view === null || view.gaps([bucketsQuery]).length > 0) return 'lost';
     const { pieces } = select(view.top, spanQuery(bucketPageGrain), view.tryOpen);
     const page = pieces.find(({ isStub }) => !isStub);
@@ -153,12 +154,9 @@ export function trieRestorer(
       ...reader,
       fill: async (source, view, queries) => {
         while (offers.has(hex(source.table))) {
-          const asked = view
-            .gaps(queries)
-            .slice(0, queryCountMax)
-            .map(({ query }) => query);
+          const gaps = await runInSlices(view.pacedGaps(queries), source.signal);
+          const asked = gaps.slice(0, queryCountMax).map(({ query }) => query);
           if (!(await addOffered(source, view, asked))) break;
-          await immediate();
         }
         return reader.fill(source, view, queries);
       },
@@ -169,7 +167,8 @@ export function trieRestorer(
     },
     witness: async (asked) => {
       const own = await keeper().witness(asked);
-      const view = own && offers.has(hex(asked.table)) && viewOfWitness(asked.root, own);
+      const view =
+        own && offers.has(hex(asked.table)) && (await runInSlices(checkWitness(asked.root, own)));
       return view && (await addOffered(asked, view, asked.queries))
         ? answerOf(view, asked.queries)
         : own;

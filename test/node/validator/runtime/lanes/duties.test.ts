@@ -127,6 +127,26 @@ describe('runInSlices', () => {
     return 'done';
   }
 
+  test.each(['at once', 'in turn'])('short tasks that run %s share their slices', async (how) => {
+    let started = 0;
+    let startedMax = 0;
+    const beat = (): void => {
+      started = 0;
+      timer = setImmediate(beat);
+    };
+    let timer = setImmediate(beat);
+    function* task(): Generator<void, void> {
+      startedMax = Math.max(startedMax, ++started);
+      yield* work(1);
+    }
+    const tasks = Array.from({ length: 24 }, task);
+    if (how === 'at once') await Promise.all(tasks.map((one) => runInSlices(one)));
+    else for (const one of tasks) await runInSlices(one);
+    clearImmediate(timer);
+    // A slower computer only fits fewer tasks into a slice.
+    expect(startedMax).toBeLessThan(12);
+  });
+
   test('yields to other tasks, and stops when aborted', async () => {
     let others = 0;
     const beat = (): void => {
