@@ -4,6 +4,7 @@
 // Finality is reported, not asserted; its median should be at most three times that of the quiet run.
 // SEED selects the attacks' order and bytes. To find a cause, HOSTILE_SECONDS shortens the attack, and
 // HOSTILE_ONLY selects attacks by a regular expression. The logs stay in `reports/hostile/`.
+// A hostile writer gets a network of its own, where the pauses of the validators are reported too.
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,6 +44,7 @@ import {
   victim,
   type WorkloadResult,
 } from '../../support/network/hostile/target-network.ts';
+import { hostileWrites } from '../../support/network/hostile/writer.ts';
 import { until } from '../../support/until.ts';
 
 const seed = Number(process.env.SEED ?? 1);
@@ -51,6 +53,7 @@ const only = process.env.HOSTILE_ONLY ?? '';
 /** The stores that are limited by age need this long to fill, and all attacks to have their turn. */
 const isFullLength = durationMs >= 300_000 && only === '';
 const windowCount = 10;
+const writerMsMax = 1_200_000;
 
 const mebibyte = 1024 * 1024;
 /** What strangers can add to the memory that is in use. */
@@ -160,6 +163,49 @@ test.each(['open', 'closed'])('validators withstand hostile peers: %s network', 
   // On a slow machine, the strangers' time runs out before their streams, which have a quick test.
   for (const limit of ['bytes', 'messages', 'connections'] as const)
     expect.soft(exceeded[limit], limit).toBeGreaterThan(0);
+});
+
+test('validators keep voting beside a hostile writer', async () => {
+  const network = await startTargetNetwork(null, 'pause');
+  const { fleet, lines } = network;
+  onTestFinished(async () => {
+    await fleet.remove();
+    writeReport('writer.jsonl', lines.map((one) => JSON.stringify(one)).join('\n'));
+  });
+  const pausesSince = (from: number): string => {
+    const own = lines.slice(from).filter(({ machine }) => machine !== observer);
+    const longest = (field: 'cpuMs' | 'wallMs'): number =>
+      Math.round(Math.max(0, ...own.map((line) => line[field] ?? 0)));
+    return `longest pause ${longest('cpuMs')} ms of the thread's CPU time, ${longest('wallMs')} ms by the clock`;
+  };
+  const writes = await hostileWrites(fleet);
+  const warmUp = await runWorkload(network, 5_000);
+  const quietFrom = lines.length;
+  const quiet = await runWorkload(network, durationMs / 5);
+  console.log(`quiet: ${pausesSince(quietFrom)}`);
+
+  const attackFrom = lines.length;
+  const ended = new AbortController();
+  const workload = runWorkload(network, writerMsMax, ended.signal);
+  try {
+    for (const { name, run, expected } of writes.filter(({ name }) => name.match(only))) {
+      const from = lines.length;
+      expect.soft(await run(), name).toBe(expected);
+      console.log(`${name}: ${pausesSince(from)}`);
+    }
+  } finally {
+    ended.abort();
+  }
+  const attacked = await workload;
+  const report = [
+    `hostile writer: ${pausesSince(attackFrom)}`,
+    finality('transfers', quiet, attacked),
+    finality('jobs', quiet, attacked),
+  ];
+  console.log(report.join('\n'));
+  expect(fleet.running().toSorted()).toEqual([...seats, observer]);
+  expect([warmUp, quiet, attacked].flatMap(({ failures }) => failures)).toEqual([]);
+  expect(lines.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([]);
 });
 
 function writeReport(name: string, text: string): void {

@@ -19,7 +19,7 @@ export const observer = seats.length;
 /** The validator that is killed. The workload uses the others. */
 export const victim = 3;
 
-const token = hash('sha256', 'API token');
+export const token = hash('sha256', 'API token');
 const observerSeed = hash('sha256', 'observer', 'buffer');
 const operationMsMax = 120_000;
 
@@ -29,6 +29,8 @@ export type LogLine = {
   readonly level?: string;
   readonly peer?: string;
   readonly liveBytes?: number;
+  readonly wallMs?: number;
+  readonly cpuMs?: number;
 };
 
 export type TargetNetwork = {
@@ -47,10 +49,19 @@ export type TargetNetwork = {
   readonly liveBytes: (seat: number) => Promise<number>;
 };
 
-/** @param guests - The hostile guests of a closed network, or null for an open network. */
-export async function startTargetNetwork(guests: readonly string[] | null): Promise<TargetNetwork> {
+/**
+ * @param guests - The hostile guests of a closed network, or null for an open network.
+ * @param measured - Measuring memory collects garbage, which would count as a pause.
+ */
+export async function startTargetNetwork(
+  guests: readonly string[] | null,
+  measured: 'memory' | 'pause' = 'memory',
+): Promise<TargetNetwork> {
   const lines: LogLine[] = [];
-  const probe = new URL('./memory-probe.ts', import.meta.url).href;
+  const probe = new URL(
+    measured === 'memory' ? './memory-probe.ts' : './pause-probe.ts',
+    import.meta.url,
+  ).href;
   const fleet = await startFleet(seats.length, {
     started: [],
     to: 20_000,
@@ -143,13 +154,14 @@ export type WorkloadResult = {
 export async function runWorkload(
   { fleet, metric }: TargetNetwork,
   durationMs: number,
+  stop?: AbortSignal,
 ): Promise<WorkloadResult> {
   const busySeconds = () => metric(0, 'process_cpu_seconds_total');
   const before = { seconds: await busySeconds(), ms: performance.now() };
   const endMs = before.ms + durationMs;
   const result = { transfers: [] as number[], jobs: [] as number[], failures: [] as string[] };
   const repeat = async (times: number[], everyMs: number, operation: () => Promise<void>) => {
-    while (performance.now() < endMs) {
+    while (performance.now() < endMs && !stop?.aborted) {
       const startMs = performance.now();
       await operation().then(
         () => times.push(performance.now() - startMs),
