@@ -47,7 +47,7 @@ export function preflightResponse(origins: readonly string[], request: Request):
     'access-control-allow-methods': '*',
     // The wildcard does not cover Authorization.
     'access-control-allow-headers': 'authorization, *',
-    // Chrome asks for this before a public site may call a private or loopback address.
+    // Up to version 141, Chrome asks for this before a public site may call a private address.
     'access-control-allow-private-network': 'true',
     'access-control-max-age': '600',
   };

@@ -57,7 +57,7 @@ const tax = {
   'package.json': '{"version":"1.0.0","type":"module"}',
   'index.js': "import rate from '@firm/rate'; export default (net) => net.cents + rate.percent;",
 };
-const shop = {
+const shop: Files = {
   ...projectOf(`import gross from 'tax'; import { percent } from '@firm/rate'; import fee from '../index.js';
 export const transact = (net) => [gross(net), percent, fee];`),
   'index.js': 'export default 3;',
@@ -138,7 +138,7 @@ describe.each([undefined, 2])('a build with the runtime %s', (runtime) => {
   const root = `stale-${runtime}`;
   const folders = {
     ...inside,
-    shop: { ...shop, ...projectOf(shop['source/program.js'], runtime) },
+    shop: { ...shop, ...projectOf(shop['source/program.js']!, runtime) },
   };
   const state = async () =>
     builtModule(await openProject(at(root, 'shop'))).then(

@@ -34,7 +34,7 @@ import { runInSlices } from '../../../base/async.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
-import { nameBlob } from '../../../base/name-blob.ts';
+import { nameBlobPaced } from '../../../base/name-blob.ts';
 import { systemCode } from '../../../base/system-error.ts';
 import { isFull, StorageError } from '../error.ts';
 import { packCid } from './packs.ts';
@@ -355,7 +355,7 @@ export async function nameAs(cid: Cid, bytes: Uint8Array): Promise<FinishedBlob 
     const list = await runInSlices(readListStretches(cid, bytes));
     return list === null ? null : { cid, size: bytes.length, manifest: null };
   }
-  const finished = nameBlob(bytes);
+  const finished = await runInSlices(nameBlobPaced(bytes));
   return sameBytes(finished.cid, cid) ? finished : null;
 }
 
