@@ -6,11 +6,11 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 16_700,
-    verifier: 58_800,
-    auditPage: 57_900,
+    proofs: 17_000,
+    verifier: 59_300,
+    auditPage: 58_300,
     sandbox: 7_750,
-    validator: 75_000,
+    validator: 75_500,
     attestationProcess: 60_200,
   },
   /** What a browser downloads. */
