@@ -158,11 +158,11 @@ function openContext(engine: OpenedEngine) {
   return { ...instance, runtime, context, operands, nothing, newText, property, call, run };
 }
 
-type EngineContext = ReturnType<typeof openContext>;
+type ScriptContext = ReturnType<typeof openContext>;
 
 /** Evaluates the runtime, and returns the object with its functions. Every allocation shows in a program's id. */
 async function loadRuntime(
-  { c, memory, context, withText, property, call, run }: EngineContext,
+  { c, memory, context, withText, property, call, run }: ScriptContext,
   { cryptoData }: OpenedEngine,
   { runtime, polyfills, steps, transacts, takesFiles, encodes }: ScriptSetting,
 ): Promise<number> {

@@ -45,7 +45,7 @@ export async function haveImportsChanged(
     const carried = hashes.length === 0 ? null : programSource(readFileSync(project.target));
     return carried?.isWhole === true && carried.text !== (await bundle(project.recipe)).code;
   } catch (error) {
-    // Whoever loads a damaged module reports it.
+    // A damaged module is reported when it is loaded.
     if (error instanceof ProgramError) return false;
     if (!(error instanceof AuthoringError)) throw error;
     // A built project may be deployed without its sources, or without its packages.

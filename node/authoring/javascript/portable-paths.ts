@@ -66,7 +66,7 @@ async function locate(
 }
 
 /** An import, and the name that it leads to. */
-type Link = Import & { readonly target: string | undefined };
+type ImportLink = Import & { readonly target: string | undefined };
 /**
  * For each name, the file that is bundled, its links, and other files with that name. Which file is found
  * first is a matter of chance, so every copy must have the same content and links. The next three functions
@@ -74,7 +74,7 @@ type Link = Import & { readonly target: string | undefined };
  */
 type Names = Map<
   string,
-  { readonly file: string; readonly links: Link[]; readonly copies: string[] }
+  { readonly file: string; readonly links: ImportLink[]; readonly copies: string[] }
 >;
 
 async function addFile(
@@ -95,7 +95,7 @@ async function addImport(
   bundler: PluginBuild,
   names: Names,
   name: string,
-  link: Link,
+  link: ImportLink,
 ): Promise<string | null> {
   const known = names.get(name);
   if (known === undefined) return null;
@@ -108,7 +108,7 @@ async function checkCopies(
   names: Names,
   name: string,
   copies: readonly string[],
-  links: readonly Link[],
+  links: readonly ImportLink[],
 ): Promise<string | null> {
   const { file } = names.get(name)!;
   for (const copy of copies) {

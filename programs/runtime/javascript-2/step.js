@@ -22,7 +22,7 @@ function refuse(...parts) {
 
 /** The key and the value often come from a writer, so a wrong one refuses a message and not the batch. */
 const send = taking(2, 'send', (to, message) => {
-  if (!isKey(to)) refuse(`cannot send: a key is a text of 1 to ${keyBytesMax} bytes`);
+  if (!isKey(to)) refuse(`cannot send: a key is a string of 1 to ${keyBytesMax} bytes`);
   try {
     answer.push('>[' + stringify(to) + ',' + textOf(message, forHost) + ']');
   } catch (thrown) {

@@ -182,9 +182,9 @@ describe('a step in the sandbox', () => {
   });
 
   test.each([
-    ['noKey', 'a key is a text'],
-    ['longKey', 'a key is a text'],
-    ['halfKey', 'a key is a text'],
+    ['noKey', 'a key is a string'],
+    ['longKey', 'a key is a string'],
+    ['halfKey', 'a key is a string'],
     ['noValue', 'cannot send undefined'],
     ['bigint', 'cannot send a bigint at n'],
     ['half', 'half a character'],
