@@ -23,6 +23,7 @@ const rowCount = Number(process.env.ROWS ?? rounds(1_000_000, 20_000));
 const savers = { count: 200, cents: 10_000 };
 /** Bounds the loops of `repeat`. */
 const repeatCountMax = 10_000;
+const openJobCountMax = 12;
 
 // A shallow clone lacks the release.
 const withRelease = test.skipIf(!hasCommit(commit));
@@ -83,29 +84,32 @@ async function countPrimes(network: LedgerNetwork) {
   const first = await run('primes', { ...account, params: { from: 0, to: 1_000 }, subtasks: 1 });
   const template = parseReceipt(first.receipt).job.job;
   let anchorHeight = 0;
+  const sent: string[] = [];
+  const settles = (id: string) =>
+    expect.poll(() => node.job(id), { timeout: 150_000 }).toMatchObject({ state: 'settled' });
   const end = repeat(1, async () => {
+    // On a slow computer, the jobs would otherwise pile up.
+    if (sent.length >= openJobCountMax) await settles(sent.at(-openJobCountMax)!);
     await until('a block', async () => (await node.status()).final.height > anchorHeight);
     const { height, hash, timeMs } = (await node.status()).final;
     anchorHeight = height;
     const anchor = { anchorHeight, anchorHash: unhex(hash)!, includeByMs: timeMs + 60_000 };
     const job = { ...template, ...anchor, nonce: BigInt(height) };
     const signature = keys.sign(signedMessage('job', job.network, jobCodec.encode(job)));
-    return (await node.submit({ job, signature })).id;
+    sent.push((await node.submit({ job, signature })).id);
   });
   return async (switchHeight: number): Promise<void> => {
-    const ids = await end();
+    await end();
     let openCount = 0;
-    for (const id of ids) {
-      await expect
-        .poll(() => node.job(id), { timeout: 150_000 })
-        .toMatchObject({ state: 'settled' });
+    for (const id of sent) {
+      await settles(id);
       const { includedHeight, endedHeight } = await node.job(id);
       if (includedHeight! >= switchHeight || endedHeight! < switchHeight) continue;
       openCount++;
       expect((await verify(await node.receipt(id), { trust })).verdict).toBe('verified');
       expect(await node.result(id)).toEqual(first.result);
     }
-    console.log(`${ids.length} jobs have settled, of which ${openCount} were open at the switch`);
+    console.log(`${sent.length} jobs have settled, of which ${openCount} were open at the switch`);
     expect(openCount).toBeGreaterThan(0);
   };
 }
