@@ -255,7 +255,7 @@ const stories: Record<string, Story> = {
     mutants: [
       [' - (heldAmount ?? 0)', ''],
       ["post('pay', legs, db, from.writer)", "post('pay', legs, db, hold.writer)"],
-      ['payer.writer === from.writer', 'true'],
+      ['payer.writer === writer', 'true'],
       ['isWhole(one, 0, held[at])', 'isWhole(one)'],
       ["hold.state !== 'held'", 'false'],
     ],

@@ -12,10 +12,11 @@ import { nodeJoin, nodeLeave } from '../../../node/cli/node/seat.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { auditReceipt, concludeAudit, parseReceipt, parseTrust } from '../../../protocol/verify.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { rounds } from '../../support/effort.ts';
 import { type Fleet, inspect, startFleet } from '../../support/nodes/process-network.ts';
 import { rendered } from '../../support/receipt/scene.ts';
 
-const seats = 7;
+const seats = rounds(7, 4);
 const timeLimit = { timeout: 180_000, interval: 500 };
 
 async function run(words: string) {
@@ -76,7 +77,7 @@ async function jobsDuring(
   return Promise.all(receipts);
 }
 
-test('seven validators are replaced one after another while jobs run', async () => {
+test('all validators are replaced one after another while jobs run', async () => {
   const fleet = await startFleet(seats, { epochMs: 10_000, to: 10_000 });
   onTestFinished(fleet.remove, 60_000);
   const first = parseTrust(await readFile(fleet.layout.trustFile, 'utf8'));
