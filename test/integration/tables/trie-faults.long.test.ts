@@ -12,6 +12,7 @@ import { nodeLeave } from '../../../node/cli/node/seat.ts';
 import { openTables } from '../../../node/client/tables/tables.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { someOf } from '../../support/effort.ts';
 import { all } from '../../support/nodes/client-answers.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 import { until } from '../../support/until.ts';
@@ -20,12 +21,14 @@ const accountCount = 2_000;
 const onlyShares = ['--import', join(import.meta.dirname, '../../support/nodes/only-shares.ts')];
 const range = (count: number): number[] => [...Array(count).keys()];
 
-test.each([
+const setups = [
   { count: 4, holds: 'shares' },
   { count: 4, holds: 'all rows' },
   { count: 7, holds: 'shares' },
   { count: 7, holds: 'all rows' },
-])('$count validators that hold $holds lose nothing', { timeout: 600_000 }, async (setup) => {
+];
+
+test.each(someOf(setups, 2))('$count validators that hold $holds lose nothing', async (setup) => {
   const { count, holds } = setup;
   const seats = range(count);
   const tolerated = (count - 1) / 3;
