@@ -5,7 +5,7 @@
  * other file by the relative imports that lead to it. So hoisted, nested, linked and duplicated packages
  * all give the same script.
  */
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { OnResolveArgs, Plugin, PluginBuild } from 'esbuild';
 
@@ -17,6 +17,8 @@ const noSourceMap = '\n//# sourceMappingURL=none:\n';
 
 type Import = Pick<OnResolveArgs, 'path' | 'kind'>;
 type Located = { readonly name: string; readonly file: string; readonly sideEffects: boolean };
+
+const emptyModule: Located = { name: 'node_modules/(disabled)', file: '', sideEffects: false };
 
 /** The path that messages show for a source of the bundler. */
 export function shownPath(source: string): string {
@@ -51,6 +53,8 @@ async function locate(
 ): Promise<Located | null> {
   const found = await bundler.resolve(path, { kind, resolveDir, pluginData: 'asked' });
   if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
+  // The bundler does not complete a path that a `browser` field has disabled.
+  if (!statSync(found.path, { throwIfNoEntry: false })?.isFile()) return emptyModule;
   const owner = packageAt(found.path);
   const entersPackage = owner !== null && owner.root !== packageAt(resolveDir)?.root;
   const source = bundler.initialOptions.absWorkingDir!;
@@ -159,7 +163,7 @@ export function portablePaths(
 
     bundler.onLoad({ filter: /./, namespace }, ({ path }) => {
       const { file } = names.get(path)!;
-      if (disabled.has(file)) return { contents: '', loader: 'empty' };
+      if (path === emptyModule.name || disabled.has(file)) return { contents: '', loader: 'empty' };
       const ending = /\.[cm]?[jt]sx?$/.test(path) ? noSourceMap : '';
       const contents = Buffer.concat([readFileSync(file), Buffer.from(ending)]);
       return { contents, loader: 'default', resolveDir: dirname(file) };

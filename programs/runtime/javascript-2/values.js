@@ -74,7 +74,7 @@ function written(value, depth, isSorted) {
     ? prototype === arrayPrototype
     : prototype === objectPrototype || prototype === null;
   if (!isPlain) {
-    const name = classOf(value);
+    const name = value.constructor?.name || classOf(value);
     throw new Flaw(`an instance of ${name}`, adviceByClass[name] ?? 'convert it to plain data');
   }
   const all = ownKeys(value);

@@ -48,7 +48,7 @@ const projectOf = (source: string, runtime?: number): Files => ({
 
 const rate = {
   'package.json': '{"version":"2.0.0","browser":{"fs":false,"./node.js":false}}',
-  'index.js': `require('fs'); require('./node.js'); exports.__esModule = true; exports.percent = 19;
+  'index.js': `require('fs'); require('./node.js'); require('./node'); exports.__esModule = true; exports.percent = 19;
 //# sourceMappingURL=index.js.map`,
   'index.js.map': '{"version":3,"sources":["../index.ts"],"mappings":"AAAA","names":[]}',
   'node.js': "require('node:os');",
