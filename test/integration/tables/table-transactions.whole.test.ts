@@ -76,7 +76,8 @@ beforeAll(async () => {
   };
   node = { ...client, submitTransaction };
   programs = {
-    transact: await buildTableProgram(transactSource),
+    // Only runtime 1 lets a value that is too deep reach the host.
+    transact: await buildTableProgram(transactSource, 1),
     step: await buildTableProgram(stepSource),
     both: await buildTableProgram(transactSource + stepSource),
   };

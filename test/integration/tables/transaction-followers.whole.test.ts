@@ -128,7 +128,8 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
   async (seed, count) => {
     const random = stream(hash('machine', 'followers', seed));
     const { nodes, send, serve } = await startSite(count);
-    const program = await buildTableProgram(scriptedSource);
+    // Only runtime 1 lets a value that is too deep reach the host.
+    const program = await buildTableProgram(scriptedSource, 1);
     const table = await createTableAt(nodes[0]!, 't', program, 9, { separator: '/' });
     // A follower fetches up to 16 rows at once, so it lacks most of these.
     const rows = new Map<string, unknown>(
