@@ -20,6 +20,7 @@ import { sameBytes } from '../../../protocol/bytes.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
+import { withCallerClock } from '../../support/caller-clock.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
@@ -183,17 +184,21 @@ test('a late repeat only looks for the outcome, and no false time extends the wi
 
 test('a receipt from before the window proves nothing about a new transaction', async () => {
   const later = Date.now() + 600_000;
-  const clock = vi.spyOn(Date, 'now').mockReturnValue(later);
-  onTestFinished(() => clock.mockRestore());
   const status = async () => {
     const { catchUp: _, ...now } = await node.status();
     return { ...now, sync: 'synced' as const, final: { ...now.final, timeMs: later } };
   };
-  const repeat = (await replacing({ status })).apply('bank', {
-    id: 'wrong',
-    messages: [pay('text')],
-  });
+  const meanwhile = tables.apply('bank', { messages: [pay('meanwhile')] });
+  const repeat = withCallerClock(
+    () => later,
+    async () => {
+      await meanwhile;
+      return (await replacing({ status })).apply('bank', { id: 'wrong', messages: [pay('text')] });
+    },
+  );
   expect(await errorOf(repeat)).toEqual(['TABLE_SENT_REFUSED', true]);
+  // The blocks that were made meanwhile do not have the caller's time.
+  expect((await node.status()).final.timeMs).toBeLessThan(later);
 });
 
 test('a false refusal is never reported as certain', async () => {

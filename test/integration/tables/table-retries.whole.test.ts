@@ -2,6 +2,7 @@
 // whether the write may have been applied, and a write ends at its deadline.
 // Method: commands and the library over HTTP against four nodes in this process. An attempt is
 // interrupted by failing its request, before or after the node has taken the transaction.
+
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,6 +15,7 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import type { TransitionOptions } from '../../../node/client/tables/write/apply.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
+import { withCallerClock } from '../../support/caller-clock.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
@@ -151,22 +153,22 @@ test.each([true, false])(
 
 test('an id whose window has passed while it waited for the network is still sent', async () => {
   const { line, paid } = newPayment();
-  const now = Date.now;
   // The call begins an hour ago, and its first request takes until now.
-  const clock = vi.spyOn(Date, 'now');
-  onTestFinished(() => clock.mockRestore());
-  let isArmed = false;
+  let behindMs = 0;
   const status: Client['status'] = (asking) => {
-    if (isArmed) clock.mockImplementation(now);
+    behindMs = 0;
     return node.status(asking);
   };
   const slow = await openTables({ node: { ...node, status } });
   const messages = (function* () {
     yield line;
-    isArmed = true;
-    clock.mockImplementation(() => now() - 3_600_000);
+    behindMs = 3_600_000;
   })();
-  expect(await slow.apply('bank', { id: 'waited', messages })).toMatchObject({ repeated: false });
+  const applied = withCallerClock(
+    (realMs) => realMs - behindMs,
+    () => slow.apply('bank', { id: 'waited', messages }),
+  );
+  expect(await applied).toMatchObject({ repeated: false });
   expect(await paid()).toBe(1);
 });
 
