@@ -10,7 +10,7 @@
  *
  * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
  * `culprits.ts` divides a failed pack in fewer steps than halving takes. `send-window.ts` sets the pace on a
- * slow line.
+ * slow line, and `backlog.ts` that for slow validators.
  *
  * A transaction that fails does not fail its order, so a pack of transactions fails only for its size.
  */
@@ -36,6 +36,7 @@ import type { OrderRequest } from '../write/order.ts';
 import { type AppliedBatch, isFailure, type MessageOutcomes } from '../write/result.ts';
 import type { WriteDeadline } from '../write/write-deadline.ts';
 import { asWriteError } from '../write/write-error.ts';
+import type { WriterBacklog } from './backlog.ts';
 import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
 import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
 import type { OrderSize } from './order-size.ts';
@@ -83,6 +84,8 @@ export type WriterParts = {
   /** Whether the network has large orders, and the table's number of pages, as far as is known. */
   readonly isLarge: () => boolean;
   readonly pages: () => number;
+  /** Whether the node has not heard from some validator lately. */
+  readonly isSeatDown?: () => boolean;
   /** A batch of several messages must go as an order. Errors say whether it may have been applied. */
   readonly apply: (bytes: Uint8Array, count: number, options: PackOptions) => Promise<AppliedBatch>;
   /** Fetches the refusals and replies of a batch again. */
@@ -124,6 +127,7 @@ export type WriterState = {
   readonly large: LargeSize;
   readonly failures: FailureRate;
   readonly window: SendWindow;
+  readonly backlog: WriterBacklog;
   readonly running: Record<'all' | 'partial' | 'trials' | 'places', number>;
   /** Asks for another look at the queue. */
   readonly schedule: () => void;
@@ -131,12 +135,15 @@ export type WriterState = {
 
 /** Sends the next pack. Returns false if there is none, or if it has to wait. */
 export function startPack(writer: WriterState): boolean {
-  const { parts, queue, resends, running, window } = writer;
+  const { parts, queue, resends, running, window, backlog } = writer;
   const isLarge = parts.isLarge();
   const size = isLarge ? writer.large : writer.small;
   const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
   if (running.all >= writerOrderCountMax) return false;
-  if (isLarge && (running.places >= placeCountMax || !window.hasRoom(bytesMax))) return false;
+  // A group that draws a stopped validator misses its deadline anyway, so it should be full.
+  const keepsUp = backlog.hasRoom() || parts.isSeatDown?.() === true;
+  const hasRoom = running.places < placeCountMax && window.hasRoom(bytesMax) && keepsUp;
+  if (isLarge && !hasRoom) return false;
   const start = (sized: SizedPack, isPartial = false, isTrial = false): true => {
     const count = (change: 1 | -1): void => {
       running.all += change;
@@ -243,7 +250,7 @@ function takePack(
 
 /** Stops waiting for the order once all of its callers have. */
 async function sendPack(
-  { parts, running, window, schedule }: WriterState,
+  { parts, running, window, backlog, schedule }: WriterState,
   pack: WriterPack,
   bytes: Uint8Array,
   options: Pick<PackOptions, 'fuelMax' | 'onFuel'>,
@@ -260,6 +267,8 @@ async function sendPack(
     leave?.(true);
     schedule();
   };
+  const end = backlog.enter(bytes.length);
+  let isApplied = false;
   running.places += places;
   try {
     const applied = await parts.apply(bytes, pack.length, {
@@ -268,10 +277,11 @@ async function sendPack(
       signal: stop?.signal,
       onOrdered: leave ? onOrdered : undefined,
     });
-    leave?.(true);
+    isApplied = true;
     return applied;
   } finally {
-    leave?.(false);
+    leave?.(isApplied);
+    end(isApplied);
     running.places -= places;
   }
 }

@@ -7,6 +7,7 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import { checkCall } from '../options.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from '../write/write-deadline.ts';
 import { asWriteError } from '../write/write-error.ts';
+import { writerBacklog } from './backlog.ts';
 import { failureRate } from './culprits.ts';
 import { largeSize } from './large-size.ts';
 import { orderSize } from './order-size.ts';
@@ -48,6 +49,7 @@ export function openWriter(parts: WriterParts): TableWriter {
     large: largeSize(parts.pages),
     failures: failureRate(),
     window: sendWindow(parts.now),
+    backlog: writerBacklog(parts.now),
     running: { all: 0, partial: 0, trials: 0, places: 0 },
     schedule: () => schedule(),
   };

@@ -22,12 +22,13 @@ afterEach(() => void vi.useRealTimers());
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 function modelTable(bytesPerMs = Infinity) {
-  const network = { isLarge: true };
+  const network = { isLarge: true, isSeatDown: false, runBytesPerMs: Infinity };
   const applied: string[] = [];
   const orders: { atMs: number; bytes: number; waitMs: number; spare: number | null }[] = [];
   const seen = { failures: 0, places: 0, placesMax: 0 };
   const startMs = Date.now();
   let lineFreeMs = 0;
+  let tableFreeMs = 0;
   const apply: WriterParts['apply'] = async (bytes, count, { fuelMax, onFuel, onOrdered }) => {
     const lines = linesOfBytes(bytes).map((line) => JSON.parse(line) as [string, Asked]);
     const sum = (field: keyof typeof usual) =>
@@ -48,7 +49,8 @@ function modelTable(bytesPerMs = Infinity) {
     seen.placesMax = Math.max(seen.placesMax, seen.places);
     await sleep(lineFreeMs - atMs + delaysMs.block);
     onOrdered?.();
-    await sleep(delaysMs.group);
+    tableFreeMs = Math.max(tableFreeMs, Date.now()) + bytes.length / network.runBytesPerMs;
+    await sleep(tableFreeMs - Date.now() + delaysMs.group);
     seen.places -= placesOf({ lines: bytes });
     const at = (kind: string) => lines.findIndex(([, { is }]) => is === kind);
     if (at('throwing') >= 0) fail('TABLE_STEP_THREW', 0, { line: at('throwing') + 1 });
@@ -66,6 +68,7 @@ function modelTable(bytesPerMs = Infinity) {
   const writer = openWriter({
     isLarge: () => network.isLarge,
     pages: () => 0,
+    isSeatDown: () => network.isSeatDown,
     apply,
     outcomesOf: async () => ({ refusals: null }),
     withSources: async (applied) => applied,
@@ -100,6 +103,17 @@ test('fills the queue within four round trips, and declares about twice the fuel
   expect(new Set(orders.filter(isFull).map(({ spare }) => Math.floor(spare!)))).toEqual(
     new Set([2]),
   );
+});
+
+test('leaves most of the queue of a slow table empty, unless a validator is down', async () => {
+  const placesWith = async (isSeatDown: boolean) => {
+    const { network, sendAll, seen } = modelTable();
+    Object.assign(network, { isSeatDown, runBytesPerMs: 30 });
+    await sendAll(many(20_000));
+    return seen.placesMax;
+  };
+  expect(await placesWith(false)).toBeLessThan(240);
+  expect(await placesWith(true)).toBeGreaterThan(700);
 });
 
 test('notices the switch of the rules', async () => {
