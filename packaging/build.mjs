@@ -109,6 +109,7 @@ async function build() {
   const isNeededAtRunTime = (path) =>
     !path.endsWith('__pycache__') &&
     path !== at('programs/runtime/python/pins.ts') &&
+    path !== at('programs/runtime/javascript-2/encoder/build.ts') &&
     !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/', 'runtime/signatures/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );

@@ -30,7 +30,7 @@ export type SourceHashes = {
 /** Tells a runtime from its drafts before its release. */
 function runtimeHash({ recipe }: Project): string {
   const cwd = join(runtimesFolder, recipe.runtime === 2 ? 'javascript-2' : 'transactions');
-  const files = globSync('**/*.js', { cwd }).sort();
+  const files = globSync('**/*.{js,wasm}', { cwd }).sort();
   return sha256(Buffer.concat(files.map((file) => readFileSync(join(cwd, file)))));
 }
 

@@ -11,7 +11,7 @@ import { importNames, openModule } from '../../program/linker/module.ts';
 import { type DataPiece, sectionIds, word } from '../../program/linker/sections.ts';
 import { generous } from '../../program/linker/tree.ts';
 import { type Exports, engine as host } from '../../sandbox/executor/engine.ts';
-import { openCrypto, withCrypto } from './crypto.ts';
+import { type EngineLibraryName, openLibrary, withLibrary } from './libraries.ts';
 import { withPromiseWatch } from './promises.ts';
 import { withReadImport } from './read-rows.ts';
 
@@ -36,14 +36,14 @@ export type OpenedEngine = {
   /** Where its stack ends and its heap begins. */
   readonly heapAt: number;
   readonly stackBytes: number;
-  /** The constants of the compiled signature checks, which lie below the stack; null if they are not linked. */
-  readonly cryptoData: DataPiece | null;
+  /** The constants of each linked library, which lie below the stack. */
+  readonly libraryData: ReadonlyMap<EngineLibraryName, DataPiece>;
 };
 
 export type EngineFeatures = {
   /** Makes the engine's host function call the import of transactions. */
   readonly readsRows: boolean;
-  readonly hasCrypto: boolean;
+  readonly libraries: readonly EngineLibraryName[];
   readonly watchesPromises: boolean;
 };
 
@@ -70,14 +70,14 @@ const opened = new Map<string, Promise<OpenedEngine>>();
 
 /** @throws Error if the package is missing or is not the expected version. */
 export function openEngine(features: EngineFeatures): Promise<OpenedEngine> {
-  const key = `${features.readsRows} ${features.hasCrypto} ${features.watchesPromises}`;
+  const key = `${features.readsRows} ${features.libraries} ${features.watchesPromises}`;
   if (!opened.has(key)) opened.set(key, readEngine(features));
   return opened.get(key)!;
 }
 
 async function readEngine({
   readsRows,
-  hasCrypto,
+  libraries,
   watchesPromises,
 }: EngineFeatures): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
@@ -127,17 +127,23 @@ async function readEngine({
   ]);
   assert(stubs.size === 4 && !stubs.has(undefined), 'the engine is the version that is expected');
   const stackBytes = readsRows ? transactionStackBytes : defaultStackBytes;
-  const crypto = hasCrypto ? await openCrypto() : null;
-  const dataBytes = stackAlignment * Math.ceil((crypto?.data.length ?? 0) / stackAlignment);
+  const linked = await Promise.all(libraries.map(openLibrary));
+  const roomFor = (data: Uint8Array): number =>
+    stackAlignment * Math.ceil(data.length / stackAlignment);
+  const dataBytes = linked.reduce((sum, { data }) => sum + roomFor(data), 0);
   const { smaller, heapAt } = shrinkStack(bytes, dataBytes + stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
   const prepared = prepareEngine(smaller, code);
   const plain = watchesPromises ? withPromiseWatch(prepared, functions) : prepared;
-  const reading = readsRows ? withReadImport(plain, functions) : plain;
-  const dataAt = heapAt - stackBytes - dataBytes;
-  const linkable = crypto === null ? reading : withCrypto(reading, functions, crypto, dataAt);
-  const cryptoData = crypto && { at: dataAt, bytes: crypto.data };
-  return { linkable, functions, heapAt, stackBytes, cryptoData };
+  let linkable = readsRows ? withReadImport(plain, functions) : plain;
+  let dataAt = heapAt - stackBytes - dataBytes;
+  const libraryData = new Map<EngineLibraryName, DataPiece>();
+  for (const library of linked) {
+    linkable = withLibrary(linkable, functions, library, dataAt);
+    libraryData.set(library.name, { at: dataAt, bytes: library.data });
+    dataAt += roomFor(library.data);
+  }
+  return { linkable, functions, heapAt, stackBytes, libraryData };
 }
 
 /** Returns a function that evaluates a script in the engine, as started by its own loader. */

@@ -9,9 +9,10 @@ import { type Global, engine as host, type Memory } from '../../sandbox/executor
 import { programImports } from '../../sandbox/executor/read-import.ts';
 import { buildFailed, type RuntimeVersion } from '../languages/compiler.ts';
 import type { Bundle } from './bundle.ts';
-import { cryptoReference } from './crypto.ts';
 import type { OpenedEngine } from './engine.ts';
+import { clearFreeMemory } from './free-memory.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
+import { libraries } from './libraries.ts';
 import { promiseWatch } from './promises.ts';
 import { cryptoModule } from './provided-modules.ts';
 import { secondRuntimeScript } from './runtime-2.ts';
@@ -163,9 +164,10 @@ type ScriptContext = ReturnType<typeof openContext>;
 /** Evaluates the runtime, and returns the object with its functions. Every allocation shows in a program's id. */
 async function loadRuntime(
   { c, memory, context, withText, property, call, run }: ScriptContext,
-  { cryptoData }: OpenedEngine,
+  { libraryData }: OpenedEngine,
   { runtime, polyfills, steps, transacts, takesFiles, encodes }: ScriptSetting,
 ): Promise<number> {
+  for (const { at, bytes } of libraryData.values()) new Uint8Array(memory.buffer).set(bytes, at);
   // Run these before the prelude removes `Math.random`, which polyfills use to name their own keys.
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
@@ -180,18 +182,23 @@ async function loadRuntime(
   const read = transacts ? [hostFunction('read', 1)] : [];
   let kit = inner;
   if (runtime === 2) {
-    const [extend] = run('runtime.js', await secondRuntimeScript({ steps, transacts }), false);
+    const [script] = run('runtime.js', await secondRuntimeScript({ steps, transacts }), false);
+    const encode = libraryData.has('encoder')
+      ? [hostFunction('encode', libraries.encoder.reference)]
+      : [];
+    const [extend] = call(script, ...encode, ...read);
     const flag = c.QTS_NewArrayBuffer!(context, promiseWatch.flagAt, 1);
-    const [made, thrown] = call(extend, inner, flag, ...read);
+    const [made, thrown] = call(extend, inner, flag);
     assert(thrown === 0, 'the runtime is right');
+    // Each of the two functions holds a copy of the runtime's source.
+    for (const value of [script, extend]) c.QTS_FreeValuePointer!(context, value);
     kit = made;
     const listener = property(kit, 'promiseError');
     new DataView(memory.buffer).setUint32(promiseWatch.listenerAt, listener, true);
   } else if (transacts) kit = await extended('../transactions/transact.js', inner, ...read);
-  if (cryptoData !== null) {
-    new Uint8Array(memory.buffer).set(cryptoData.bytes, cryptoData.at);
+  if (libraryData.has('crypto')) {
     const provide = `(compiled) => { globalThis[Symbol.for('${cryptoModule}')] = compiled; }`;
-    call(run('crypto.js', provide, false)[0], hostFunction('compiled', cryptoReference));
+    call(run('crypto.js', provide, false)[0], hostFunction('compiled', libraries.crypto.reference));
   }
   return kit;
 }
@@ -208,7 +215,10 @@ async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: 
   );
   const { entry, takesRows, needed } = setting;
   const told = { entry, takesRows, needed, places: Object.fromEntries(places) };
-  call(property(kit, 'prepare'), newText(JSON.stringify(told)));
+  const prepare = property(kit, 'prepare');
+  const toldText = newText(JSON.stringify(told));
+  call(prepare, toldText);
+  if (setting.runtime > 1) c.QTS_FreeValuePointer!(context, toldText);
   return { ...opened, kit, textOf };
 }
 
@@ -302,6 +312,8 @@ export async function evaluate(
   const image = new Uint8Array(memory.buffer);
   // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);
+  // Each transaction is a call of its own, and pays for the whole snapshot.
+  if (transacts && setting.runtime > 1) clearFreeMemory(image, heapAt);
   return {
     memory: image,
     addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },

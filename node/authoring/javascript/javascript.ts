@@ -20,11 +20,12 @@
  * the rest. Similarly, `noise.js` supports a script that encodes its items, and `table.js` supports
  * the step of a table. `programs/runtime/transactions/transact.js` supports a table's transactions, whose
  * reads reach the host through `read-rows.ts`. A script that imports one of the `anwansi:` modules
- * gets compiled code from `programs/runtime/signatures/`, through `crypto.ts`.
+ * gets compiled code from `programs/runtime/signatures/`, through `libraries.ts`.
  *
  * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-2.ts`) replaces `table.js` and
  * `transact.js` with `programs/runtime/javascript-2/`. It also fails a call that uses a promise
- * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`).
+ * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`). A table's
+ * program gets a second library, which checks and encodes its values.
  *
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.

@@ -9,6 +9,7 @@ import { type Bundle, packageOfFile, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
 import { type Evaluated, evaluate, placeAfter, type Scripts } from './evaluate.ts';
 import { glue } from './glue.ts';
+import type { EngineLibraryName } from './libraries.ts';
 import { nameWarnings, neededNames, usedNames } from './names.ts';
 import { polyfillScript } from './polyfills.ts';
 import { cryptoModule } from './provided-modules.ts';
@@ -27,11 +28,13 @@ export async function scriptModule(
   { signal, warn = () => {} }: BuildOptions,
 ): Promise<Uint8Array> {
   const transacts = isTable && bundled.exports.includes('transact');
-  const hasCrypto = bundled.files.includes(cryptoModule);
   const { runtime } = bundled;
+  const libraries: EngineLibraryName[] = [];
+  if (bundled.files.includes(cryptoModule)) libraries.push('crypto');
+  if (isTable && runtime > 1) libraries.push('encoder');
   const engine = await openEngine({
     readsRows: transacts,
-    hasCrypto,
+    libraries,
     watchesPromises: runtime > 1,
   });
   const used = await usedNames(bundled);

@@ -4,7 +4,7 @@ import { build } from 'esbuild';
 
 const folder = fileURLToPath(new URL('../../../programs/runtime/javascript-2/', import.meta.url));
 
-/** The script's value is a function that extends the prelude's functions. */
+/** The script's value takes the host functions, and returns a function that extends the prelude's functions. */
 export async function secondRuntimeScript({
   steps,
   transacts,
@@ -15,6 +15,7 @@ export async function secondRuntimeScript({
   const contents = `import { synchronous } from './synchronous.js';
     ${steps ? "import { withStep } from './step.js';" : ''}
     ${transacts ? "import { withTransact } from './transact.js';" : ''}
+    ${steps || transacts ? "import { setEncoder } from './values.js'; setEncoder(encode);" : ''}
     kit = synchronous(kit, flag);
     ${steps ? 'kit = withStep(kit);' : ''}
     ${transacts ? 'kit = withTransact(kit, read);' : ''}`;
@@ -25,11 +26,13 @@ export async function secondRuntimeScript({
     write: false,
     format: 'esm',
     target: 'es2023',
+    // The engine keeps the source of each function, and every call pays for each byte of the memory.
+    minifyWhitespace: true,
     charset: 'ascii',
     // Neither this installation's package.json nor its tsconfig may change a program.
     ignoreAnnotations: true,
     tsconfigRaw: {},
     logLevel: 'silent',
   });
-  return `(kit, flag, read) => {\n'use strict';\n${outputFiles[0]!.text}return kit;\n}`;
+  return `(encode, read) => (kit, flag) => {\n'use strict';\n${outputFiles[0]!.text}return kit;\n}`;
 }

@@ -8,7 +8,8 @@ export function taking(count, name, call) {
   };
 }
 
-function checkSurplus(count, name, given) {
+/** The check of `taking`, for functions that are called too often to pay for a wrapper. */
+export function checkSurplus(count, name, given) {
   // As in `keys.map(db.get)`, which also passes an index and the array.
   const { 0: item, 1: index, 2: array } = given;
   const isCallback = given.length === 3 && Array.isArray(array) && array[index] === item;

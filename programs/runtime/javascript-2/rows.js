@@ -1,7 +1,7 @@
 // The `db` of a transaction: the host's rows, overlaid with the message's own writes.
-import { optionsOf, taking } from './arguments.js';
+import { checkSurplus, optionsOf, taking } from './arguments.js';
 import { shown } from './show.js';
-import { checkedText, forReading, isKey, keyBytesMax, textOf } from './values.js';
+import { checkedText, keyBytesMax, keyText } from './values.js';
 
 const { parse, stringify } = JSON;
 /** The host's limit is higher, because the message's own deletions can hide rows. */
@@ -10,14 +10,11 @@ const rangeRowsMax = 1000;
 export const markerPrefix = 'signed-request/';
 export const reservedReason = `keys that begin with ${markerPrefix} are reserved for signed requests`;
 
-function checkedKey(key, what = 'a key') {
-  if (isKey(key)) return key;
+/** Returns the key as JSON. */
+function checkedKey(key, what) {
+  const text = keyText(key);
+  if (text !== null) return text;
   throw new TypeError(`${what} must be a string of 1 to ${keyBytesMax} bytes, not ${shown(key)}`);
-}
-
-function writableKey(key) {
-  if (!checkedKey(key).startsWith(markerPrefix)) return key;
-  throw new TypeError(reservedReason);
 }
 
 /** The order of UTF-8, in which `<` would put U+1F600 before U+FF5E. */
@@ -27,13 +24,11 @@ function compareKeys(a, b) {
   return a.length - b.length;
 }
 
-/** A written row as later messages will read it, with its fields sorted. */
-const readBack = (text) => parse(textOf(parse(text), forReading));
-
 function checkedRange(prefix, options, separator) {
   const { from: given, limit } = optionsOf('db.range', options, ['limit', 'from']);
   checkedKey(prefix, 'a prefix');
-  const from = checkedKey(given ?? prefix, '"from"');
+  const from = given ?? prefix;
+  checkedKey(from, '"from"');
   if (separator === null)
     throw new TypeError(
       'db.range needs a table that was created with a separator: create it again with --separator, or begin a test with {"separator":"/"}',
@@ -48,20 +43,25 @@ function checkedRange(prefix, options, separator) {
 
 /**
  * @param read - The host's function, from a request to its answer.
- * @param writes - Collects the message's writes, as JSON by key.
+ * @param writes - Collects the message's writes, by key. Each has the JSON of its key and of its row.
  */
 export function databaseOf(read, writes, separatorOf) {
-  const get = (key) => {
-    const own = writes.get(key);
-    return own === undefined ? parse(read(stringify(checkedKey(key)))) : readBack(own);
+  const get = (key, ...more) => {
+    if (more.length > 0) checkSurplus(1, 'db.get', [key, ...more]);
+    return parse(writes.get(key)?.[1] ?? read(checkedKey(key, 'a key')));
   };
-  const set = (key, value) => void writes.set(writableKey(key), checkedText(value, 'a row'));
+  const set = (key, value, ...more) => {
+    if (more.length > 0) checkSurplus(2, 'db.set', [key, value, ...more]);
+    const name = checkedKey(key, 'a key');
+    if (key.startsWith(markerPrefix)) throw new TypeError(reservedReason);
+    writes.set(key, [name, checkedText(value, 'a row')]);
+  };
   const range = (prefix, options) => {
     const { from, limit } = checkedRange(prefix, options, separatorOf());
     const own = [...writes].filter(
       ([key]) => key.startsWith(prefix) && compareKeys(key, from) >= 0,
     );
-    const kept = own.filter(([, text]) => text !== 'null');
+    const kept = own.filter(([, [, text]]) => text !== 'null');
     const stored = parse(read(stringify([prefix, from, limit + own.length - kept.length])));
     if (own.length === 0) return stored.map((row) => ({ key: row[0], value: row[1] }));
     return stored
@@ -69,11 +69,11 @@ export function databaseOf(read, writes, separatorOf) {
       .concat(kept)
       .sort((a, b) => compareKeys(a[0], b[0]))
       .slice(0, limit)
-      .map(([key, value]) => ({ key, value: writes.has(key) ? readBack(value) : value }));
+      .map(([key, value]) => ({ key, value: writes.has(key) ? get(key) : value }));
   };
   return {
-    get: taking(1, 'db.get', get),
-    set: taking(2, 'db.set', set),
+    get,
+    set,
     delete: taking(1, 'db.delete', (key) => set(key, null)),
     range: taking(2, 'db.range', range),
   };

@@ -1,8 +1,8 @@
 // Stands between the lines of protocol/table/call.ts and the author's `step`. All of it is paid for each
 // message, so the usual case makes few objects.
-import { taking } from './arguments.js';
+import { checkSurplus } from './arguments.js';
 import { failureOf, reasonOf, shown } from './show.js';
-import { Flaw, forHost, forReading, isKey, keyBytesMax, textOf } from './values.js';
+import { Flaw, keyBytesMax, keyText, textOf } from './values.js';
 
 const { parse, stringify } = JSON;
 
@@ -21,15 +21,17 @@ function refuse(...parts) {
 }
 
 /** The key and the value often come from a writer, so a wrong one refuses a message and not the batch. */
-const send = taking(2, 'send', (to, message) => {
-  if (!isKey(to)) refuse(`cannot send: a key is a string of 1 to ${keyBytesMax} bytes`);
+function send(to, message, ...more) {
+  if (more.length > 0) checkSurplus(2, 'send', [to, message, ...more]);
+  const name = keyText(to);
+  if (name === null) refuse(`cannot send: a key is a string of 1 to ${keyBytesMax} bytes`);
   try {
-    answer.push('>[' + stringify(to) + ',' + textOf(message, forHost) + ']');
+    answer.push('>[' + name + ',' + textOf(message) + ']');
   } catch (thrown) {
     if (thrown instanceof Flaw) refuse(`cannot send ${thrown}`);
     throw thrown;
   }
-});
+}
 
 function failureText(thrown) {
   if (!(thrown instanceof Flaw)) return failureOf(kit, thrown, true);
@@ -38,11 +40,11 @@ function failureText(thrown) {
 }
 
 /** Runs one message. Returns the new row as JSON, or null if it is refused. Throws if the batch must fail. */
-function runStep(row, message, context, form) {
+function runStep(row, message, context) {
   let text = null;
   refusal = null;
   try {
-    text = textOf(step(row, message, context), form);
+    text = textOf(step(row, message, context));
   } catch (thrown) {
     if (refusal === null) throw kit.promiseError() ?? thrown;
   }
@@ -78,7 +80,7 @@ function render(text) {
       from.key = round === 1 ? null : given[at];
       const length = answer.length;
       try {
-        saved = runStep(row, given[at + 1], context, isLast ? forHost : forReading) ?? saved;
+        saved = runStep(row, given[at + 1], context) ?? saved;
       } catch (thrown) {
         answer.push(`?${stringify([given[at], failureText(thrown)])}`, '');
         return answer.join('\n');

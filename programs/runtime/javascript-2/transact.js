@@ -1,20 +1,21 @@
 // Stands between the ABI of spec/protocol/transactions.md and the author's `transact`. Each call has a
 // fresh copy of this state.
+import { createBuiltIns } from './built-ins.js';
 import { databaseOf, markerPrefix, reservedReason } from './rows.js';
 import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from './show.js';
 import { notAJob } from './step.js';
-import { checkedText, forHost } from './values.js';
+import { checkedText, keyText } from './values.js';
 
 const { parse, stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
 const reasonLengthMax = 200;
 /** Requests read the oldest markers, so large ones would make others pay. A marker adds one level. */
-const forMarker = { ...forHost, bytesMax: 1024, depth: 1 };
+const forMarker = { bytesMax: 1024, depth: 1 };
 
 let kit;
 let db;
 let transact;
-let separator;
+let input;
 const writes = new Map();
 /** An Error that was created where the message was refused or has failed. */
 let ending = null;
@@ -38,11 +39,11 @@ function write(...parts) {
  * Decides the outcome of a handler: `{ reply }` as JSON, `{ refused }` or `{ failed }`. The program cannot
  * undo a promise, a refusal or the use of a missing API by catching an exception.
  */
-function outcomeOf(handle, form) {
+function outcomeOf(handle, limits) {
   let outcome;
   try {
     // Getters in the reply are the author's code too, so they run before the checks.
-    outcome = { reply: checkedText(handle() ?? null, 'a reply', form) };
+    outcome = { reply: checkedText(handle() ?? null, 'a reply', limits) };
   } catch (thrown) {
     outcome = { thrown };
   }
@@ -59,11 +60,11 @@ function outcomeOf(handle, form) {
 }
 
 function successOf(replyText) {
-  let output = '';
-  writes.forEach((text, key) => {
-    output += '=[' + stringify(key) + ',' + text + ']\n';
-  });
-  return output + '<' + replyText + '\n';
+  // Each `+` would copy the text so far.
+  const parts = [];
+  writes.forEach((texts) => void parts.push('=[', texts[0], ',', texts[1], ']\n'));
+  parts.push('<', replyText, '\n');
+  return parts.join('');
 }
 
 function end(replyText) {
@@ -81,46 +82,65 @@ function checkNotEnded() {
 /** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
 function attempt(signer, handle) {
   checkNotEnded();
-  const before = [...writes];
+  const before = writes.size === 0 ? [] : [...writes];
   const { reply, refused, failed } = outcomeOf(handle, forMarker);
-  if (reply !== undefined) return `{"signer":"${signer}","reply":${reply}}`;
+  if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
   if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
   writes.clear();
-  for (const [key, text] of before) writes.set(key, text);
+  for (const [key, texts] of before) writes.set(key, texts);
   const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();
   return stringify({ signer, refused: cut(refused), failed: cut(failed) });
 }
+
+const setMarker = (marker, text) => writes.set(marker, [keyText(marker), text]);
+
+const requestRuntime = {
+  remove: (marker) => setMarker(marker, 'null'),
+  check: (body) => checkedText(body, 'a body'),
+  repeat: (outcome) => {
+    writes.clear();
+    end(stringify({ ...outcome, repeated: true }));
+  },
+  run: (marker, signer, handle) => {
+    const text = attempt(signer, handle);
+    setMarker(marker, text);
+    end(text);
+  },
+};
 
 /** Gives `anwansi:requests` access to the markers. */
 function openRequest() {
   checkNotEnded();
   if (hasRequest) throw new Error('a message can have only one signed request');
-  if (separator !== '/')
+  if (input.separator !== '/')
     throw new TypeError(
       'signed requests need a table with the separator /: create it again with --separator /, or begin a test with {"separator":"/"}',
     );
   hasRequest = true;
-  return {
-    remove: (marker) => writes.set(marker, 'null'),
-    check: (body) => checkedText(body, 'a body'),
-    repeat: (outcome) => {
-      writes.clear();
-      end(stringify({ ...outcome, repeated: true }));
-    },
-    run: (marker, signer, handle) => {
-      const text = attempt(signer, handle);
-      writes.set(marker, text);
-      end(text);
-    },
-  };
+  return requestRuntime;
 }
 
+/** Made before the snapshot, because setting a field is much cheaper than adding one. */
+const context = {
+  table: '',
+  key: '',
+  from: { writer: '' },
+  owners: [],
+  timeMs: 0,
+  createdMs: 0,
+  refuse,
+};
+const handleInput = () => transact(input.message, db, context);
+
 function run(text) {
-  const input = parse(text);
-  const { table, key, writer, owners, timeMs, createdMs, message } = input;
-  separator = input.separator;
-  const context = { table, key, from: { writer }, owners, timeMs, createdMs, refuse };
-  const { reply, refused, failed } = outcomeOf(() => transact(message, db, context), forHost);
+  input = parse(text);
+  context.table = input.table;
+  context.key = input.key;
+  context.from.writer = input.writer;
+  context.owners = input.owners;
+  context.timeMs = input.timeMs;
+  context.createdMs = input.createdMs;
+  const { reply, refused, failed } = outcomeOf(handleInput);
   if (finalOutput !== null) return finalOutput;
   if (reply !== undefined) return successOf(reply);
   return refused === undefined ? `?${stringify(failed)}\n` : `!${stringify(refused)}\n`;
@@ -148,7 +168,8 @@ function connect(module) {
 /** Extends a kit of `synchronous.js` or `step.js`. */
 export function withTransact(inner, read) {
   kit = inner;
-  db = databaseOf(read, writes, () => separator);
+  createBuiltIns();
+  db = databaseOf(read, writes, () => input.separator);
   db[Symbol.for('anwansi:requests')] = openRequest;
   for (const name of ['log', 'info', 'warn', 'error', 'debug', 'trace', 'dir', 'table'])
     console[name] = write;

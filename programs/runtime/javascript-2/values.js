@@ -1,5 +1,6 @@
-// Checks the keys and values of a table, and writes values as JSON. Each part of a value is read once, so
-// what is checked is what is stored.
+// Checks the keys and values of a table, and writes them as JSON with sorted fields. Each part of a value is
+// read once, so what is checked is what is stored. `encoder/encoder.c` takes the usual cases, and leaves the
+// others, and all flaws, to the code here.
 import { classOf } from './show.js';
 
 const { stringify } = JSON;
@@ -14,6 +15,13 @@ const depthMax = 32;
 const numberMax = 2 ** 53 - 1;
 /** The names of a path that a message shows. */
 const pathLengthMax = 8;
+
+/** Returns the JSON of a value, or undefined if it declines. */
+let encode;
+
+export function setEncoder(compiled) {
+  encode = compiled;
+}
 
 /** A part of a value that would not be read back as it is. It is not an Error, which would record a stack. */
 export class Flaw {
@@ -44,9 +52,13 @@ function isLonger(text, bytes) {
   return text.length - wide.length + encodeURI(wide).length / 3 > bytes;
 }
 
-export function isKey(key) {
-  if (typeof key !== 'string' || key === '' || !key.isWellFormed()) return false;
-  return 3 * key.length <= keyBytesMax || !isLonger(key, keyBytesMax);
+/** The JSON of a key, or null if it is not a valid key. */
+export function keyText(key) {
+  if (typeof key !== 'string' || key === '') return null;
+  return (
+    encode(key, keyBytesMax, 0, null, null) ??
+    (key.isWellFormed() && !isLonger(key, keyBytesMax) ? stringify(key) : null)
+  );
 }
 
 function scalarText(value) {
@@ -65,7 +77,7 @@ function scalarText(value) {
 /** The names of fields as JSON, with their colons. Rows have few different names. */
 const labels = { __proto__: null };
 
-function written(value, depth, isSorted) {
+function written(value, depth) {
   if (typeof value !== 'object' || value === null) return scalarText(value);
   if (depth === depthMax) throw new Flaw(`more than ${depthMax} levels`);
   const prototype = getPrototypeOf(value);
@@ -84,13 +96,13 @@ function written(value, depth, isSorted) {
     if (isList) {
       const { length } = value;
       for (name = 0; name < length; name++)
-        text += (name === 0 ? '' : ',') + written(value[name], depth + 1, isSorted);
+        text += (name === 0 ? '' : ',') + written(value[name], depth + 1);
       // An array's own keys are its indexes, `length`, and then any others.
       name = all[length + 1];
       if (name !== undefined) throw new Flaw('a named field of an array', 'use [...it]');
       return '[' + text + ']';
     }
-    const names = isSorted ? keys(value).sort() : keys(value);
+    const names = keys(value).sort();
     if (all.length !== names.length) {
       name = firstMissing(all, names);
       throw new Flaw('a field that is not enumerable or is named by a symbol');
@@ -101,8 +113,7 @@ function written(value, depth, isSorted) {
       if (part === undefined) continue;
       const label = (labels[name] ??= scalarText(name) + ':');
       const isSmall = typeof part === 'number' && (part | 0) === part;
-      text +=
-        (text === '' ? '{' : ',') + label + (isSmall ? part : written(part, depth + 1, isSorted));
+      text += (text === '' ? '{' : ',') + label + (isSmall ? part : written(part, depth + 1));
     }
     return text === '' ? '{}' : text + '}';
   } catch (thrown) {
@@ -113,22 +124,26 @@ function written(value, depth, isSorted) {
 
 const firstMissing = (all, names) => all.find((name) => !names.includes(name));
 
-/** The host sorts fields anyway, so only a text that the program reads again needs to be sorted. */
-export const forHost = { isSorted: false, bytesMax: valueBytesMax, depth: 0 };
-export const forReading = { ...forHost, isSorted: true };
+const rowLimits = { bytesMax: valueBytesMax, depth: 0 };
 
-/** @throws Flaw */
-export function textOf(value, { isSorted, bytesMax, depth }) {
-  const text = written(value, depth, isSorted);
+/**
+ * @param limits - Its `depth` counts the levels that will be around the value.
+ * @throws Flaw
+ */
+export function textOf(value, limits) {
+  const { bytesMax, depth } = limits ?? rowLimits;
+  const compiled = encode(value, bytesMax, depthMax - depth, objectPrototype, arrayPrototype);
+  if (compiled !== undefined) return compiled;
+  const text = written(value, depth);
   if (3 * text.length > bytesMax && isLonger(text, bytesMax))
     throw new Flaw(`more than ${bytesMax} bytes`);
   return text;
 }
 
 /** Like `textOf`, but throws an error that has the author's source line. */
-export function checkedText(value, what, form = forHost) {
+export function checkedText(value, what, limits) {
   try {
-    return textOf(value, form);
+    return textOf(value, limits);
   } catch (thrown) {
     throw thrown instanceof Flaw ? new TypeError(`${what} cannot have ${thrown}`) : thrown;
   }

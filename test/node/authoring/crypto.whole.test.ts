@@ -61,7 +61,7 @@ const schemes = [
     spki: '302a300506032b6570032100',
     pkcs8: '302e020100300506032b657004220420',
     keyBytes: 32,
-    fuelMax: 2_100_000n,
+    fuelMax: 2_000_000n,
     vectors: 'wycheproof-ed25519',
   },
   {

@@ -1,4 +1,4 @@
-/** Links the compiled signature checks into the engine, as one more of its host functions. */
+/** Links compiled libraries into the engine, each as one more of its host functions. */
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
@@ -16,30 +16,43 @@ import {
 import { get, when } from './instructions.ts';
 import { hostFunctionIndex } from './read-rows.ts';
 
-/** The number by which the engine's host function recognizes a call of the library. */
-export const cryptoReference = 2;
+/** `reference` is the number by which the engine's host function recognizes a call of the library. */
+export const libraries = {
+  crypto: { file: 'signatures/crypto.wasm', entry: 'anwansi_crypto', reference: 2 },
+  encoder: { file: 'javascript-2/encoder/encoder.wasm', entry: 'anwansi_encode', reference: 3 },
+} as const;
 
-export type CryptoLibrary = { readonly module: OpenedModule; readonly data: Uint8Array };
+export type EngineLibraryName = keyof typeof libraries;
 
-export async function openCrypto(): Promise<CryptoLibrary> {
-  const path = new URL('../../../programs/runtime/signatures/crypto.wasm', import.meta.url);
-  const module = openModule(new Uint8Array(await readFile(path)));
-  return { module, data: shimData(module) };
+type EngineLibrary = {
+  readonly name: EngineLibraryName;
+  readonly module: OpenedModule;
+  readonly data: Uint8Array;
+};
+
+const runtimes = new URL('../../../programs/runtime/', import.meta.url);
+
+export async function openLibrary(name: EngineLibraryName): Promise<EngineLibrary> {
+  const module = openModule(
+    new Uint8Array(await readFile(new URL(libraries[name].file, runtimes))),
+  );
+  return { name, module, data: shimData(module) };
 }
 
 /**
  * Appends the library's functions. They use the engine's stack and allocator.
  * @param dataAt - The address that is reserved for the library's data.
  */
-export function withCrypto(
+export function withLibrary(
   engine: LinkableEngine,
   functions: ReadonlyMap<string, number>,
-  { module }: CryptoLibrary,
+  { name, module }: EngineLibrary,
   dataAt: number,
 ): LinkableEngine {
-  const imported = importNames(module, 'function').map((name) => functions.get(name));
+  const imported = importNames(module, 'function').map((one) => functions.get(one));
   const globals = importNames(module, 'global');
-  const first = engine.stubs.length + engine.bodies.length;
+  const earlier = engine.library ?? [];
+  const first = engine.stubs.length + engine.bodies.length + earlier.length;
   const moved = (index: number): number => {
     const found = index < imported.length ? imported[index] : first + index - imported.length;
     assert(found !== undefined, 'the engine has every function that the library imports');
@@ -63,15 +76,15 @@ export function withCrypto(
   const argumentCount = get(2);
   const firstArgument = get(3);
   const reference = get(4);
-  const entry = moved(module.exported.get('anwansi_crypto')!);
+  const entry = moved(module.exported.get(libraries[name].entry)!);
   const dispatch = [
-    ...[...reference, ...constant(cryptoReference), op.equal],
+    ...[...reference, ...constant(libraries[name].reference), op.equal],
     ...when([...context, ...argumentCount, ...firstArgument, ...call(entry), op.return]),
   ];
   const host = hostFunctionIndex(engine);
   return {
     ...engine,
-    library,
+    library: [...earlier, ...library],
     stubs: engine.stubs.with(host, [...dispatch, ...engine.stubs[host]!]),
   };
 }
