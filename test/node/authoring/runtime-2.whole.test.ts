@@ -119,7 +119,7 @@ describe.each(entries)('asynchronous work in %s', (entry) => {
   }
 
   test('fails without effect and says why, wherever it is', async () => {
-    const { partial, said } = await play(2, Array(rounds(3, 120)).fill(works).flat());
+    const { partial, said } = await play(2, Array(rounds(120, 3)).fill(works).flat());
     expect(partial).toEqual([]);
     expect(said.filter((text) => !text.includes('used a promise'))).toEqual([]);
   });
@@ -248,7 +248,7 @@ describe.each(entries)('a value that is written by %s', (entry) => {
     expect(
       await faultsOf(
         2,
-        Array(rounds(1, 30))
+        Array(rounds(30, 1))
           .fill([...plain, ...others])
           .flat(),
       ),
