@@ -8,6 +8,7 @@
  * - the user's data sets, and the copies of their items that seats need (`data-sets.ts`);
  * - the check of a program's laws, with its cache (`laws.ts`);
  * - scratch space for the rows that pass between the stages of a query (`scratch.ts`);
+ * - sorting the rows of a table's import in that space (`sort-rows.ts`);
  * - folders and object stores for output files, and the files of incremental runs.
  *
  * Commands import it directly. The library imports `#job-host`, which package.json resolves to this
@@ -22,6 +23,7 @@ import { nativeSha256, nativeSuite, rememberingSuite } from '../base/crypto.ts';
 import { readBounded, writeWhole } from '../base/files.ts';
 import type { TreeBuilder } from '../base/interfaces.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
+import type { RowSorter } from '../client/tables/admin/load.ts';
 import { type FileSink, isPrefix } from '../engines/outputs/files.ts';
 import { checkFolder, folderSink } from '../engines/outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
@@ -83,6 +85,9 @@ export function openHost(options: HostOptions): JobHost {
 
 export const findBrokenLaw: LawFinder = async (...given) =>
   (await import('./laws.ts')).findBrokenLaw(...given);
+
+export const sortRows: RowSorter = async (...given) =>
+  (await import('./sort-rows.ts')).sortRows(...given);
 
 export async function loadTreeBuilder(): Promise<TreeBuilder> {
   return (await import('../base/merkle-tree.ts')).merkleTree;

@@ -9,8 +9,15 @@ import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import type { Scratch } from '../client/jobs/host.ts';
 import { JobError } from '../program/job-error.ts';
 
+/** Scratch space whose reads are synchronous. */
+export type FileScratch = Pick<Scratch, 'close'> & {
+  readonly store: (bytes: Uint8Array) => Promise<{
+    readonly read: (target: Uint8Array, offset: number) => void;
+  }>;
+};
+
 /** @throws TEMPORARY_FOLDER, also from `store` if the disk is full */
-export async function openScratch(): Promise<Scratch> {
+export async function openScratch(): Promise<FileScratch> {
   const folder = temporaryFolder('rows');
   const file = await open(join(folder, 'rows'), 'wx+').catch(unwritable);
   // An open file outlives its name, so the system frees it even if this process is killed.

@@ -8,6 +8,7 @@ import { invalidOptions } from '../../program/job-error.ts';
 import type { HostOptions, JobHost, StoredBytes } from './host.ts';
 
 export const findBrokenLaw = undefined;
+export const sortRows = undefined;
 
 /** merkletreejs needs modules of Node. */
 export async function loadTreeBuilder(): Promise<TreeBuilder> {

@@ -47,7 +47,7 @@ export type NewTable = TableSettings &
     readonly lossExponent?: number | undefined;
     /** `quorum` needs rules 6: more than two thirds of the validators must then agree on each write. */
     readonly adversary?: TableHead['adversary'] | undefined;
-    /** A function is called once to check the rows, and again to send them. */
+    /** A function may be called several times, and must return the same rows each time. */
     readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
     readonly batchBytes?: number | undefined;
     readonly onProgress?: (progress: ApplyProgress, rows: LoadedRows) => void;

@@ -59,6 +59,15 @@ test('a separator makes a table of format 2, which its status shows', async () =
   expect(await tables.status('split')).toMatchObject({ tableFormat: 2, separator: '/', pages: 0 });
 });
 
+test('an import in several batches is sorted by path', async () => {
+  const given = ['a/4', 'a/2', 'a/3', 'a/1'].map((key) => ({ key, value: 1 }));
+  const created = await tables.create('sorted', { rows: given, separator: '/', batchBytes: 20 });
+  expect(created).toMatchObject({ version: 2, rows: 4 });
+  const keys: string[] = [];
+  for await (const { key } of await tables.rows('sorted', 'before')) keys.push(key);
+  expect(keys).toEqual(['a/1', 'a/2']);
+});
+
 test('owners approve a conversion, and its record is never shown as an edit', async () => {
   const owners = [0, 1].map((at) => devAccount(at).publicKey);
   const created = await tables.create('joint', { rows, owners, threshold: 2 });
