@@ -1,4 +1,4 @@
-/** The peer of tables: replicas that order a batch by PBFT, all run its steps, and keep a Merkle root. */
+/** The peer of tables: replicas that order a batch by PBFT, all run its messages, and keep a Merkle root. */
 
 import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -7,13 +7,15 @@ import { semaphore } from '../../node/base/async.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
 import { createExecutor } from '../../node/sandbox/executor/pool.ts';
+import { exportsTransact } from '../../node/sandbox/executor/program.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../../protocol/merkle/map.ts';
 import { type AddressedRow, runRows, type StepTally } from '../../protocol/table/call.ts';
-import type { TableWork } from '../../protocol/table/host.ts';
+import type { TableWork, TransactRows } from '../../protocol/table/host.ts';
 import { messageFuelMax } from '../../protocol/table/round-formats.ts';
 import { compareKeys, linesOfBytes, textAt } from '../../protocol/table/row.ts';
+import type { SequenceResult } from '../../protocol/table/transact/sequence.ts';
 import type { PlainBatch } from '../../test/support/tables/owner.ts';
 import { startOrdering } from './pbft.ts';
 
@@ -32,6 +34,10 @@ type BatchRequest = { readonly lines: readonly string[]; readonly each: string |
 /** The time is ordered with the batch, so that all replicas use the same. */
 type OrderedBatch = BatchRequest & { readonly timeMs: number };
 type Rows = ReadonlyMap<string, string>;
+
+const nobody = new Uint8Array(32);
+/** The transactions in one request to the sandbox: ten times as many as fit into an order of `ledger2`. */
+const sequenceLength = 4_096;
 
 const rootOver = (map: StateMap, rows: Rows): StateMap =>
   mapUpdate(
@@ -62,8 +68,9 @@ export async function startReplicas(
   const cores = semaphore(Math.min(4, availableParallelism()));
   let roots: string[] = [];
   let ended = Promise.withResolvers<void>();
+  const run = exportsTransact(program) ? transactions : rounds;
   const execute = async (batch: OrderedBatch): Promise<string> => {
-    const changed = await driveTable(rounds(rows, batch), { blobs: new TableBlobs(), sandbox });
+    const changed = await driveTable(run(rows, batch), { blobs: new TableBlobs(), sandbox });
     const next = rootOver(map, changed);
     const root = hex(mapRoot(next));
     if (roots.push(root) < seats) return root;
@@ -103,10 +110,46 @@ export async function startReplicas(
   };
 }
 
+/** Runs each line as a transaction, with reads from memory. Returns the rows that they have changed. */
+function* transactions(stored: Rows, { lines, timeMs }: OrderedBatch): TableWork<Rows> {
+  const changed = new Map<string, string>();
+  const unsupported = (): never => {
+    throw new Error('the replicas read only single rows');
+  };
+  const rows: TransactRows = {
+    rows: (keys) => keys.map((key) => [changed.get(key) ?? stored.get(key) ?? 'null', 0]),
+    write: (changes) => {
+      for (const [key, value] of changes) changed.set(key, value);
+    },
+    range: unsupported,
+    pacedRange: unsupported,
+    load: unsupported,
+  };
+  const id = hex(nobody);
+  const context = { table: id, writer: id, owners: [id], createdMs: 0, timeMs, separator: null };
+  const limit = messageFuelMax * BigInt(sequenceLength);
+  for (let first = 0; first < lines.length; first += sequenceLength) {
+    const task = {
+      context: JSON.stringify(context).slice(1, -1),
+      separator: null,
+      lines: lines.slice(first, first + sequenceLength).map((line, at) => {
+        const keyEnd = textEnd(line, 1);
+        return `${line.slice(0, keyEnd)},${at + 1}${line.slice(keyEnd)}`;
+      }),
+      fuel: messageFuelMax,
+      limit,
+      spare: { fuel: limit, bytes: 2 ** 30 },
+    };
+    const result = (yield { kind: 'transact', place: 0, task, rows }) as SequenceResult;
+    if (result.end !== 'done') throw new Error(`the transactions ended with ${result.end}`);
+    rows.write(result.changes);
+  }
+  return changed;
+}
+
 /** The rounds of a transition, without pages. Returns the rows that it has changed. */
 function* rounds(rows: Rows, { lines, each, timeMs }: OrderedBatch): TableWork<Rows> {
   const changed = new Map<string, string>();
-  const nobody = new Uint8Array(32);
   const terms = {
     table: nobody,
     writer: nobody,

@@ -45,6 +45,6 @@ export type Benchmark = {
   readonly stopShared?: () => Promise<void>;
 };
 
-export const fullEffort: Effort = { runs: (full) => full };
+export const fullEffort: Effort = { runs: (full) => Number(process.env.BENCH_RUNS ?? full) };
 /** To see that everything runs: its figures mean little. */
 export const quickEffort: Effort = { runs: (full) => Math.min(full, 2) };

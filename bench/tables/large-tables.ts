@@ -10,13 +10,20 @@ import { formatNumber } from '../support/markdown-table.ts';
 import { childrenCpu, paired, spread, take } from '../support/measure.ts';
 import { startMirror, withCleanup } from './mirror.ts';
 import { tableRows } from './table-network.ts';
-import { sitePool, type TableSite, validatorsOf } from './table-sites.ts';
+import {
+  releaseHasTries,
+  type SiteName,
+  type SitePool,
+  sitePool,
+  type TableSite,
+  validatorsOf,
+} from './table-sites.ts';
 import { openBenchReplicas, openingCents, type TableShape } from './writer-tables.ts';
 
 const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
 /** Transfers in flight, and in one block of the replicas. */
 export const flight = Number(process.env.BENCH_FLIGHT ?? 16_384);
-const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
+export const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
 
 const bank = (rowCount: number): TableShape => ({ name: 'bank', rowCount });
 const smallBank = bank(Math.min(10_000, tableRows));
@@ -26,6 +33,7 @@ const ledger: TableShape = {
   rowCount: tableRows / 10,
   historyCount: tableRows - tableRows / 10,
 };
+const ledger2: TableShape = { ...ledger, name: 'ledger2' };
 const rowsText = `${formatNumber(tableRows)} rows`;
 
 type Contender = { readonly name: string; readonly measure: () => Promise<number> };
@@ -73,25 +81,40 @@ async function transferRate(site: TableSite, count = flight, ms = roundMs): Prom
 
 /** A short run for the compiler, and for the writers to learn the size of an order. */
 const warmUp = (site: TableSite): Promise<number> =>
-  transferRate(site, flight / (site.name === 'the release' ? 64 : 4), roundMs / 2);
+  transferRate(
+    site,
+    flight / (site.name === 'the release' && !releaseHasTries ? 64 : 4),
+    roundMs / 2,
+  );
 
 const own = sitePool();
 
-async function againstPeers(what: string, shape: TableShape, effort: Effort): Promise<Row[]> {
-  const sites = await own.open(['format 2', 'the release'], shape);
+const withFlight = (site: TableSite, count: number): Contender => ({
+  name: `${site.name}, ${formatNumber(count)} in flight`,
+  measure: () => transferRate(site, count),
+});
+
+function releaseFlights({ name }: TableShape): readonly number[] {
+  // The full load can overload 0.6, which would exaggerate the gain.
+  if (releaseHasTries) return [flight, flight / 4];
+  // A group of 0.5 holds at most about 100 or 4,000 transfers, so more would only wait.
+  return [Math.min(flight, name === 'ledger' ? 512 : 4_096)];
+}
+
+async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): Promise<Row[]> {
+  const what = `\`${shape.name}\`, ${formatNumber(shape.rowCount + (shape.historyCount ?? 0))} rows`;
+  const sites = await pool.open(['format 2', 'the release'], shape);
+  const [ours, release] = sites;
   const replicas = await openBenchReplicas(shape);
   try {
     const block = () => replicas.block(flight, 'block');
     for (const site of sites) await warmUp(site);
     await block();
-    // A group of the release holds at most about 100 or 4,000 transfers, so more would only wait.
-    const releaseFlight = Math.min(flight, shape.name === 'ledger' ? 512 : 4_096);
-    const flightOf = ({ name }: TableSite): number =>
-      name === 'the release' ? releaseFlight : flight;
     const signedCount = Math.min(flight, 1_024);
     const signedBlock = () => replicas.block(signedCount, 'each');
     const rates = await alternate(`${what}: transfers`, '/s', effort.runs(5), [
-      ...each(sites, (site) => transferRate(site, flightOf(site))),
+      withFlight(ours!, flight),
+      ...(release ? releaseFlights(shape).map((count) => withFlight(release, count)) : []),
       {
         name: 'PBFT, a signature each',
         measure: async () => signedCount * (await rateOf(1, roundMs / 2, signedBlock)),
@@ -101,11 +124,11 @@ async function againstPeers(what: string, shape: TableShape, effort: Effort): Pr
         measure: async () => flight * (await rateOf(1, roundMs / 2, block)),
       },
     ]);
-    const memory = await memoryRows(what, sites[0]!);
+    const memory = await memoryRows(what, ours!);
     await checkAll([...sites, replicas]);
     return [...rates, ...memory];
   } finally {
-    await Promise.all([replicas.stop(), own.stop()]);
+    await replicas.stop();
   }
 }
 
@@ -147,8 +170,32 @@ async function processorRow(seats: number, effort: Effort): Promise<Row> {
 export const writersLedger: Benchmark = {
   name: 'writersLedger',
   question: 'How many transfers does a large ledger complete?',
-  run: (effort) => againstPeers(`\`ledger\`, ${rowsText}`, ledger, effort),
+  run: (effort) => againstPeers(own, ledger, effort).finally(own.stop),
   stopShared: own.stop,
+};
+
+const ledgers = sitePool();
+
+export const writersPayments: Benchmark = {
+  name: 'writersPayments',
+  question: 'How many transactions does a large ledger complete?',
+  run: (effort) => againstPeers(ledgers, ledger2, effort),
+  stopShared: ledgers.stop,
+};
+
+export const writersOverload: Benchmark = {
+  name: 'writersOverload',
+  question: 'Do more transfers in flight lower the rate?',
+  run: async (effort) => {
+    const site = (await ledgers.open(['format 2'], ledger2))[0]!;
+    await warmUp(site);
+    const loads = [4 * flight, flight, flight / 4].map((count) => withFlight(site, count));
+    const what = `\`ledger2\`, ${rowsText}: ${formatNumber(4 * flight)} in flight`;
+    const rows = await alternate(what, '/s', effort.runs(5), loads);
+    await site.check();
+    return rows;
+  },
+  stopShared: ledgers.stop,
 };
 
 export const writersTransact: Benchmark = {
@@ -156,7 +203,7 @@ export const writersTransact: Benchmark = {
   question: 'How do transactions compare with steps, and what does one hot account cost?',
   run: async (effort) => {
     try {
-      const transactions = (await own.open(['format 2'], { ...ledger, name: 'ledger2' }))[0]!;
+      const transactions = (await own.open(['format 2'], ledger2))[0]!;
       const steps = (await own.open(['format 2'], ledger))[0]!;
       const hot = { ...transactions, send: transactions.sendHot };
       for (const site of [transactions, steps]) await warmUp(site);
@@ -177,8 +224,7 @@ export const writersTransact: Benchmark = {
 export const writersBank: Benchmark = {
   name: 'writersBank',
   question: 'How many transfers does a small table complete?',
-  run: (effort) =>
-    againstPeers(`\`bank\`, ${formatNumber(smallBank.rowCount)} rows`, smallBank, effort),
+  run: (effort) => againstPeers(own, smallBank, effort).finally(own.stop),
   stopShared: own.stop,
 };
 
@@ -192,7 +238,29 @@ export const writersSeats: Benchmark = {
   },
 };
 
+export const writersImport: Benchmark = {
+  name: 'writersImport',
+  question: 'How long does an import take?',
+  run: (effort) => {
+    const names: SiteName[] = process.env.BENCH_RELEASED
+      ? ['format 2', 'the release']
+      : ['format 2'];
+    const contenders = names.map((name) => ({
+      name,
+      measure: async () => (await own.open([name], largeBank).finally(own.stop))[0]!.importMs,
+    }));
+    return alternate(`${rowsText}: an import`, 'ms', effort.runs(5), contenders);
+  },
+};
+
 const shared = sitePool();
+
+export const writersLargeBank: Benchmark = {
+  name: 'writersLargeBank',
+  question: 'How many transfers does a large table complete with a cheap program?',
+  run: (effort) => againstPeers(shared, largeBank, effort),
+  stopShared: shared.stop,
+};
 
 /** A benchmark on the large `bank`, whose networks stay for the next such benchmark. */
 function onLargeBank(
@@ -243,13 +311,13 @@ export const writersBulk = onLargeBank(
   ['format 1', 'the release'],
   async (sites, effort) => {
     const count = tableRows / 10;
-    const bulkMs = async ({ bulk, synchronized }: TableSite): Promise<number> => {
+    const bulkMs = async ({ bulk, stored }: TableSite): Promise<number> => {
       const { ms } = await take(() => bulk(count));
-      await synchronized();
+      await stored();
       return ms;
     };
     const what = `${rowsText}: a batch of ${formatNumber(count)}`;
-    const rows = await alternate(what, 'ms', effort.runs(3), each(sites, bulkMs));
+    const rows = await alternate(what, 'ms', effort.runs(5), each(sites, bulkMs));
     await checkAll(sites);
     return rows;
   },
@@ -334,7 +402,7 @@ export const writersRestart = onLargeBank(
 
 export const writersHuge = onLargeBank(
   'writersHuge',
-  'How do ten times as many rows change the rate and the memory?',
+  'How do ten times as many rows change the rate, the import and the memory?',
   [],
   async (large, effort) => {
     const sites = [...(await shared.open(['format 2'], bank(10 * tableRows))), ...large];
@@ -342,6 +410,8 @@ export const writersHuge = onLargeBank(
     for (const site of sites) await warmUp(site);
     const contenders = each(sites, transferRate).map((one, at) => ({ ...one, name: names[at]! }));
     const rows = await alternate(`${names[0]}: transfers`, '/s', effort.runs(5), contenders);
+    const smaller = { name: rowsText, values: [sites[1]!.importMs] };
+    rows.push(paired(`${names[0]}: the import`, 'ms', [sites[0]!.importMs], smaller));
     for (const [at, site] of sites.entries()) rows.push(...(await memoryRows(names[at]!, site)));
     await checkAll(sites);
     return rows;

@@ -27,6 +27,7 @@ import { formatNumber } from '../support/markdown-table.ts';
 import { spread } from '../support/measure.ts';
 import { alternate, flight } from './large-tables.ts';
 import { withCleanup } from './mirror.ts';
+import { releaseHasTries } from './table-sites.ts';
 import {
   openAccounts,
   openBenchTable,
@@ -261,8 +262,14 @@ export const writersSigned: Benchmark = {
         const { send, check } = await openBenchTable(site, shape, { tableFormat: 2 });
         return { rate: (count) => rateOf(count, 0, send), check };
       });
-      if (process.env.BENCH_RELEASED) {
-        const root = resolve(process.env.BENCH_RELEASED);
+      const root = resolve(process.env.BENCH_RELEASED ?? '');
+      if (releaseHasTries) {
+        const tools = await importFrom(root, 'test/support/tables/transactions.ts');
+        const built = await tools.buildTableProgram(signedSource);
+        await add('the release, signed', counts.signed, root, (site) =>
+          openSigned(site, built, users, requestCount),
+        );
+      } else if (process.env.BENCH_RELEASED) {
         const example = await releasedProgram(root, directory);
         await add('the release, signed', counts.released, root, (site) =>
           openReleased(site, example, users),

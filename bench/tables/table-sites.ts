@@ -5,7 +5,9 @@ import { nativeKeys } from '../../node/base/crypto.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
+import { until } from '../../test/support/until.ts';
 import { startValidators } from '../support/checkout.ts';
+import { importFrom } from '../support/import-from.ts';
 import { take } from '../support/measure.ts';
 import {
   type BenchTable,
@@ -25,6 +27,8 @@ export type TableSite = BenchTable &
     readonly urls: readonly string[];
     /** The process that has started the validators. */
     readonly pid: number;
+    /** Waits until every holder has the latest version. */
+    readonly stored: () => Promise<void>;
   };
 
 export type SitePool = {
@@ -38,6 +42,14 @@ export type SitePool = {
 };
 
 const released = process.env.BENCH_RELEASED;
+/** From 0.6 on, the release gets table format 2 too, and builds its programs with its own tools. */
+export const releaseHasTries: boolean =
+  !!released && (await importFrom(released, 'protocol/versions.ts')).defaultRules >= 6;
+
+async function trieOptions(root: string, { name }: TableShape) {
+  const { buildExample } = await importFrom(root, 'node/authoring/load-program.ts');
+  return { tableFormat: 2, program: await buildExample(name) } as const;
+}
 
 export function sitePool(): SitePool {
   const sites = new Map<string, TableSite>();
@@ -47,14 +59,21 @@ export function sitePool(): SitePool {
     const { urls, pid, stop } = await startValidators(root, rules, seats);
     stops.push(stop);
     const accounts = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
-    const isTrie = name === 'format 2';
-    const { value: table, ms } = await take(() =>
-      openBenchTable(accounts, shape, isTrie ? { tableFormat: 2 } : {}),
+    const isTrie = name === 'the release' ? releaseHasTries : name === 'format 2';
+    const table = await openBenchTable(
+      accounts,
+      shape,
+      isTrie ? await trieOptions(root, shape) : {},
     );
+    const stored = () =>
+      until('every holder has the latest version', async () =>
+        (await accounts.owner.holdings(table.address)).every(({ due, held }) => held === due),
+      );
+    const importMs = table.importMs + (await take(stored)).ms;
     if (isTrie && tableProofCodec.decode((await table.read(0)).proof).about.kind !== 'trieRow')
       throw new Error('the table does not have format 2');
-    console.error(`${name}: imported ${shape.name} in ${Math.round(ms / 1_000)} s`);
-    return { ...table, ...accounts, name, root, urls, pid };
+    console.error(`${name}: imported ${shape.name} in ${Math.round(importMs / 1_000)} s`);
+    return { ...table, ...accounts, name, root, urls, pid, importMs, stored };
   };
   return {
     open: async (names, shape, seats = 4) => {

@@ -9,7 +9,7 @@ import {
   workBatch,
 } from '../../test/support/tables/owner.ts';
 import { startReplicas } from '../baselines/table-replicas.ts';
-import type { Benchmark, Row } from '../support/benchmark.ts';
+import { type Benchmark, fullEffort, type Row } from '../support/benchmark.ts';
 import { formatNumber } from '../support/markdown-table.ts';
 import { paired, processor, type Taken, take } from '../support/measure.ts';
 import {
@@ -22,7 +22,7 @@ import {
 
 const sizes = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
 /** One repetition at full size takes minutes. */
-const runs = Number(process.env.BENCH_RUNS ?? 1);
+const runs = fullEffort.runs(1);
 /** Turns of the loop of `bank` that take about a millisecond in the sandbox. */
 const heavyTurns = 14_500;
 

@@ -7,11 +7,10 @@ import { fastestSuite } from '../../node/job-host/host.ts';
 import { installHashes } from '../../node/validator/runtime/hashes.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { bytesOfLines } from '../../protocol/table/row.ts';
-import { triePathOf } from '../../protocol/table/trie/path.ts';
 import { until } from '../../test/support/until.ts';
-import { startReplicas } from '../baselines/table-replicas.ts';
+import { startReplicas, type TableReplicas } from '../baselines/table-replicas.ts';
 import { clientEntryOf } from '../support/checkout.ts';
-import { bankProgram } from './table-network.ts';
+import { take } from '../support/measure.ts';
 
 export const openingCents = 1_000_000;
 const keyCount = 4;
@@ -69,6 +68,7 @@ export function partiesOf(serial: number, rowCount: number): readonly [number, n
 
 export type BenchTable = {
   readonly address: string;
+  readonly importMs: number;
   /** Each makes one transfer, and waits for its outcome. `send` needs release 0.5. */
   readonly send: () => Promise<unknown>;
   /** Like `send`, but the payee is always the same account. */
@@ -81,7 +81,6 @@ export type BenchTable = {
 };
 
 type TableKind = {
-  readonly program: () => Promise<Uint8Array>;
   readonly row: (at: number, writer: string) => TableRow;
   readonly transfer: (serial: number, from: number, to: number) => TableMessage;
   readonly isOverdraft: (serial: number) => boolean;
@@ -91,7 +90,6 @@ type TableKind = {
 const isOverdraft = (serial: number): boolean => serial % 20 === 7;
 
 const ledger: TableKind = {
-  program: () => buildExample('ledger'),
   row: (at, writer) => ({
     key: `account/a${at}`,
     value: { currency: 'EUR', balance: openingCents, writer },
@@ -107,14 +105,13 @@ const ledger: TableKind = {
 
 const kinds: Readonly<Record<'bank' | 'ledger' | 'ledger2', TableKind>> = {
   bank: {
-    program: bankProgram,
     row: (at) => ({ key: `a${at}`, value: { cents: openingCents } }),
     transfer: (_, from, to) => ({ key: `a${from}`, message: { to: `a${to}`, cents: 1 } }),
     isOverdraft: () => false,
     balanceOf: ({ value }) => Object(value).cents,
   },
   ledger,
-  ledger2: { ...ledger, program: () => buildExample('ledger2') },
+  ledger2: ledger,
 };
 
 /** `rowCount` accounts, and for a ledger also a number of earlier transfers. */
@@ -123,17 +120,6 @@ export type TableShape = {
   readonly rowCount: number;
   readonly historyCount?: number;
 };
-
-/** A huge table is imported in the order of its paths, so that each batch rewrites only a part of it. */
-function* importOrder(kind: TableKind, rowCount: number): Generator<number> {
-  const isHuge = rowCount > checkedRowCountMax;
-  const firstBytes = new Uint8Array(rowCount).map((_, at) =>
-    isHuge ? triePathOf(kind.row(at, '').key, null).charCodeAt(0) : 0,
-  );
-  for (let byte = 0; byte < 256; byte++)
-    for (let at = firstBytes.indexOf(byte); at >= 0; at = firstBytes.indexOf(byte, at + 1))
-      yield at;
-}
 
 /** The rows and transfers of a table, and the balances that must result. Every peer gets the same. */
 function workloadOf(
@@ -151,7 +137,7 @@ function workloadOf(
   };
   return {
     *rows(): Generator<TableRow> {
-      for (const at of importOrder(kind, rowCount)) yield kind.row(at, writerIds[keyOf(at)]!);
+      for (let at = 0; at < rowCount; at++) yield kind.row(at, writerIds[keyOf(at)]!);
       for (let at = 0; at < historyCount; at++) {
         const [from, to] = partiesOf(at, rowCount);
         const legs = [{ from: `a${from}`, to: `a${to}`, amount: 1, currency: 'EUR' }];
@@ -184,18 +170,20 @@ function workloadOf(
 export async function openBenchTable(
   { owner, accounts, synchronized }: WriterAccounts,
   shape: TableShape,
-  options: { readonly tableFormat?: 2 } = {},
+  options: { readonly tableFormat?: 2; readonly program?: Uint8Array } = {},
 ): Promise<BenchTable> {
   const { name, rowCount } = shape;
   const kind = kinds[name];
   const writerIds = accounts.map(({ account }) => hex(account));
   const { rows, next, check, checkRow } = workloadOf(shape, writerIds);
-  const { address } = await owner.create(`${name}-${rowCount}`, {
-    program: await kind.program(),
+  const created = {
+    ...options,
+    program: options.program ?? (await buildExample(name)),
     rows,
     writers: accounts.map(({ account }) => account),
-    ...options,
-  });
+  };
+  const imported = await take(() => owner.create(`${name}-${rowCount}`, created));
+  const { address } = imported.value;
   await synchronized();
   const writers = accounts.map((account) => account.writer?.(address));
   const keyAt = (turn: number): string => kind.row((turn * 7_919) % rowCount, '').key;
@@ -205,6 +193,7 @@ export async function openBenchTable(
   };
   return {
     address,
+    importMs: imported.ms,
     send: () => sendTo(),
     sendHot: () => sendTo(hotRow),
     apply: () => {
@@ -226,11 +215,11 @@ export async function openBenchTable(
   };
 }
 
-export type BenchReplicas = Pick<BenchTable, 'check'> & {
-  /** Makes transfers in one block, with one signature for the block or one for each transfer. */
-  readonly block: (length: number, signed: 'block' | 'each') => Promise<void>;
-  readonly stop: () => Promise<void>;
-};
+export type BenchReplicas = Pick<BenchTable, 'check'> &
+  Pick<TableReplicas, 'apply' | 'row' | 'stop'> & {
+    /** Makes transfers in one block, with one signature for the block or one for each transfer. */
+    readonly block: (length: number, signed: 'block' | 'each') => Promise<void>;
+  };
 
 /** The same table on PBFT replicas. They get the validators' addons. */
 export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<BenchReplicas> {
@@ -239,12 +228,13 @@ export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<B
   // The replicas have no accounts, and pass zeros as the writer of every message.
   const { rows, next, check } = workloadOf(shape, new Array(keyCount).fill('0'.repeat(64)));
   const edit = bytesOfLines(Array.from(rows(), ({ key, value }) => JSON.stringify([key, value])));
-  const replicas = await startReplicas(seats, await kinds[shape.name].program(), edit);
+  const replicas = await startReplicas(seats, await buildExample(shape.name), edit);
   const line = (): string => {
     const { key, message } = next().message;
     return JSON.stringify([key, message]);
   };
   return {
+    ...replicas,
     block: (length, signed) => {
       const lines = Array.from({ length }, line);
       if (signed === 'each') return replicas.applySigned(lines);
@@ -252,6 +242,5 @@ export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<B
     },
     check: () =>
       check(Array.from(replicas.rows, ([key, text]) => ({ key, value: JSON.parse(text) }))),
-    stop: replicas.stop,
   };
 }
