@@ -28,6 +28,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   machines: async () => (await import('./extras/machines.ts')).machines,
   reads: async () => (await import('./extras/reads.ts')).reads,
   tables: async () => (await import('./tables/tables.ts')).tables,
+  split: async () => (await import('./tables/split.ts')).split,
   tableSize: async () => (await import('./tables/table-size.ts')).tableSize,
   tableReads: async () => (await import('./tables/table-reads.ts')).tableReads,
   writers: async () => (await import('./tables/writers.ts')).writers,

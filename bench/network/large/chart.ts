@@ -1,4 +1,5 @@
 /** Draws the cost of a job, relative to replicas, over its work. Both axes are logarithmic. */
+import { centered, chartOf, colors, dashed, dot, line, rounded, text } from '../../support/svg.ts';
 import { breakEvenMs } from './model.ts';
 
 export type CostCurve = {
@@ -18,8 +19,6 @@ const workTicks = {
   ...jobLengths,
 };
 const ratioTicks = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10];
-/** Distinguishable with color blindness (Okabe and Ito). */
-const colors = ['#b87d00', '#009e73', '#0072b2', '#b5538a', '#222222'];
 const left = 72;
 const right = 690;
 const top = 70;
@@ -27,19 +26,10 @@ const bottom = 450;
 const workMsMin = 10;
 const workMsMax = jobLengths['1 hour'];
 
-const rounded = (value: number): number => Math.round(10 * value) / 10;
 const xOf = (workMs: number): number =>
   rounded(left + ((right - left) * Math.log(workMs / workMsMin)) / Math.log(workMsMax / workMsMin));
 const yOf = (ratio: number): number =>
   rounded(top + ((bottom - top) * (1 - Math.log10(ratio))) / 3);
-const text = (x: number, y: number, words: string, style = ''): string =>
-  `<text x="${x}" y="${rounded(y)}" ${style}>${words}</text>`;
-const line = (path: string, color: string, style = ''): string =>
-  `<path d="${path}" fill="none" stroke="${color}" ${style}/>`;
-const dot = (x: number, y: number, color: string, fill: string): string =>
-  `<circle cx="${x}" cy="${y}" r="4.5" fill="${fill}" stroke="${color}" stroke-width="1.5"/>`;
-const dashed = 'stroke-width="1.5" stroke-dasharray="5 3"';
-const centered = 'text-anchor="middle"';
 
 function curveOf({ seats, perLane, ratioAt, measured }: CostCurve, color: string): string[] {
   const works = Array.from(
@@ -62,11 +52,7 @@ export function costChart(curves: readonly CostCurve[]): string {
   const evens = curves.map(({ ratioAt }) => breakEvenMs(ratioAt) / 1_000);
   const range = [Math.min(...evens), Math.max(...evens)].map((seconds) => seconds.toPrecision(2));
   const atRight = 'text-anchor="end"';
-  return [
-    '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 890 540" font-family="sans-serif" font-size="13">',
-    `<title>${title}</title>`,
-    '<rect width="890" height="540" fill="white"/>',
-    text(left, 30, title, 'font-size="18" font-weight="bold"'),
+  return chartOf(title, left, [
     text(left, 52, 'Processor time of the whole network. Lower is better.'),
     `<path d="M${left} ${top}H${right}V${yOf(1)}H${left}z" fill="#fcebe6"/>`,
     ...ratioTicks.flatMap((ratio) => [
@@ -98,6 +84,5 @@ export function costChart(curves: readonly CostCurve[]): string {
     line('M300 518h40', 'gray', dashed),
     dot(320, 518, 'gray', 'white'),
     text(348, 522, 'Computed from measured costs per node. The replicas are always computed.'),
-    '</svg>\n',
-  ].join('\n');
+  ]);
 }
