@@ -4,20 +4,13 @@ import { hex } from '../bytes.ts';
 import type { StepReply } from '../machine/turn.ts';
 import { isDue, type Paced, pause } from '../pace.ts';
 import { fuelCallMax } from '../params.ts';
+import { canonicalPair, canonicalValue } from './canonical.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
 import { byteFuel } from './limits.ts';
 import { decodeLines } from './lines.ts';
 import { callBaseFuel, type RoundInput } from './round-formats.ts';
-import {
-  blaming,
-  bytesOfLines,
-  InvalidRow,
-  keyText,
-  parseJsonText,
-  parseTuple,
-  valueText,
-} from './row.ts';
+import { blaming, bytesOfLines, InvalidRow, parseTuple } from './row.ts';
 
 /**
  * A call takes no more messages once it has this many, or once its lines total this many UTF-16 units.
@@ -124,16 +117,17 @@ function* readAnswer(
       const row = rows[at];
       if (row === undefined) throw new InvalidRow('it has too many rows');
       if (line[0] === '=') {
-        row.value = valueText(parseJsonText(line.slice(1)));
+        row.value = canonicalValue(line, 1);
         tally.made += row.value.length;
         at++;
         continue;
       }
-      const [first, second] = parseTuple(line.slice(1), 2);
       if (line[0] === '>') {
-        put(tally.sent, `[${keyText(first)},${row.name},${valueText(second)}]`);
+        const { name, value } = canonicalPair(line, 1);
+        put(tally.sent, `[${name},${row.name},${value}]`);
         continue;
       }
+      const [first, second] = parseTuple(line.slice(1), 2);
       if ((line[0] !== '!' && line[0] !== '?') || typeof second !== 'string')
         throw new InvalidRow('a line means nothing');
       const reason = second.slice(0, tableReasonLengthMax).toWellFormed();

@@ -4,6 +4,7 @@ import type { Codec } from '../codec/codec.ts';
 import { textEnd } from '../json.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy } from '../pace.ts';
 import { valueBytesMax } from '../params.ts';
+import { canonicalPair } from './canonical.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import { blobsOf, type TableWork, writeUnlessEmpty } from './host.ts';
 import { decodeLines, encodeLines } from './lines.ts';
@@ -13,15 +14,7 @@ import {
   type PartOutput,
   roundBytesMax,
 } from './round-formats.ts';
-import {
-  blaming,
-  compareKeys,
-  keyText,
-  lineCountMax,
-  parseTuple,
-  textAt,
-  valueText,
-} from './row.ts';
+import { blaming, compareKeys, lineCountMax, textAt } from './row.ts';
 
 /** Counts the bytes that are read and written. */
 export type GatherMeter = { bytes: number };
@@ -84,8 +77,8 @@ export function* numberedLines(batch: Uint8Array): TableWork<readonly string[]> 
     for (const [at, text] of lines.entries()) {
       line = at + 1;
       if (isDue(text.length)) yield pause;
-      const [key, message] = parseTuple(text, 2);
-      lines[at] = `[${keyText(key)},${line},${valueText(message)}]`;
+      const { name, value } = canonicalPair(text, 0);
+      lines[at] = `[${name},${line},${value}]`;
       // A number such as 1e15 grows when it is written out.
       length += lines[at].length;
       if (length > 2 * roundBytesMax) throw tooLarge('the messages of the batch are too long');

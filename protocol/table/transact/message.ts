@@ -2,18 +2,10 @@
 import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import type { StepReply } from '../../machine/turn.ts';
+import { canonicalPair, canonicalValue } from '../canonical.ts';
 import { tableReasonLengthMax } from '../failure.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
-import {
-  InvalidRow,
-  keyText,
-  parseJsonText,
-  parseTuple,
-  quoted,
-  textOfBytes,
-  utf8Length,
-  valueText,
-} from '../row.ts';
+import { InvalidRow, keyText, parseJsonText, quoted, textOfBytes, utf8Length } from '../row.ts';
 import type { FailureCause } from './outcomes.ts';
 
 export const transactLimits = {
@@ -212,11 +204,10 @@ function readOutput(output: Uint8Array): MessageEnd {
     throw new InvalidRow('an output is writes and a reply, or only a reason');
   const writes = new Map<string, string>();
   for (const line of lines) {
-    const [key, value] = parseTuple(line.slice(1), 2);
-    keyText(key);
-    writes.set(key as string, valueText(value));
+    const { key, value } = canonicalPair(line, 1);
+    writes.set(key, value);
   }
-  return { outcome: `["done",${valueText(parseJsonText(last.slice(1)))}]`, writes };
+  return { outcome: `["done",${canonicalValue(last, 1)}]`, writes };
 }
 
 /** Returns what `work` returns, or the reason why it has found something invalid. */

@@ -143,11 +143,11 @@ describe('a message', () => {
     const parsedWith = (fuel: bigint): number => {
       runMessage({ ...terms, allowance: { ...allowance, fuel } }, rows, (...call) => {
         given.push(call[1]);
-        return calling([])(...call);
+        return calling([], '<x\n')(...call);
       });
       return parse.mock.calls.length;
     };
-    // The call uses 10 units, and its output has 3 bytes.
+    // The call uses 10 units, and its output has 3 bytes. A canonical output would never be parsed.
     expect([57n, 58n, 1_001n].map(parsedWith)).toEqual([0, 1, 2]);
     expect(given).toEqual([57n, 58n, 1_000n]);
   });
