@@ -4,6 +4,7 @@ import type { StepReply } from '../machine/turn.ts';
 import type { Paced } from '../pace.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
+import type { KeySample } from './transact/look-ahead.ts';
 import type { StoredRange } from './transact/message.ts';
 import type {
   RowChannel,
@@ -36,10 +37,12 @@ export type TransactRequest = {
   readonly place: number;
   readonly task: SequenceTask;
   readonly rows: TransactRows;
+  /** Optional work, which the host may do until it replies. It is there if the task wants a sample. */
+  readonly prefetch?: ((sample: KeySample) => Paced<void>) | null;
 };
 
 /** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
-export type TransactRows = Omit<RowChannel, 'wait'> & {
+export type TransactRows = Pick<RowChannel, 'rows' | 'range'> & {
   /** Like `range`, for a sandbox that can wait for the answer. */
   readonly pacedRange: (...asked: Parameters<RowChannel['range']>) => Paced<StoredRange | null>;
   /** Takes writes that the next range, or the result, would otherwise have to carry. */

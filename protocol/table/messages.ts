@@ -67,7 +67,7 @@ export function* gatherRefusals(done: readonly PartOutput[]): ReturnType<typeof 
 }
 
 /** Reads a batch as lines of `[key, line, message]`. */
-export function* numberedLines(batch: Uint8Array): TableWork<readonly string[]> {
+export function* numberedLines(batch: Uint8Array): Paced<readonly string[]> {
   mark('Z11');
   let line: number | null = null;
   const blame = () => ({ code: 'TABLE_BATCH', key: null, line });

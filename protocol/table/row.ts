@@ -45,11 +45,16 @@ function isLonger(text: string, bytes: number): boolean {
   return 3 * text.length > bytes && (text.length > bytes || utf8(text).length > bytes);
 }
 
+export function isKey(key: unknown): key is string {
+  return (
+    typeof key === 'string' && key !== '' && key.isWellFormed() && !isLonger(key, rowKeyBytesMax)
+  );
+}
+
 /** A key as JSON. @throws InvalidRow @see spec/protocol/table.md Z1 */
 export function keyText(key: unknown): string {
   mark('Z1');
-  if (typeof key !== 'string' || key === '' || !key.isWellFormed() || isLonger(key, rowKeyBytesMax))
-    throw new InvalidRow(`a key is a text of 1 to ${rowKeyBytesMax} bytes`);
+  if (!isKey(key)) throw new InvalidRow(`a key is a text of 1 to ${rowKeyBytesMax} bytes`);
   return quoted(key);
 }
 

@@ -35,6 +35,7 @@ const parentRows: RowChannel = {
   rows: (keys) => askParent(['rows', keys]),
   range: ({ prefix, from, limit }, changes) =>
     askParent(['range', [prefix, from, limit], sendExcess(changes, sentWriteCountMax)]),
+  sample: (keys) => askParent(['sample', keys]),
   wait: () => awaitRows({ isNeeded: true }),
 };
 

@@ -1,7 +1,11 @@
 /** Answers a sandbox process's questions about a table's rows, and checks what it sends. Web pages import this too. */
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
-import { lookAheadCount } from '../../../protocol/table/transact/look-ahead.ts';
+import { isKey, keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
+import {
+  type KeySample,
+  lookAheadCount,
+  sampledKeyCountMax,
+} from '../../../protocol/table/transact/look-ahead.ts';
 import {
   keyBytes,
   rangeCost,
@@ -44,17 +48,33 @@ function checkWrites(changes: readonly RowWrite[], bytesMax: number): number {
   return bytes;
 }
 
+function checkedSample(sample: unknown): KeySample {
+  check(Array.isArray(sample) && sample.length === 2);
+  for (const keys of sample)
+    check(Array.isArray(keys) && keys.length <= sampledKeyCountMax && keys.every(isKey));
+  return [sample[0], sample[1]];
+}
+
 /** The parent keeps all rows that the child reads and writes, so it counts their bytes too. */
-export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows): Answerer {
+export function rowAnswerer(
+  { separator, spare, wantsSample = false }: SequenceTask,
+  rows: HostRows,
+): Answerer {
   // A written key counts twice here, and so does a spare byte that a guess and a scout both use. The rest
   // covers the answers with which an honest child exceeds its allowances.
   let bytesLeft = 3 * largeOrderLimits.rowBytes + 2 * Math.max(spare.bytes, 0);
+  let isSampleDue = wantsSample;
   return {
     lengthMax: questionLengthMax,
     answer: async (question) => {
       const [kind, asked, changes] = question as [string, string[], RowWrite[]];
       check(bytesLeft >= 0);
       if (kind === 'load') return rows.load({ isNeeded: Boolean(asked) });
+      if (kind === 'sample') {
+        check(isSampleDue);
+        isSampleDue = false;
+        return rows.sample?.(checkedSample(asked));
+      }
       if (kind === 'rows') {
         check(asked.length <= 1 + lookAheadCount);
         asked.forEach(keyText);

@@ -66,7 +66,9 @@ export function threadExecutor(): FiledExecutor {
     callOutcome(await attempt(signal, () => runTask(task, noItems, host)));
   const transact = async (run: TransactRun): Promise<TaskResult> => {
     const { programPath, rows } = run;
-    const work = runTransactTask(run, host.programAt(programPath), rows, host.step);
+    // The host shares this thread, so it could not use a sample while the messages run.
+    const { sample: _, ...channel } = rows;
+    const work = runTransactTask(run, host.programAt(programPath), channel, host.step);
     for (let next = work.next(); ; next = work.next()) {
       if (next.done) return next.value;
       if (!(await rows.load(next.value)))

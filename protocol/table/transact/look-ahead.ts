@@ -2,7 +2,7 @@
  * Finds the rows that an order's later messages will read, so that the host reads or fetches them together.
  * No result depends on this file.
  */
-import { rowKeyBytesMax, textAt, utf8Length } from '../row.ts';
+import { isKey, textAt } from '../row.ts';
 
 /** The number of later messages whose keys are guessed or scouted at once. */
 export const lookAheadCount = 512;
@@ -18,15 +18,63 @@ const quoteCountMax = 256;
  * the body of a signed request. Any other escape only spoils a guess.
  */
 function stringsOf(line: string): readonly string[] {
-  const pieces = line.split('"', quoteCountMax);
-  return pieces.flatMap((piece, at) => {
-    const isInner = piece.endsWith('\\');
-    const isValue = at % 2 === (isInner ? 0 : 1) && !pieces[at + 1]?.startsWith(':');
-    return isValue ? [isInner ? piece.slice(0, -1) : piece] : [];
-  });
+  const strings: string[] = [];
+  for (let count = 0, start = 0; count < quoteCountMax; count++) {
+    const quote = line.indexOf('"', start);
+    if (quote < 0) break;
+    const isInner = line[quote - 1] === '\\';
+    const isValue = count % 2 === (isInner ? 0 : 1) && line[quote + 1] !== ':';
+    if (isValue) strings.push(line.slice(start, isInner ? quote - 1 : quote));
+    start = quote + 1;
+  }
+  return strings;
 }
 
-/** Most keys consist of a string of their message and some fixed text, as in `account/${to}`. */
+/**
+ * Most keys consist of a string of their message and some fixed text, as in `account/${to}`. The index is
+ * that of the string, or null if the whole key is fixed.
+ */
+export type KeyPattern = readonly [index: number | null, before: string, behind: string];
+
+function patternOf(key: string, strings: readonly string[]): KeyPattern {
+  let best = { index: null as number | null, start: 0, end: 0 };
+  for (const [index, text] of strings.entries()) {
+    const start = text === '' ? -1 : key.lastIndexOf(text);
+    const end = start + text.length;
+    const isBetter = end > best.end || (end === best.end && start < best.start);
+    if (start >= 0 && isBetter) best = { index, start, end };
+  }
+  return [best.index, key.slice(0, best.start), key.slice(best.end)];
+}
+
+/** Null unless the strings make a valid key. */
+function keyOf([index, before, behind]: KeyPattern, strings: readonly string[]): string | null {
+  if (index === null) return behind;
+  const text = strings[index];
+  if (!text) return null;
+  const key = before + text + behind;
+  return isKey(key) ? key : null;
+}
+
+/** The keys that a message would read if it followed the patterns. */
+export function keysOfLine(line: string, patterns: readonly KeyPattern[]): readonly string[] {
+  const strings = stringsOf(line);
+  return patterns.map((pattern) => keyOf(pattern, strings)).filter((key) => key !== null);
+}
+
+/** The first keys that each of the first two messages of an order has read. */
+export type KeySample = readonly [readonly string[], readonly string[]];
+export const sampledKeyCountMax = 8;
+
+/** The patterns that both messages of a sample have followed. */
+export function sharedPatterns([first, second]: KeySample, lines: readonly string[]): KeyPattern[] {
+  const [firstStrings = [], secondStrings = []] = lines.slice(0, 2).map(stringsOf);
+  return first
+    .map((key) => patternOf(key, firstStrings))
+    .filter((pattern) => second.includes(keyOf(pattern, secondStrings) ?? ''));
+}
+
+/** Guesses the keys of an order's later messages from the patterns of its earlier ones. */
 export class KeyGuesser {
   readonly #lines: readonly string[];
   readonly #strings: (readonly string[] | undefined)[] = [];
@@ -49,28 +97,20 @@ export class KeyGuesser {
       this.#rangeKeys.clear();
       return guesses;
     }
-    let best = { index: -1, start: 0, end: 0 };
-    for (const [index, text] of this.#stringsAt(at).entries()) {
-      const start = text === '' ? -1 : key.lastIndexOf(text);
-      const end = start + text.length;
-      const isBetter = end > best.end || (end === best.end && start < best.start);
-      if (start >= 0 && isBetter) best = { index, start, end };
-    }
-    if (best.index < 0) return [];
-    const before = key.slice(0, best.start);
-    const behind = key.slice(best.end);
-    const pattern = JSON.stringify([best.index, before, behind]);
-    if (!this.#patterns.has(pattern)) {
-      this.#patterns.add(pattern);
+    const pattern = patternOf(key, this.#stringsAt(at));
+    if (pattern[0] === null) return [];
+    const name = JSON.stringify(pattern);
+    if (!this.#patterns.has(name)) {
+      this.#patterns.add(name);
       return [];
     }
     const guesses: string[] = [];
     const last = Math.min(at + lookAheadCount, this.#lines.length - 1);
     for (let next = at + 1; next <= last; next++) {
-      const text = this.#stringsAt(next)[best.index];
-      if (text) guesses.push(before + text + behind);
+      const guess = keyOf(pattern, this.#stringsAt(next));
+      if (guess !== null) guesses.push(guess);
     }
-    return guesses.filter((one) => one.isWellFormed() && utf8Length(one) <= rowKeyBytesMax);
+    return guesses;
   }
 
   #stringsAt(at: number): readonly string[] {

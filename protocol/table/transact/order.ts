@@ -8,6 +8,7 @@
  *
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
  * - `look-ahead.ts` finds the rows that later messages need, so that they are read together.
+ * - `prefetch.ts` looks up the rows of the next order while the sandbox runs.
  * - `rows.ts` stays with the host, and answers the sandbox's questions from the trie.
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
@@ -20,17 +21,32 @@ import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
 import { encodeLines } from '../lines.ts';
-import { numberedLines } from '../messages.ts';
 import type { GroupLog, TableOrder } from '../order-formats.ts';
-import type { TrieOverlay } from '../trie/overlay.ts';
-import type { TransactCost } from './message.ts';
+import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
+import { type KeySample, sharedPatterns } from './look-ahead.ts';
+import { keyBytes, type TransactCost } from './message.ts';
 import { hashOutcomes, isApplied } from './outcomes.ts';
+import { OrderPrefetcher } from './prefetch.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
-import type { SequenceResult } from './sequence.ts';
+import type { PrefetchedRow, SequenceResult } from './sequence.ts';
 
 /** What the host may spend in one group on finding rows early. No result depends on it. */
 const lookAheadMax: TransactCost = { fuel: 2n ** 35n, bytes: 32 * 1024 * 1024 };
 const hintBytesMax = 64 * 1024 * 1024;
+/** A task is encoded without a pause, so its rows have at most this many characters. */
+const prefetchedLengthMax = 1024 * 1024;
+
+/** The present values of as many rows as fit into a task. */
+function rowsForTask(rows: Iterable<TrieRow>): readonly PrefetchedRow[] {
+  const fitting: PrefetchedRow[] = [];
+  let length = 0;
+  for (const { key, value, depth } of rows) {
+    length += keyBytes + key.length + value.length;
+    if (length > prefetchedLengthMax) break;
+    fitting.push([key, value, depth]);
+  }
+  return fitting;
+}
 
 /** `done` is null if the order has exceeded its limits. */
 export type TransactedOrder = {
@@ -48,9 +64,11 @@ export type TransactedOrder = {
 export class GroupTransactions {
   readonly #terms: GroupLog['terms'];
   readonly #rows: RowsOfGroup;
+  readonly #prefetcher: OrderPrefetcher;
   #spare = lookAheadMax;
 
-  constructor(terms: GroupLog['terms'], overlay: TrieOverlay) {
+  constructor({ terms, orders }: GroupLog, overlay: TrieOverlay) {
+    this.#prefetcher = new OrderPrefetcher(orders, overlay);
     this.#terms = terms;
     this.#rows = { overlay, hintBytes: hintBytesMax };
   }
@@ -67,7 +85,7 @@ export class GroupTransactions {
     if (owners === undefined) throw new TableFault(tableFailure('TABLE_DAMAGED'));
     const { overlay } = this.#rows;
     const { separator } = overlay.view;
-    const lines = yield* numberedLines(order.lines);
+    const { lines, rows: prefetched } = yield* this.#prefetcher.take(place);
     const messages = lines.length;
     const exceeded = (): TransactedOrder => {
       mark('Z137');
@@ -83,6 +101,9 @@ export class GroupTransactions {
       timeMs,
       separator,
     };
+    const prefetch = this.#prefetcher.canPrepare(place + 1)
+      ? (sample: KeySample) => this.#prefetcher.prepare(place + 1, sharedPatterns(sample, lines))
+      : null;
     const task = {
       context: JSON.stringify(context).slice(1, -1),
       separator,
@@ -90,9 +111,11 @@ export class GroupTransactions {
       fuel: order.fuel,
       limit,
       spare: this.#spare,
+      prefetched: rowsForTask(prefetched),
+      wantsSample: prefetch !== null,
     };
     const rows = new OrderRows(this.#rows);
-    const result = (yield { kind: 'transact', place, task, rows }) as SequenceResult;
+    const result = (yield { kind: 'transact', place, task, rows, prefetch }) as SequenceResult;
     if (result.end === 'no-entry') throw new TableFault(tableFailure('TABLE_NO_TRANSACT'));
     this.#spare = result.spare;
     if (result.end === 'exceeded') return exceeded();

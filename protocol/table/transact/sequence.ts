@@ -2,7 +2,14 @@
 import { textEnd } from '../../json.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { utf8Length } from '../row.ts';
-import { KeyGuesser, lookAheadCount, Scout, type ScoutingRun } from './look-ahead.ts';
+import {
+  KeyGuesser,
+  type KeySample,
+  lookAheadCount,
+  Scout,
+  type ScoutingRun,
+  sampledKeyCountMax,
+} from './look-ahead.ts';
 import {
   type MessageRows,
   type MessageRun,
@@ -26,7 +33,13 @@ export type SequenceTask = {
   readonly limit: bigint;
   /** What may still be spent on finding rows early. */
   readonly spare: TransactCost;
+  /** Rows that the messages will probably read, as the earlier orders have left them. */
+  readonly prefetched?: readonly PrefetchedRow[];
+  /** Whether the host can use a sample of keys to prefetch the rows of the next order. */
+  readonly wantsSample?: boolean;
 };
+
+export type PrefetchedRow = readonly [key: string, ...row: StoredRow];
 
 /** A key, and its new value as JSON. */
 export type RowWrite = readonly [key: string, value: string];
@@ -51,6 +64,8 @@ export type RowChannel = {
   readonly range: (query: RangeQuery, changes: readonly RowWrite[]) => StoredRange | null;
   /** Blocks until the host has fetched what the last question needs. Without it, the message runs again. */
   readonly wait?: () => void;
+  /** Called at most once. Only a host that can work while the messages run has it. */
+  readonly sample?: (keys: KeySample) => void;
 };
 
 /** Asks the host to fetch what it could not answer. That may fail, unless the last question `isNeeded`. */
@@ -78,6 +93,7 @@ class Sequence {
   /** The number of times that a message has had to wait for rows. */
   waitCount = 0;
   spare: TransactCost;
+  readonly sample: readonly [string[], string[]] = [[], []];
   readonly #task: SequenceTask;
   readonly #channel: RowChannel;
   readonly #call: SequenceCall;
@@ -93,6 +109,7 @@ class Sequence {
     this.#guesser = new KeyGuesser(task.lines);
     this.#guessesLeft = guessesPer.line * Math.min(task.lines.length, lookAheadCount);
     this.spare = task.spare;
+    for (const [key, value, depth] of task.prefetched ?? []) this.#known.set(key, [value, depth]);
   }
 
   get hasSpare(): boolean {
@@ -101,10 +118,12 @@ class Sequence {
 
   /** @throws RowsMissing */
   run(at: number, allowance: TransactCost): MessageRun {
+    const sampled = this.sample[at];
     const rows: MessageRows = {
       row: (key) => {
         const row = this.#waitFor(() => this.#row(key, at));
         this.#guessesLeft += guessesPer.read * rowCountOf(row);
+        if (sampled !== undefined && sampled.length < sampledKeyCountMax) sampled.push(key);
         return row;
       },
       range: (query) => this.#waitFor(() => this.#range(query)),
@@ -209,6 +228,7 @@ export function* runSequence(
   let outcomeBytes = 0;
   let used: TransactCost = { fuel: 0n, bytes: 0 };
   for (let at = 0; at < task.lines.length; at++) {
+    if (task.wantsSample && at === sequence.sample.length) channel.sample?.(sequence.sample);
     yield* scout.before(at, sequence.waitCount);
     const allowance = {
       fuel: task.limit - used.fuel,

@@ -19,6 +19,7 @@ const task: SequenceTask = {
   fuel: 10n,
   limit: 100n,
   spare: { fuel: 50n, bytes: 50 },
+  wantsSample: true,
 };
 const longest = `"${'a'.repeat(16_382)}"`;
 const rows: HostRows = {
@@ -27,6 +28,7 @@ const rows: HostRows = {
   rangeInSlices: async () => ({ lines: null, depth: 0 }),
   write: () => undefined,
   load: async () => true,
+  sample: () => undefined,
 };
 const range = ['p/', 'p/', 1];
 const many = <T>(count: number, one: T): T[] => new Array<T>(count).fill(one);
@@ -58,6 +60,9 @@ describe('the parent', () => {
     ['too many keys', ['rows', many(513, '\0'.repeat(200))], ['rows', many(514, 'a')]],
     ['an invalid key', ['rows', ['a']], ['rows', ['']]],
     ['keys that are not a list', ['rows', []], ['rows', 'a']],
+    ['a long sample', ['sample', [[], many(8, 'a')]], ['sample', [[], many(9, 'a')]]],
+    ['an invalid key in a sample', ['sample', [['a'], []]], ['sample', [[1], []]]],
+    ['a sample of one message', ['sample', [[], []]], ['sample', [[]]]],
     ['another kind of question', ['range', range, []], ['ranges', range, []]],
     ['null in place of a list', ['load', true], null],
     ['a range over partitions', ['range', range, []], ['range', ['p', 'p', 1], []]],
@@ -73,6 +78,10 @@ describe('the parent', () => {
     ],
   ])('refuses a question with %s', async (_, honest, lie) => {
     expect([await asked(honest), await asked(lie)]).toEqual([1, 'refused']);
+  });
+
+  test('refuses a second sample', async () => {
+    expect(await asked(...many(2, ['sample', [[], []]]))).toBe('refused');
   });
 
   test('does not parse a question of more than 1 MiB, or wait for its end', async () => {
