@@ -31,7 +31,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -97,6 +97,7 @@ async function requirePackedFiles(folder) {
   for (const name of ['atob', 'btoa', 'dom-exception', 'structured-clone', 'url'])
     require(`core-js-pure/stable/${name}`);
   require.resolve('anwansi/programs/primes.wasm');
+  require.resolve('./dist/programs/runtime/trie/kernel.wasm');
   require.resolve('./dist/programs/bank/accounts.csv');
 }
 
@@ -109,10 +110,7 @@ async function build() {
   const isNeededAtRunTime = (path) =>
     !path.endsWith('__pycache__') &&
     path !== at('programs/runtime/python/pins.ts') &&
-    path !== at('programs/runtime/javascript-2/encoder/build.ts') &&
-    !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/', 'runtime/signatures/'].some(
-      (folder) => path === at(`programs/${folder}build.ts`),
-    );
+    !(path.startsWith(at('programs')) && basename(path) === 'build.ts');
   // The manual names programs/bank/, which is a link. npm packs no links.
   for (const path of data)
     cpSync(at(path), at(`dist/${path}`), {

@@ -6,6 +6,7 @@ import { type BuildSettings, buildProgram as build } from '../node/authoring/bui
 import { hasClang } from '../node/authoring/languages/c.ts';
 import { buildRowKernel, rowKernelPath } from './runtime/rows/build.ts';
 import { buildSqlSide, sqlSidePath } from './runtime/sql/build.ts';
+import { buildTrieKernel, trieKernelPath } from './runtime/trie/build.ts';
 
 export { hasClang };
 
@@ -63,11 +64,12 @@ export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   return build({ name, language, version, cut, input, sources, entry: `${name}.ts` });
 }
 
-/** Modules that are not programs: our part of the SQL engine, and the inner loops of the reader. */
+/** Modules that are not programs: our part of the SQL engine, and the kernels of the reader and of tries. */
 const parts: Readonly<Record<string, { path: string; build: () => Promise<Uint8Array | string> }>> =
   {
     sql: { path: sqlSidePath, build: buildSqlSide },
     rows: { path: rowKernelPath, build: buildRowKernel },
+    trie: { path: trieKernelPath, build: buildTrieKernel },
   };
 
 async function main(names: readonly string[]): Promise<void> {

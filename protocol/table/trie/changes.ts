@@ -1,13 +1,19 @@
 /** Applies changed rows to a trie. The work depends only on their number and depth. */
 
-import { type Paced, pause } from '../../pace.ts';
+import { isDue, mapPaced, type Paced, pause } from '../../pace.ts';
 import { digestBytes } from '../../params.ts';
 import { TrieNode, trieOf } from './node.ts';
-import { bitAt, sharedBits, sideOf } from './path.ts';
-import type { TrieView } from './view.ts';
+import { bitAt, bucketIndexOf, sharedBits, sideOf } from './path.ts';
+import {
+  grains,
+  pathQuery,
+  type RowChange,
+  spanQuery,
+  type TrieQuery,
+  type TrieView,
+} from './view.ts';
 
-/** `line` is `[key,value]`, where null deletes the row. */
-export type RowChange = { readonly path: string; readonly line: string };
+export type { RowChange };
 
 /** The most changes between two pauses, and the most levels within partitions that they can pass. */
 const stretchChangeCount = 256;
@@ -96,4 +102,36 @@ export function* applyChanges(
     yield pause;
   }
   return changed;
+}
+
+/** The queries that open what {@link applyChanges} needs. */
+export function changeQueries(changes: readonly RowChange[]): Paced<TrieQuery[]> {
+  return mapPaced(changes, ({ path }) => pathQuery(path, grains.whole));
+}
+
+/** Lets the host change the buckets that it stores. The caller applies the `rest` of the changes to `top`. */
+export function* applyByShortcuts(
+  view: TrieView,
+  changes: readonly RowChange[],
+): Paced<{ readonly top: TrieNode | null; readonly rest: readonly RowChange[] }> {
+  const unchanged = { top: view.top, rest: changes };
+  if (view.shortcuts === null || changes.length === 0) return unchanged;
+  const byBucket: RowChange[][] = [];
+  for (const [at, change] of changes.entries()) {
+    // The result for a repeated path depends on its position in the whole list: see `stretchEnd`.
+    if (at > 0 && change.path === changes[at - 1]!.path) return unchanged;
+    (byBucket[bucketIndexOf(change.path)] ??= []).push(change);
+    if (isDue()) yield pause;
+  }
+  const buckets: (TrieNode | null)[] = [];
+  for (const stub of view.pieces(spanQuery(grains.buckets)))
+    buckets[bucketIndexOf(stub.prefix)] = stub;
+  let rest: RowChange[] = [];
+  for (const [bucket, own] of byBucket.entries()) {
+    if (own === undefined) continue;
+    const updated = yield* view.shortcuts.update(bucket, own);
+    if (updated === undefined) rest = rest.concat(own);
+    else buckets[bucket] = updated;
+  }
+  return { top: trieOf(buckets.filter((stub) => stub !== null)), rest };
 }

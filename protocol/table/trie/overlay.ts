@@ -7,7 +7,7 @@ import type { TableWork } from '../host.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
 import { rowWeight, type TableOutcomeSize } from '../round-formats.ts';
 import { quoted } from '../row.ts';
-import { applyChanges, type RowChange } from './changes.ts';
+import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
 import type { TrieNode } from './node.ts';
 import { ChangeWriter, openTrie, publishVersion } from './patch.ts';
 import { inPathOrder } from './path.ts';
@@ -160,8 +160,11 @@ export class TrieOverlay implements GroupRows {
       if (isDue()) yield pause;
     }
     const changes = yield* changesOf(changed);
-    yield* this.open([spanQuery(grains.buckets)]);
-    const top = yield* applyChanges(view, changes);
+    const stored = yield* applyByShortcuts(view, changes);
+    // Without shortcuts, reading the rows has opened the ways to them.
+    const queries = view.shortcuts === null ? [] : yield* changeQueries(stored.rest);
+    yield* this.open([spanQuery(grains.buckets), ...queries]);
+    const top = yield* applyChanges({ top: stored.top, open: view.open }, stored.rest);
     const writer = new ChangeWriter();
     yield* writer.add(changes);
     const lists = yield* writer.finish();

@@ -9,7 +9,7 @@ import { sortedBySender, withoutKey } from '../messages.ts';
 import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import { partBytesMax, type RoundInput } from '../round-formats.ts';
 import { InvalidRow, quoted, textAt, utf8Length } from '../row.ts';
-import { applyChanges, type RowChange } from './changes.ts';
+import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
 import { hashedTrieOf, nodeWork, summariesOf, TrieNode } from './node.ts';
 import { valueOfLine } from './overlay.ts';
 import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
@@ -28,6 +28,7 @@ import {
   pathQuery,
   selectPaced,
   spanQuery,
+  type TrieQuery,
   TrieView,
 } from './view.ts';
 
@@ -48,6 +49,7 @@ type RowInbox = {
 type TrieStep = {
   readonly round: Required<RoundInput>;
   readonly separator: string | null;
+  readonly hasShortcuts: boolean;
   readonly tally: PartTally;
   readonly writer: ChangeWriter;
 };
@@ -63,8 +65,14 @@ export function* stepTriePart(
   mark('Z110');
   const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
   const part = triePartCodec.decode(blob!);
-  const { separator } = yield* openTrie(round.root, []);
-  const step = { round, separator, tally, writer: new ChangeWriter() };
+  const { separator, shortcuts } = yield* openTrie(round.root, []);
+  const step = {
+    round,
+    separator,
+    hasShortcuts: shortcuts !== null,
+    tally,
+    writer: new ChangeWriter(),
+  };
   const takeInboxes = pathReader(yield* inboxesOf(part, step));
   if (round.each !== null) yield* stepEachRow(step, part, takeInboxes);
   else
@@ -205,20 +213,35 @@ function* stepSlice(
   );
 }
 
+/** The trie with only these changes, which can be opened as far as the outline needs. */
+function* trieAfter(
+  { round: { root }, hasShortcuts }: TrieStep,
+  changes: readonly RowChange[],
+  outline: TrieQuery,
+): TableWork<Pick<TrieView, 'top' | 'open'>> {
+  // Any other host would have to fetch a view twice.
+  const own = hasShortcuts ? yield* openTrie(root, []) : null;
+  const stored = own && (yield* applyByShortcuts(own, changes));
+  const rest = stored?.rest ?? changes;
+  const queries = [outline, ...(yield* changeQueries(rest))];
+  const view = yield* openTrie(root, queries, own === null ? {} : { view: own });
+  const { open } = view;
+  return { top: yield* applyChanges({ top: (stored ?? view).top, open }, rest), open };
+}
+
 /** The summaries of the span in the trie that the lists make. Only one list is in memory at a time. */
 function* piecesAfter(
-  { round: { root }, separator }: TrieStep,
+  step: TrieStep,
   span: PathSpan,
   lists: readonly ChangeList[],
 ): TableWork<Uint8Array> {
+  const { separator } = step;
   const stubs: TrieNode[] = [];
   for (const segment of segmentsOf(span, lists)) {
     const changes = yield* readChanges(segment, separator);
     const outline = spanQuery(grains.buckets, segment);
-    const queries = yield* mapPaced(changes, ({ path }) => pathQuery(path, grains.whole));
-    const view = yield* openTrie(root, [outline, ...queries]);
-    const top = yield* applyChanges(view, changes);
-    const { pieces } = yield* selectPaced(top, outline, view.open);
+    const { top, open } = yield* trieAfter(step, changes, outline);
+    const { pieces } = yield* selectPaced(top, outline, open);
     stubs.push(...(yield* mapPaced(pieces, (piece) => TrieNode.stub(piece), nodeWork)));
   }
   const joined = new TrieView(separator, yield* hashedTrieOf(stubs));

@@ -119,17 +119,45 @@ export type FoundTrieRow = { readonly row: TrieNode | null; readonly depth: numb
 /** The work of passing one branch on the way to a row, for `isDue`. */
 export const levelWork = 16;
 
+/** `line` is `[key,value]`, where null deletes the row. */
+export type RowChange = { readonly path: string; readonly line: string };
+
+/** A host's faster way to the same results. If it returns undefined, the stubs are opened as usual. */
+export type TrieShortcuts = {
+  /** For a stub with a place, whose prefix begins the path. The depth counts from the stub. */
+  readonly find: (stub: TrieNode, path: string) => FoundTrieRow | undefined;
+  /** A stub of the bucket after some changes, which are in path order. The view can open it. */
+  readonly update: (
+    bucket: number,
+    changes: readonly RowChange[],
+  ) => Paced<TrieNode | null | undefined>;
+};
+
+/** A host has lost a stub that it had passed by a shortcut. The host must abstain. */
+export class LostSubtree extends Error {
+  override readonly name = 'LostSubtree';
+}
+
 export class TrieView {
   readonly separator: string | null;
   readonly top: TrieNode | null;
+  readonly shortcuts: TrieShortcuts | null;
   readonly #load: NodeOpener;
+  /** The rows of path queries. A shortcut opens nothing, so `find` would have to read them again. */
+  readonly #found = new Map<string, FoundTrieRow>();
   /** Each stub is opened once, so the nodes under it keep their identities. */
   readonly #opened = new Map<TrieNode, TrieNode>();
 
   /** @param load - Opens the stubs that the host stores itself. */
-  constructor(separator: string | null, top: TrieNode | null, load: NodeOpener = () => null) {
+  constructor(
+    separator: string | null,
+    top: TrieNode | null,
+    load: NodeOpener = () => null,
+    shortcuts: TrieShortcuts | null = null,
+  ) {
     this.separator = separator;
     this.top = top;
+    this.shortcuts = shortcuts;
     this.#load = load;
   }
 
@@ -153,6 +181,7 @@ export class TrieView {
   /** Only for nodes that a query without gaps has opened. */
   readonly open = (node: TrieNode): TrieNode => {
     const opened = this.tryOpen(node);
+    if (opened === null && this.shortcuts !== null) throw new LostSubtree();
     assert(opened !== null, 'the host has provided the part of the trie that was asked for');
     return opened;
   };
@@ -165,7 +194,10 @@ export class TrieView {
   *pacedGaps(queries: readonly TrieQuery[]): Paced<TrieGap[]> {
     const found: TrieSelection = { pieces: [], gaps: [] };
     for (const query of queries) {
-      const end = query.isPath ? this.#descend(query.from, this.tryOpen) : null;
+      // Any other grain asks for the branches on the way.
+      const shortcuts = query.grain === grains.rows ? this.shortcuts : null;
+      const end = query.isPath ? this.#descend(query.from, this.tryOpen, shortcuts) : null;
+      if (end !== null && shortcuts !== null) this.#found.set(query.from, end);
       if (end === null) yield* selectPaced(this.top, query, this.tryOpen, found);
       else if (isDue(levelWork * end.depth)) yield pause;
     }
@@ -192,10 +224,18 @@ export class TrieView {
   }
 
   /** Null if a stub on the way stays closed. */
-  #descend(path: string, open: NodeOpener): FoundTrieRow | null {
+  #descend(path: string, open: NodeOpener, shortcuts = this.shortcuts): FoundTrieRow | null {
+    const found = shortcuts && this.#found.get(path);
+    if (found) return found;
+    let untried = shortcuts;
     let depth = 0;
     let known = 0;
     for (let node = this.top; node !== null && sideOf(path, node, known) === 0; depth++) {
+      if (untried !== null && node.place !== null && !this.#opened.has(node)) {
+        const below = untried.find(node, path);
+        if (below !== undefined) return { row: below.row, depth: depth + below.depth };
+        untried = null;
+      }
       const opened = open(node);
       if (opened === null) return null;
       if (opened.line !== null) return { row: opened, depth };

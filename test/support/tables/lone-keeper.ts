@@ -140,12 +140,13 @@ export async function loneKeeper(directory: string, history: TableHistory, limit
     versions: () => keeper.versionsOf(table),
     timeMs: world.tip.header.timeMs,
     flush: (timeMs = world.tip.header.timeMs) => store.flush(table, timeMs),
-    /** Follows the head, and waits for one attempt to copy what is missing. Returns whether it has all. */
+    /** Follows the head, and waits for relocation and one attempt to copy what is missing. Returns whether it has all. */
     hold: async (): Promise<boolean> => {
-      if (await keeper.hold(table, history.head)) return true;
-      await immediate();
+      const hasAll = await keeper.hold(table, history.head);
+      if (!hasAll) await immediate();
       await keeper.drained();
       if (failures.length > 0) throw failures[0];
+      if (hasAll) return true;
       return keeper.hold(table, history.head).finally(() => immediate().then(keeper.drained));
     },
     /** The rows of a version on this disk; null if any is missing. */

@@ -19,6 +19,7 @@ import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest, TrieRequest } from '../../../../protocol/table/host.ts';
 import { pageLimits } from '../../../../protocol/table/paged/page.ts';
 import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
+import { LostSubtree } from '../../../../protocol/table/trie/view.ts';
 import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../../base/async.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';
 import type { Executor } from '../../../base/interfaces.ts';
@@ -44,7 +45,7 @@ const timeoutMsMax = 5_000;
 export type TableLaneParts = {
   readonly shelf: TableShelf;
   readonly supply: TableSupply;
-  readonly tries: Pick<TrieKeeper, 'open' | 'offer'>;
+  readonly tries: Pick<TrieKeeper, 'open'>;
   /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
   readonly running: Set<RunningTableLane>;
@@ -118,6 +119,8 @@ export async function runTableTask(
     if (gathered?.kind === 'done' && gathered.refusals !== null) await host.keep(gathered.refusals);
     const isInline = task.kind !== 'step' || value.length <= inlineValueBytesMax;
     return { ...taskOutcome(value, fuel), inlineValue: isInline ? value : null };
+  } catch (error) {
+    throw error instanceof LostSubtree ? new Abstention('unavailable') : error;
   } finally {
     parts.running.delete(lane);
     await host.written().catch(() => {});
@@ -220,7 +223,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   };
   const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
     const open = (asked: typeof queries) =>
-      parts.tries.open({ ...limits, table, root, state }, asked, known);
+      parts.tries.open({ ...limits, table, root, state, isLane: true }, asked, known);
     const hinted = hints.length === 0 ? null : await open([...queries, ...hints]);
     const view = hinted ?? (await open(queries));
     if (view === null) throw new Abstention('unavailable');
@@ -233,6 +236,8 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   };
   const perform = async (request: TableRequest): Promise<TableReply> => {
     switch (request.kind) {
+      // The store already has what a lane has made.
+      case 'made':
       case 'pause':
         return undefined;
       case 'read':
@@ -267,9 +272,6 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
       }
       case 'trie':
         return openTrie(request);
-      case 'made':
-        parts.tries.offer(request);
-        return undefined;
       default:
         return unreachable(request);
     }

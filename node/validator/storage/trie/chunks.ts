@@ -5,8 +5,10 @@
  * others. The size of a chunk is this node's own choice, and affects no hash.
  *
  * A chunk consists of a CRC-32, the number of its stubs, each stub's summary and place, and its rows.
+ * programs/runtime/trie/source/chunks.h reads and writes the same format.
  */
 import { crc32 } from 'node:zlib';
+import { assert } from '../../../../protocol/assert.ts';
 import { isDue, type Paced, pause, unpaced } from '../../../../protocol/pace.ts';
 import { textAt } from '../../../../protocol/table/row.ts';
 import {
@@ -36,6 +38,25 @@ const placeBytes = 24;
 export type ChunkPlace = Extent & { readonly oldest: number; readonly total: number };
 
 export const placeOfStub = (node: TrieNode): ChunkPlace | null => node.place as ChunkPlace | null;
+
+/** Writes a stub's summary and place, and returns the offset after them. */
+export function writeStub(stub: TrieNode, into: Uint8Array, from: number): number {
+  const { offset = 0, length = 0, oldest = 0, total = 0 } = placeOfStub(stub) ?? {};
+  const at = writeCount(length, into, writeCount(offset, into, writeSummary(stub, into, from)));
+  return writeCount(total, into, writeCount(oldest, into, at));
+}
+
+export function readStub(bytes: Uint8Array, from: number): TrieNode {
+  const summary = readSummary(bytes, from);
+  const at = from + summaryLength(summary);
+  const place = {
+    offset: readCount(bytes, at),
+    length: readCount(bytes, at + 6),
+    oldest: readCount(bytes, at + 12),
+    total: readCount(bytes, at + 18),
+  };
+  return TrieNode.stub(summary, place.length === 0 ? null : place);
+}
 
 /** A chunk is damaged or missing, or was never stored here. */
 export class LostChunk extends Error {
@@ -85,15 +106,15 @@ export class Chunks {
   }
 
   write({ stubs, text }: Chunk): ChunkPlace {
+    assert(stubs.length > 0 || text !== '', 'no chunk is empty');
     const stubBytes = stubs.reduce((sum, stub) => sum + summaryLength(stub) + placeBytes, 0);
     const bytes = Buffer.allocUnsafe(headerBytes + stubBytes + Buffer.byteLength(text));
     let at = bytes.writeUInt16BE(stubs.length, 4);
     let lowest = Infinity;
     let sum = bytes.length;
     for (const stub of stubs) {
-      const { offset = 0, length = 0, oldest = 0, total = 0 } = placeOfStub(stub) ?? {};
-      at = writeCount(length, bytes, writeCount(offset, bytes, writeSummary(stub, bytes, at)));
-      at = writeCount(total, bytes, writeCount(oldest, bytes, at));
+      const { oldest = 0, total = 0 } = placeOfStub(stub) ?? {};
+      at = writeStub(stub, bytes, at);
       lowest = Math.min(lowest, oldest);
       sum += total;
     }
@@ -114,16 +135,9 @@ export class Chunks {
     const stubs: TrieNode[] = [];
     let at = headerBytes;
     for (let count = scratch.readUInt16BE(4); count > 0; count--) {
-      const summary = readSummary(scratch, at);
-      at += summaryLength(summary);
-      const place = {
-        offset: readCount(scratch, at),
-        length: readCount(scratch, at + 6),
-        oldest: readCount(scratch, at + 12),
-        total: readCount(scratch, at + 18),
-      };
-      stubs.push(TrieNode.stub(summary, place.length === 0 ? null : place));
-      at += placeBytes;
+      const stub = readStub(scratch, at);
+      stubs.push(stub);
+      at += summaryLength(stub) + placeBytes;
     }
     return { stubs, text: at === extent.length ? '' : scratch.toString('utf8', at, extent.length) };
   }

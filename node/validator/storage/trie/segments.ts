@@ -10,6 +10,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, readSync, writeSync } fro
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { assert } from '../../../../protocol/assert.ts';
 import { cidBytes } from '../../../../protocol/params.ts';
 import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder } from '../../../base/folders.ts';
@@ -71,6 +72,10 @@ export class Segments {
     this.segmentBytes = segmentBytes;
   }
 
+  get isDropped(): boolean {
+    return this.#isDropped;
+  }
+
   get start(): number {
     return this.#isDropped ? Infinity : (this.#all[0]?.start ?? 0);
   }
@@ -81,7 +86,7 @@ export class Segments {
 
   /** The end of the last segment that lies below an offset, or else `start`. The last one never counts. */
   endBelow(offset: number): number {
-    return this.#all.findLast(({ start }) => start <= offset)?.start ?? this.start;
+    return this.#segmentAt(offset)?.start ?? this.start;
   }
 
   #add(start: number, end: number): Segment {
@@ -172,6 +177,7 @@ export class Segments {
     const { path, start, end } = this.#all.at(-1)!;
     const bytes = Buffer.concat(this.#pending);
     const position = end - start - bytes.length;
+    assert(position >= 0, 'pending bytes belong to the last segment');
     this.#unflushed.add(path);
     try {
       for (let at = 0; at < bytes.length; )
@@ -186,17 +192,23 @@ export class Segments {
   }
 
   #segmentAt(offset: number) {
-    return this.#all.findLast(({ start }) => start <= offset);
+    let low = 0;
+    for (let high = this.#all.length; low < high; ) {
+      const middle = (low + high) >> 1;
+      if (this.#all[middle]!.start <= offset) low = middle + 1;
+      else high = middle;
+    }
+    return this.#all[low - 1];
   }
 
   /** Returns false if the disk has lost the bytes. They are not verified. */
-  read({ offset, length }: Extent, into: Uint8Array): boolean {
+  read({ offset, length }: Extent, into: Uint8Array, at = 0): boolean {
     if (offset + length > this.end - this.#pendingBytes) this.#drain();
     const segment = this.#segmentAt(offset);
     if (segment === undefined) return false;
     try {
       const descriptor = this.#files.get(segment.path);
-      return readSync(descriptor, into, 0, length, offset - segment.start) === length;
+      return readSync(descriptor, into, at, length, offset - segment.start) === length;
     } catch (error) {
       return nullIfLost(error) ?? false;
     }
@@ -214,6 +226,11 @@ export class Segments {
    * @returns False if a file has disappeared.
    */
   async flush(entries: readonly RootEntry[]): Promise<boolean> {
+    const isAppended = ({ offset, length }: Extent): boolean => offset + length <= this.end;
+    assert(
+      this.#isDropped || entries.every(isAppended),
+      'an entry follows the bytes that it names',
+    );
     this.#drain();
     checkFlushes(this.#folder);
     if (!(await this.#flushFiles())) return false;
@@ -262,6 +279,7 @@ export class Segments {
 
   /** Deletes the oldest segment, which must not be the last. */
   async removeOldest(): Promise<void> {
+    assert(this.#all.length > 1, 'the last segment stays, so that no offset is used twice');
     const { path } = this.#all.shift()!;
     this.#files.close(path);
     await rm(rootsPath(path), { force: true });

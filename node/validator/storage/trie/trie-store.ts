@@ -2,7 +2,8 @@
  * Stores the tables of format 2, each in a folder of its own.
  *
  * - `segments.ts` has a table's append-only files.
- * - `chunks.ts` writes a trie into them.
+ * - `chunks.ts` writes a trie into them, and `kernel.ts` finds and changes rows there.
+ * - `lane-updates.ts` remembers what lanes have written before their version is final.
  * - `versions.ts` finds a version by its root, and knows which segments are still needed.
  *
  * This file deletes the other segments after a day, or earlier if all tables together have too many.

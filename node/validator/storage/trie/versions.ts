@@ -4,14 +4,25 @@
  * A version is stored as a chunk with the stubs of its buckets. Nothing counts references: old chunks that
  * are still needed are copied to the end, and a segment is *retired* once no needed version reaches it.
  */
+import { assert } from '../../../../protocol/assert.ts';
 import { byteText, sameBytes } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
+import type { Paced } from '../../../../protocol/pace.ts';
 import { bucketCount } from '../../../../protocol/table/holders.ts';
+import { encodeLines } from '../../../../protocol/table/lines.ts';
 import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../protocol/table/trie/node.ts';
-import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
-import { TrieView } from '../../../../protocol/table/trie/view.ts';
+import { bucketIndexOf, spanOf } from '../../../../protocol/table/trie/path.ts';
+import {
+  grains,
+  type RowChange,
+  select,
+  spanQuery,
+  TrieView,
+} from '../../../../protocol/table/trie/view.ts';
 import { turns } from '../../../base/async.ts';
 import { Chunks, placeOfStub, unlessLost } from './chunks.ts';
+import { TrieKernel } from './kernel.ts';
+import { LaneUpdates } from './lane-updates.ts';
 import type { Extent, RootEntry, Segments } from './segments.ts';
 
 /** The state has the roots of half as many versions. */
@@ -44,10 +55,14 @@ export class TrieVersions {
   readonly separator: string | null;
   readonly segments: Segments;
   readonly chunks: Chunks;
+  readonly kernel: TrieKernel;
+  readonly laneUpdates = new LaneUpdates();
   /** The last stored copy of each bucket that this node keeps, from whichever version. */
   readonly copies = new Array<TrieNode | null>(bucketCount).fill(null);
   /** The roots that are needed now. Their segments are kept, and so are those of the last flush. */
   needed: readonly Uint8Array[] = [];
+  /** About how many chunks lanes and patches have written since the last relocation. */
+  changedChunkCount = 0;
   readonly #segmentBytesMin: number;
   readonly #damaged: () => void;
   readonly #empty: StoredTrie;
@@ -74,6 +89,7 @@ export class TrieVersions {
     this.separator = separator;
     this.segments = segments;
     this.chunks = new Chunks(segments, separator);
+    this.kernel = new TrieKernel(segments, separator, this.chunks);
     this.#segmentBytesMin = segments.segmentBytes;
     this.#damaged = damaged;
     this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
@@ -137,7 +153,8 @@ export class TrieVersions {
   }
 
   #reloadIndex(): void {
-    const entries = [...this.segments.lastEntries(indexedCountMax), ...this.#unflushed];
+    // A version has a second entry if it was relocated.
+    const entries = [...this.segments.lastEntries(2 * indexedCountMax), ...this.#unflushed];
     const kept = this.#index;
     this.#index = new Map();
     for (const entry of entries) this.#noteEntry(entry);
@@ -160,6 +177,8 @@ export class TrieVersions {
 
   /** Stores a version. A bucket without a place gets an intact copy with the same rows, if there is one. */
   put(root: Uint8Array, given: Buckets): StoredTrie {
+    const isInPlace = given.every((stub, at) => stub === null || bucketIndexOf(stub.prefix) === at);
+    assert(given.length === bucketCount && isInPlace, 'a version has each bucket at its index');
     const before = this.get(root)?.buckets;
     const buckets = given.map((stub, bucket) => {
       const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
@@ -167,7 +186,12 @@ export class TrieVersions {
       return stub && (intact ?? TrieNode.stub(stub));
     });
     const own = buckets.filter(isStub);
-    if (own.length === 0) return this.#empty;
+    const top = trieOf(own);
+    assert(
+      sameBytes(trieRoot(this.separator, top), root),
+      'the buckets of a version have its root',
+    );
+    if (top === null) return this.#empty;
     this.#noteCopies(given);
     const others = this.copies.filter((_, bucket) => buckets[bucket]?.place === null);
     const stubs = [...own, ...others.filter(isStub)];
@@ -175,7 +199,7 @@ export class TrieVersions {
     this.#noteEntry(entry);
     this.#unflushed.push(entry);
     this.#unusedSinceMs = null;
-    const version = { root, buckets, top: trieOf(own) };
+    const version = { root, buckets, top };
     this.#decoded.set(byteText(root), version);
     return version;
   }
@@ -220,17 +244,52 @@ export class TrieVersions {
   }
 
   /** Opens as much of a version as is here, even of a damaged bucket. */
-  view({ top, buckets }: StoredTrie): TrieView {
-    return new TrieView(this.separator, top, (stub) => {
-      const bucket = bucketIndexOf(stub.prefix);
-      const copy = this.copies[bucket]!;
-      const stored = stub.place === null && isSameTrie(stub, copy) ? copy! : stub;
-      if (stored.place === null) return null;
-      const opened = unlessLost(() => this.chunks.open(stored));
-      if (opened === undefined)
-        this.distrust(buckets[bucket]!.place ? buckets[bucket]! : (copy ?? stub));
-      return opened ?? null;
+  view(version: StoredTrie): TrieView {
+    return new TrieView(this.separator, version.top, (stub) => this.#open(version, stub));
+  }
+
+  /** The same with the kernel's shortcuts. A proof has no use for them, because it needs every branch. */
+  laneView(version: StoredTrie): TrieView {
+    return new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
+      find: (stub, path) => this.kernel.find(stub, path),
+      update: (bucket, changes) => this.#update(version.root, bucket, changes),
     });
+  }
+
+  #open({ root, buckets }: StoredTrie, stub: TrieNode): TrieNode | null {
+    const bucket = bucketIndexOf(stub.prefix);
+    const copy = this.copies[bucket]!;
+    const stored = stub.place === null && isSameTrie(stub, copy) ? copy! : stub;
+    if (stored.place === null) return null;
+    const opened = unlessLost(() => this.chunks.open(this.#relocated(root, stored)));
+    if (opened === undefined)
+      this.distrust(buckets[bucket]?.place ? buckets[bucket] : (copy ?? stub));
+    return opened ?? null;
+  }
+
+  /** Finds a subtree again if its segment was deleted while a view was open. @throws LostChunk */
+  #relocated(root: Uint8Array, stub: TrieNode): TrieNode {
+    if (placeOfStub(stub)!.offset >= this.segments.start) return stub;
+    const bucket = this.get(root)?.buckets[bucketIndexOf(stub.prefix)] ?? null;
+    const query = spanQuery(grains.whole, spanOf(stub));
+    const { pieces } = select(bucket, query, this.chunks.open);
+    return pieces.find((piece) => isSameTrie(piece, stub)) ?? stub;
+  }
+
+  /** Starts from the bucket's present copy, which may have been relocated since the lane opened its view. */
+  *#update(
+    root: Uint8Array,
+    bucket: number,
+    changes: readonly RowChange[],
+  ): Paced<TrieNode | null | undefined> {
+    const base = this.get(root)?.buckets[bucket];
+    if (base === undefined || !this.isIntact(base)) return undefined;
+    const lines = yield* encodeLines(changes.map(({ line }) => line));
+    const { writeCount } = this.chunks;
+    const top = yield* this.kernel.update(base, lines);
+    this.changedChunkCount += this.chunks.writeCount - writeCount;
+    if (top !== undefined) this.laneUpdates.add(base, lines, { top, from: changes[0]!.path });
+    return top;
   }
 
   /** The offset below which chunks should be relocated; 0 if there is little garbage. */

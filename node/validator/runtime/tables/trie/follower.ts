@@ -4,42 +4,31 @@ import { hex, sameBytes } from '../../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../../protocol/codec/codec.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import { cidCodec, isCid, rawCodec } from '../../../../../protocol/merkle/cid.ts';
-import { type Paced, pause } from '../../../../../protocol/pace.ts';
 import { bucketCount } from '../../../../../protocol/table/holders.ts';
-import type { TableRequest } from '../../../../../protocol/table/host.ts';
 import { sum } from '../../../../../protocol/table/messages.ts';
 import { InvalidRow } from '../../../../../protocol/table/row.ts';
-import { applyChanges, type RowChange } from '../../../../../protocol/table/trie/changes.ts';
-import { isSameTrie, TrieNode } from '../../../../../protocol/table/trie/node.ts';
+import { TrieNode } from '../../../../../protocol/table/trie/node.ts';
 import {
   type ChangeList,
-  changesIn,
   patchCodec,
   type TablePatch,
 } from '../../../../../protocol/table/trie/patch.ts';
-import { allPaths, bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
-import { grains, select, spanQuery } from '../../../../../protocol/table/trie/view.ts';
+import { bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
+import { grains, spanQuery } from '../../../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../../../protocol/table/trie/witness.ts';
 import { runInSlices, turns } from '../../../../base/async.ts';
 import { askedPageCountMax } from '../../../network/fetch/page-requests.ts';
-import { unlessLost, unlessLostPaced } from '../../../storage/trie/chunks.ts';
-import {
-  type Buckets,
-  bucketsOf,
-  type StoredTrie,
-  type TrieVersions,
-} from '../../../storage/trie/versions.ts';
+import { bucketsOf, type TrieVersions } from '../../../storage/trie/versions.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
+import { VersionDraft } from './draft.ts';
 
 /** A node that is further behind copies its buckets instead: in versions, and in multiples of the table. */
 const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
-/** The number of changes, or of relocated chunks, between two chances for other work. */
-const sliceCount = 256;
+/** The number of chunks that a relocation moves, besides twice those that were written since the last one. */
+const relocatedCountMin = 256;
 /** The number of chunks that one compaction moves. */
 const compactedCountMax = 4_096;
 const cachedCount = 8;
-
-export type MadeTrie = Extract<TableRequest, { kind: 'made' }>;
 
 /** A version in the state, with the patch that led to it. */
 export type PatchedVersion = {
@@ -65,15 +54,15 @@ export type TrieFollower = {
   readonly reach: (of: Following, target: PatchedVersion, isThorough?: boolean) => Promise<void>;
   /** Relocates some chunks of a version without changing it. Returns false if there is little garbage. */
   readonly compact: (of: Following, root: Uint8Array) => Promise<boolean>;
-  /** Keeps the trie that a group has made here, until its version is reached. */
-  readonly offer: (made: MadeTrie) => void;
+  /** Relocates in the background, as `reach` does after each new version. */
+  readonly relocateLater: (of: Following, root: Uint8Array) => void;
+  readonly drained: () => Promise<void>;
 };
 
 /** @see spec/protocol/storage.md B42 */
-export function trieFollower(supply: TableSupply): TrieFollower {
-  const { exclusive } = turns();
+export function trieFollower(supply: TableSupply, failed: (reason: unknown) => void): TrieFollower {
+  const { exclusive, settled } = turns();
   const patches = recent<TablePatch>(cachedCount);
-  const offered = recent<MadeTrie | null>(cachedCount);
   /** The copies from which no patches lead to the present version. */
   const stranded = new WeakSet<TrieNode>();
   /** Callers with the same target share the work, so that readers cannot fill a table's queue. */
@@ -134,42 +123,51 @@ export function trieFollower(supply: TableSupply): TrieFollower {
       return true;
     }
     const draft = new VersionDraft(versions, base!, due);
-    const changed = due.filter((bucket) => !isSameTrie(base!.buckets[bucket]!, target[bucket]!));
-    const made = offered.get(hex(step.root));
-    if (made) offered.set(hex(step.root), null);
-    if (made && made.base.top === base!.top)
-      await runInSlices(draft.take(made, changed), of.signal);
-    else if (!(await applyLists(supply, of, draft, step.lists, changed))) return false;
-    await runInSlices(draft.relocate(), of.signal);
+    const changed = draft.takeFromLanes(target);
+    const { writeCount } = versions.chunks;
+    if (!(await applyLists(supply, of, draft, step.lists, changed))) return false;
+    versions.changedChunkCount += versions.chunks.writeCount - writeCount;
     versions.put(step.root, draft.matching(target));
     return true;
+  };
+
+  /** Moves old chunks in proportion to the new ones, so that garbage cannot outgrow the rows. */
+  const relocate = ({ versions, signal }: Following, root: Uint8Array, countMin: number) =>
+    versions.pinned(async (): Promise<boolean> => {
+      const version = versions.get(root);
+      if (version === null) return false;
+      const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
+      const draft = new VersionDraft(versions, version, held);
+      const countMax = 2 * versions.changedChunkCount + countMin;
+      versions.changedChunkCount = 0;
+      if ((await runInSlices(draft.relocate(countMax), signal)) === 0) return false;
+      versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
+      return true;
+    });
+  const inBackground = (of: Following, work: () => Promise<unknown>): void => {
+    exclusive(hex(of.table), work).catch((reason: unknown) => {
+      if (!of.signal.aborted) failed(reason);
+    });
   };
 
   const follow = async (of: Following, target: PatchedVersion, isThorough: boolean) => {
     // A thorough search can take minutes, during which other work must go on.
     const found = isThorough ? await stepsTo(of, target, true) : null;
-    await exclusive(hex(of.table), async () => {
+    let latest: Uint8Array | null = null;
+    const applied = exclusive(hex(of.table), async () => {
       mark('B42');
       for (const step of (found ?? (await stepsTo(of, target, false))).reverse()) {
         const isTarget = sameBytes(step.root, target.root);
         if (!(await of.versions.pinned(() => apply(of, step, isTarget)))) return;
+        latest = step.root;
       }
     });
-  };
-  const compact = async ({ versions, signal }: Following, root: Uint8Array): Promise<boolean> => {
-    const version = versions.get(root);
-    if (version === null) return false;
-    const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
-    const draft = new VersionDraft(versions, version, held);
-    const { writeCount } = versions.chunks;
-    await runInSlices(draft.relocate(compactedCountMax), signal);
-    if (versions.chunks.writeCount === writeCount) return false;
-    versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
-    return true;
+    // The next group can run meanwhile. Its patch waits, so that it shares the moved chunks.
+    inBackground(of, async () => latest && relocate(of, latest, relocatedCountMin));
+    await applied;
   };
 
   return {
-    offer: (made) => offered.set(hex(made.root), made),
     reach: async (of, target, isThorough = false) => {
       const version = of.versions.get(target.root);
       if (of.wanted.every((bucket) => of.versions.has(version, bucket))) return;
@@ -181,8 +179,9 @@ export function trieFollower(supply: TableSupply): TrieFollower {
         );
       await reaching.get(name);
     },
-    compact: (of, root) =>
-      exclusive(hex(of.table), () => of.versions.pinned(() => compact(of, root))),
+    compact: (of, root) => exclusive(hex(of.table), () => relocate(of, root, compactedCountMax)),
+    relocateLater: (of, root) => inBackground(of, () => relocate(of, root, relocatedCountMin)),
+    drained: () => settled(null),
   };
 }
 
@@ -214,76 +213,4 @@ async function applyLists(
     }
   }
   return true;
-}
-
-/** The buckets of the next version, while they are written. A bucket with a lost chunk drops out. */
-class VersionDraft {
-  readonly #versions: TrieVersions;
-  readonly #base: StoredTrie;
-  readonly #buckets = new Map<number, TrieNode | null>();
-  readonly #firstCount: number;
-
-  constructor(versions: TrieVersions, base: StoredTrie, due: readonly number[]) {
-    this.#versions = versions;
-    this.#base = base;
-    this.#firstCount = versions.chunks.writeCount;
-    for (const bucket of due) this.#buckets.set(bucket, base.buckets[bucket]!);
-  }
-
-  /** Stores the new trie of a bucket. `node` is undefined if making it has needed a lost chunk. */
-  *#store(bucket: number, node: TrieNode | null | undefined): Paced<void> {
-    const before = this.#buckets.get(bucket);
-    const after = node && (yield* unlessLostPaced(this.#versions.chunks.savePaced(node)));
-    if (after !== undefined) this.#buckets.set(bucket, after);
-    else {
-      this.#buckets.delete(bucket);
-      this.#versions.distrust(this.#base.buckets[bucket] ?? before!);
-    }
-    yield pause;
-  }
-
-  *take({ base, top }: MadeTrie, changed: readonly number[]): Paced<void> {
-    const made = bucketsOf(select(top, spanQuery(grains.buckets), base.open).pieces);
-    for (const bucket of changed) yield* this.#store(bucket, made[bucket]!);
-  }
-
-  *applyList(blob: Uint8Array, changed: readonly number[]): Paced<void> {
-    const { separator, chunks } = this.#versions;
-    const all = yield* changesIn(blob, separator, allPaths);
-    const byBucket = Map.groupBy(all, ({ path }: RowChange) => bucketIndexOf(path));
-    for (const [bucket, own] of byBucket)
-      for (let at = 0; changed.includes(bucket) && at < own.length; at += sliceCount) {
-        const top = this.#buckets.get(bucket);
-        if (top === undefined) break;
-        const changes = own.slice(at, at + sliceCount);
-        const work = applyChanges({ top, open: chunks.open }, changes, { hashes: false });
-        yield* this.#store(bucket, yield* unlessLostPaced(work));
-      }
-  }
-
-  /** Moves old chunks in proportion to those just written, so that garbage cannot outgrow the rows. */
-  *relocate(extraCount = sliceCount): Paced<void> {
-    const { chunks } = this.#versions;
-    const offset = this.#versions.relocationOffset(this.#buckets);
-    const countMax = chunks.writeCount + 2 * (chunks.writeCount - this.#firstCount) + extraCount;
-    for (const bucket of offset > 0 ? [...this.#buckets.keys()] : [])
-      for (let count = -1; count !== chunks.writeCount && chunks.writeCount < countMax; ) {
-        count = chunks.writeCount;
-        const sliceMax = count + sliceCount;
-        const stub = this.#buckets.get(bucket);
-        if (!stub) break;
-        const moved = unlessLost(() => chunks.relocate(stub, offset, sliceMax));
-        yield* this.#store(bucket, moved);
-      }
-  }
-
-  /** The target's buckets, with places for those that have come out the same here. */
-  matching(target: Buckets): Buckets {
-    return target.map((stub, bucket) => {
-      const own = this.#buckets.get(bucket);
-      // A reader may have found a lost chunk meanwhile, which the new version shares.
-      const isSound = own !== undefined && this.#versions.has(this.#base, bucket);
-      return isSound && isSameTrie(own, stub) ? own : stub;
-    });
-  }
 }

@@ -1,7 +1,8 @@
 /**
  * Keeps a node's buckets of the tables in format 2, and opens their versions for lanes, clients and peers.
  *
- * - `follower.ts` applies the patch of each new version. `copy.ts` fetches a bucket that no patch leads to.
+ * - `follower.ts` applies the patch of each new version, and `draft.ts` writes its buckets.
+ * - `copy.ts` fetches a bucket that no patch leads to.
  * - `reader.ts` fetches the parts of a version that this node does not keep.
  * - `survey.ts` asks the holders what they have, before a node gives up patches or buckets.
  * - `../../../storage/trie/trie-store.ts` stores the buckets.
@@ -33,7 +34,7 @@ import { scheduleTables } from '../schedule.ts';
 import { isReplicated, type ShareParts, storingOf } from '../share.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
-import { type Following, type MadeTrie, trieFollower } from './follower.ts';
+import { type Following, trieFollower } from './follower.ts';
 import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have something. */
@@ -55,6 +56,8 @@ export type TrieRead = FetchTimeouts & {
   readonly table: Uint8Array;
   readonly root: Uint8Array;
   readonly state: TableStore;
+  /** Set if the caller can handle `LostSubtree`. The view then has shortcuts. */
+  readonly isLane?: true;
 };
 
 export type TrieKeeper = TrieAnswers & {
@@ -74,7 +77,6 @@ export type TrieKeeper = TrieAnswers & {
   ) => Promise<TrieView | null>;
   /** A witness for a client, which may answer only a part of the queries. */
   readonly answer: (read: TrieRead, queries: readonly TrieQuery[]) => Promise<Uint8Array | null>;
-  readonly offer: (made: MadeTrie) => void;
   /** Moves some old chunks of the head, if they keep much garbage on the disk. Returns whether it has. */
   readonly compact: (table: Uint8Array) => Promise<boolean>;
   /** Those of the table in the final state. No other state may decide what is stored. */
@@ -84,11 +86,11 @@ export type TrieKeeper = TrieAnswers & {
 
 export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   const { store, reader, keys, final, failed, signal } = parts;
-  const follower = trieFollower(parts.supply);
+  const follower = trieFollower(parts.supply, failed);
   const finalState = (): TableStore => tableStore(new StateCursor(final().chain.map));
   const headOf = (table: Uint8Array): TableHead => finalState().head(table).get()!;
   /** The last final version whose patches have been applied. */
-  const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root'>>();
+  const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
   const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
     const versions = await store.open(table, headOf(table).separator ?? null);
     const sizes = [headOf(table), storingOf(final(), table), reached.get(versions)];
@@ -192,7 +194,18 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     if (!isHead) await store.flush(table, final().chain.header.timeMs);
     else if (version !== null) {
       versions.renew(version);
-      reached.set(versions, { version: head.version, root: head.root });
+      const last = reached.get(versions);
+      // The lanes of a failed transition leave garbage, and no new version would free its space.
+      const hasEndedUnchanged =
+        last !== undefined &&
+        last.transitions < head.transitions &&
+        sameBytes(last.root, head.root);
+      if (hasEndedUnchanged) follower.relocateLater(of, head.root);
+      reached.set(versions, {
+        version: head.version,
+        root: head.root,
+        transitions: head.transitions,
+      });
     }
     if (lacking(of, size.root).length > 0) copier.add(hex(table));
     if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
@@ -202,7 +215,7 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   };
 
   /** Null unless this node has at least the outline of the version. */
-  const ownView = async ({ table, root, state }: Omit<TrieRead, keyof FetchTimeouts>) => {
+  const ownView = async ({ table, root, state, isLane }: Omit<TrieRead, keyof FetchTimeouts>) => {
     const head = state.head(table).get();
     if (head === null || formatOf(head) === 1) return null;
     const separator = head.separator ?? null;
@@ -215,7 +228,7 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     if (sameBytes(root, head.root) && of.versions.get(root) === null)
       await follower.reach(of, head);
     const version = of.versions.get(root);
-    return version && of.versions.view(version);
+    return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
   };
   const sourceOf = (read: TrieRead): TrieSource => ({
     ...read,
@@ -248,11 +261,11 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
       if (last === undefined) return null;
       const version = versions.get(last.root);
       await store.flush(table, final().chain.header.timeMs);
-      return { ...last, buckets: versions.copies.map((_, at) => versions.has(version, at)) };
+      const buckets = versions.copies.map((_, at) => versions.has(version, at));
+      return { version: last.version, buckets };
     },
-    offer: follower.offer,
     compact: async (table) => follower.compact(await following(table), headOf(table).root),
     versionsOf,
-    drained: copier.drained,
+    drained: () => copier.drained().then(follower.drained),
   };
 }

@@ -349,12 +349,16 @@ test('an idle table that has shrunk gives its space back, after a day', async ()
 
 test('the chunks that a version reads and writes follow its rows, not the size of the table', async () => {
   const costOf = async (rowCount: number, changedCount: number): Promise<number> => {
-    const { history, seat } = await filled(rowCount, { segmentBytes: 2 ** 22 });
-    const { chunks } = await seat.versions();
-    const spies = [vi.spyOn(chunks, 'read'), vi.spyOn(chunks, 'write')];
+    const limits = { segmentBytes: 2 ** 22 };
+    const { history, folder, seat: first } = await filled(rowCount, limits);
+    // After a restart, no chunk is cached.
+    await first.close();
+    const seat = await open(folder, history, limits);
+    const { chunks, segments } = await seat.versions();
+    const reads = vi.spyOn(segments, 'read');
     history.change(numbered(changedCount, 1));
     await seat.hold();
-    return spies[0]!.mock.calls.length + spies[1]!.mock.calls.length;
+    return reads.mock.calls.length + chunks.writeCount;
   };
   const small = await costOf(1_000, 10);
   expect(small).toBeGreaterThanOrEqual(20);
