@@ -68,8 +68,9 @@ export async function prepareRows(
 
 /** Rows from memory would otherwise block the requests of the running batch. */
 async function* inSlices(open: () => Streamed<TableRow>): AsyncGenerator<TableRow> {
-  for await (const row of open()) {
-    yield row;
+  for await (const { key, value, line } of open()) {
+    // A batch would take a field named `message` in place of the value.
+    yield { key, value, ...(line !== undefined && { line }) };
     if (isDue() && isSliceOver()) await nextSlice();
   }
 }

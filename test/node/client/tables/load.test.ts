@@ -122,6 +122,14 @@ test.each([
   expect(counts).toMatchObject({ opened: 1, closed: 1 });
 });
 
+test('a row gets its value, whatever other fields it has', async () => {
+  const rows = [{ key: 'a', value: 1, message: 'other' }];
+  for (const sort of [undefined, sorter(100).sort])
+    expect(await batchesIn(prepareRows({ signal }, { rows }, sort))).toEqual([
+      [{ text: '["a",1]', line: 1 }],
+    ]);
+});
+
 test('a full disk fails an import whose rows cannot be read again', async () => {
   const once = (function* () {
     yield* numbered(100);
