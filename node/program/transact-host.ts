@@ -2,6 +2,7 @@
 
 import type { Paced } from '../../protocol/pace.ts';
 import type { TableReply, TableRequest, TransactRequest } from '../../protocol/table/host.ts';
+import { LostSubtree } from '../../protocol/table/trie/view.ts';
 import { nextSlice, runInSlices } from '../base/async.ts';
 import type { Executor, HostRows, TransactOutcome } from '../base/interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -49,7 +50,12 @@ export async function transactInSandbox(
   const hostRows: HostRows = {
     rows: (keys) => rows.rows(keys),
     range: (query, changes) => rows.range(query, changes),
-    rangeInSlices: (query, changes) => runInSlices(rows.pacedRange(query, changes)),
+    rangeInSlices: (query, changes) =>
+      runInSlices(rows.pacedRange(query, changes)).catch((error) => {
+        // The executor would blame the sandbox for what the disk has lost.
+        if (error instanceof LostSubtree) failures.push(error);
+        throw error;
+      }),
     write: (changes) => rows.write(changes),
     sample: (keys) => {
       workUntil(ended.promise, prefetch?.(keys) ?? null).catch((error) => failures.push(error));

@@ -71,7 +71,7 @@ export type TableRequest =
   /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }
   | TrieRequest
-  /** Offers the trie that a group has made, so that the host need not apply its patch. No reply is needed. */
+  /** Offers the trie that a group has made to a host that keeps its tries in memory. No reply is needed. */
   | {
       readonly kind: 'made';
       readonly root: Uint8Array;

@@ -56,7 +56,8 @@ export class TrieVersions {
   readonly segments: Segments;
   readonly chunks: Chunks;
   readonly kernel: TrieKernel;
-  readonly laneUpdates = new LaneUpdates();
+  /** Replaced after any damage, because an update may have lost chunks even if its bucket has no copy yet. */
+  laneUpdates = new LaneUpdates();
   /** The last stored copy of each bucket that this node keeps, from whichever version. */
   readonly copies = new Array<TrieNode | null>(bucketCount).fill(null);
   /** The roots that are needed now. Their segments are kept, and so are those of the last flush. */
@@ -239,6 +240,7 @@ export class TrieVersions {
   distrust(stub: TrieNode): void {
     if (!this.isIntact(stub)) return;
     this.#trustedFrom[bucketIndexOf(stub.prefix)] = this.segments.end;
+    this.laneUpdates = new LaneUpdates();
     this.#damaged();
     this.segments.seal();
   }
@@ -284,11 +286,13 @@ export class TrieVersions {
   ): Paced<TrieNode | null | undefined> {
     const base = this.get(root)?.buckets[bucket];
     if (base === undefined || !this.isIntact(base)) return undefined;
+    // An update that was running during damage must not be remembered after it.
+    const { laneUpdates } = this;
     const lines = yield* encodeLines(changes.map(({ line }) => line));
     const { writeCount } = this.chunks;
     const top = yield* this.kernel.update(base, lines);
     this.changedChunkCount += this.chunks.writeCount - writeCount;
-    if (top !== undefined) this.laneUpdates.add(base, lines, { top, from: changes[0]!.path });
+    if (top !== undefined) laneUpdates.add(base, lines, { top, from: changes[0]!.path });
     return top;
   }
 
@@ -329,8 +333,10 @@ export class TrieVersions {
     return this.#flushes.exclusive('', async () => {
       const entries = [...this.#unflushed];
       const offset = this.#neededOffset();
-      if (!(await this.segments.flush(entries)))
+      if (!(await this.segments.flush(entries))) {
+        this.laneUpdates = new LaneUpdates();
         for (const stub of this.copies.filter(isStub)) this.distrust(stub);
+      }
       this.#unflushed = this.#unflushed.slice(entries.length);
       this.#flushedOffset = offset;
     });

@@ -3,14 +3,17 @@
 // Method: run groups and bulk batches on the real keeper, and on a host that has only witnesses.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
+import { transactInSandbox } from '../../../../../node/program/transact-host.ts';
 import { runTableTask } from '../../../../../node/validator/runtime/tables/lane.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
-import { unpaced } from '../../../../../protocol/pace.ts';
+import { pause, unpaced } from '../../../../../protocol/pace.ts';
 import { runGroup } from '../../../../../protocol/table/group.ts';
 import type { TableReply, TableRequest, TableWork } from '../../../../../protocol/table/host.ts';
 import type { TableOutcomeSize } from '../../../../../protocol/table/round-formats.ts';
 import { runTransition } from '../../../../../protocol/table/table.ts';
 import { applyChanges } from '../../../../../protocol/table/trie/changes.ts';
+import { trieRoot } from '../../../../../protocol/table/trie/node.ts';
+import { bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
 import { LostSubtree, pathQuery } from '../../../../../protocol/table/trie/view.ts';
 import { groupOf } from '../../../../support/spec/group-vectors.ts';
 import {
@@ -152,6 +155,36 @@ test.each([
   const lane = runTableTask(duty as never, task as never, parts as never, signal);
   await expect(lane).rejects.toEqual(reason ? expect.objectContaining({ reason }) : error);
 });
+
+test('a loss during a range query is not reported as a fault of the sandbox', async () => {
+  const rows = {
+    *pacedRange() {
+      yield pause;
+      throw new LostSubtree();
+    },
+  };
+  const executor = {
+    transact: (run: { rows: { rangeInSlices: () => Promise<never> } }) =>
+      run.rows.rangeInSlices().catch(() => ({ kind: 'local' })),
+  };
+  const outcome = transactInSandbox({ rows } as never, { executor } as never, vi.fn());
+  await expect(outcome).rejects.toThrow(LostSubtree);
+});
+
+test.each([true, false])(
+  'an update of an empty bucket is reused only if its flush succeeded: %s',
+  async (isFlushed) => {
+    const { versions } = await filledSeat();
+    const empty = versions.get(trieRoot('/', null))!;
+    versions.renew(empty);
+    const view = versions.laneView(empty);
+    const path = view.pathOf('k');
+    const top = unpaced(view.shortcuts!.update(bucketIndexOf(path), [{ path, line: '["k",1]' }]))!;
+    vi.spyOn(versions.segments, 'flush').mockResolvedValueOnce(isFlushed);
+    await versions.flush();
+    expect(versions.laneUpdates.takeByResult(null, top) !== null).toBe(isFlushed);
+  },
+);
 
 test('a seat follows a patch that the kernel declines', async () => {
   const { history, seat } = await filledSeat();
