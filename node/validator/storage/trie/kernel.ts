@@ -123,9 +123,7 @@ export class TrieKernel {
     try {
       const result = operation(instance);
       if (wasm.outputBytes() === 0) return result;
-      const output = Buffer.from(
-        memory.subarray(wasm.outputAt(), wasm.outputAt() + wasm.outputBytes()),
-      );
+      const output = memory.subarray(wasm.outputAt(), wasm.outputAt() + wasm.outputBytes());
       const offset = table.segments.append(output);
       assert(offset === end, 'chunks are stored at the offsets that their stubs name');
       this.#chunks.writeCount += wasm.outputCount();

@@ -18,7 +18,7 @@ import { systemCode } from '../../../base/system-error.ts';
 import { disposableFailure } from '../error.ts';
 
 /** Appended bytes are collected up to this size. */
-const pendingBytesMax = 1024 * 1024;
+const pendingBytesMax = 256 * 1024;
 const openFileCountMax = 256;
 /** A root, the offset and length of its version, and a checksum. */
 const entryBytes = cidBytes + 6 + 4 + 4;
@@ -59,7 +59,8 @@ export class Segments {
   /** The size at which a new segment begins. */
   segmentBytes: number;
   #growing: Segment | null = null;
-  #pending: Uint8Array[] = [];
+  /** Reused until the next flush, because V8 runs a full collection after every 64 MB of new buffers. */
+  #pending = Buffer.alloc(0);
   #pendingBytes = 0;
   readonly #unflushed = new Set<string>();
   /** Whether the folder may have a file whose name is not flushed. */
@@ -139,14 +140,16 @@ export class Segments {
     return entries;
   }
 
-  /** Returns the offset. */
+  /** Copies the bytes, and returns their offset. */
   append(bytes: Uint8Array): number {
     const isFull = (segment: Segment): boolean => segment.end - segment.start >= this.segmentBytes;
     if (this.#isDropped) return 0;
     if (this.#pendingBytes >= pendingBytesMax) this.#drain();
     if (this.#growing === null || isFull(this.#growing)) this.#rotate();
-    this.#pending.push(bytes);
-    this.#pendingBytes += bytes.length;
+    const length = this.#pendingBytes + bytes.length;
+    if (length > this.#pending.length) this.#pending = Buffer.concat([this.#pending], 2 * length);
+    this.#pending.set(bytes, this.#pendingBytes);
+    this.#pendingBytes = length;
     this.#growing!.end += bytes.length;
     return this.end - bytes.length;
   }
@@ -175,7 +178,7 @@ export class Segments {
   #drain(): void {
     if (this.#pendingBytes === 0) return;
     const { path, start, end } = this.#all.at(-1)!;
-    const bytes = Buffer.concat(this.#pending);
+    const bytes = this.#pending.subarray(0, this.#pendingBytes);
     const position = end - start - bytes.length;
     assert(position >= 0, 'pending bytes belong to the last segment');
     this.#unflushed.add(path);
@@ -187,7 +190,6 @@ export class Segments {
       // The file was deleted. The next flush reports that.
       this.#growing = null;
     }
-    this.#pending = [];
     this.#pendingBytes = 0;
   }
 
@@ -232,6 +234,7 @@ export class Segments {
       'an entry follows the bytes that it names',
     );
     this.#drain();
+    this.#pending = Buffer.alloc(0);
     checkFlushes(this.#folder);
     if (!(await this.#flushFiles())) return false;
     const bySegment = Map.groupBy(entries, ({ offset }) => this.#segmentAt(offset)?.path);
@@ -273,7 +276,7 @@ export class Segments {
   drop(): void {
     this.#isDropped = true;
     this.#all.length = 0;
-    this.#pending = [];
+    this.#pending = Buffer.alloc(0);
     this.#pendingBytes = 0;
   }
 
