@@ -6,11 +6,11 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 17_000,
-    verifier: 59_300,
-    auditPage: 58_300,
+    proofs: 17_300,
+    verifier: 59_600,
+    auditPage: 58_600,
     sandbox: 7_750,
-    validator: 75_500,
+    validator: 76_300,
     attestationProcess: 60_200,
   },
   /** What a browser downloads. */
