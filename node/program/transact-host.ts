@@ -46,7 +46,10 @@ export async function transactInSandbox(
   if (executor.transact === undefined)
     return { kind: 'local', class: 'unavailable', reason: 'this sandbox cannot run transactions' };
   const failures: unknown[] = [];
-  const ended = Promise.withResolvers<void>();
+  let end = (): void => {};
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
   const hostRows: HostRows = {
     rows: (keys) => rows.rows(keys),
     range: (query, changes) => rows.range(query, changes),
@@ -58,7 +61,7 @@ export async function transactInSandbox(
       }),
     write: (changes) => rows.write(changes),
     sample: (keys) => {
-      workUntil(ended.promise, prefetch?.(keys) ?? null).catch((error) => failures.push(error));
+      workUntil(ended, prefetch?.(keys) ?? null).catch((error) => failures.push(error));
     },
     load: async (wanted) => {
       const work = rows.load(wanted);
@@ -72,7 +75,7 @@ export async function transactInSandbox(
     },
   };
   const run = { programPath, task, rows: hostRows, explains };
-  const outcome = await executor.transact(run, signal).finally(ended.resolve);
+  const outcome = await executor.transact(run, signal).finally(end);
   if (failures.length > 0) throw failures[0];
   return outcome;
 }
