@@ -1,5 +1,5 @@
 /** Measure how long a job of one item takes from submit to settled, in milliseconds and hops. */
-import { defaultParameters } from '../../protocol/ledger/genesis.ts';
+import { parametersFor } from '../../node/validator/runtime/parameters.ts';
 import { defaultRules } from '../../protocol/versions.ts';
 import {
   type MeasuredJob,
@@ -56,7 +56,7 @@ function jobRows(seats: number, jobs: readonly MeasuredJob[]): readonly Row[] {
 /** Blocks cannot follow one another faster; n blocks have n - 1 steps between them. */
 const chainStep = {
   name: 'minimum time that the block interval permits',
-  stepMs: defaultParameters(defaultRules).stepMinMs,
+  stepMs: parametersFor(defaultRules, sizes[0]!).stepMinMs,
 };
 
 async function jobsOf(

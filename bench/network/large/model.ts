@@ -1,7 +1,7 @@
 /** Computes what a job costs a whole network, and what it would cost replicas, from the costs of one node. */
 
 import { usefulLanes } from '../../../node/client/preflight/paid-combines.ts';
-import { parametersFor } from '../../../node/validator/operator/genesis.ts';
+import { parametersFor } from '../../../node/validator/runtime/parameters.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { defaultPlan } from './jobs.ts';
 

@@ -38,6 +38,7 @@ import {
   seatDirectory,
   startEmbedded,
 } from '../runtime/dev-network.ts';
+import { parametersFor } from '../runtime/parameters.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import { adoptGenesis, readGenesis } from './genesis.ts';
@@ -142,8 +143,10 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
 
 const script = fileURLToPath(new URL(`../../main${extname(import.meta.url)}`, import.meta.url));
 /** How long a validator process may take to become ready, and to exit, in milliseconds. */
-const readyMsMax = 60_000;
+const readyMsMax = 600_000;
 const endMsMax = 25_000;
+/** Milliseconds after which a start is reported as slow. */
+const slowStartMs = 60_000;
 /**
  * The delay before a validator is restarted, in milliseconds. It doubles each time up to `most`, and
  * is reset once the validator has run for `good`.
@@ -156,7 +159,7 @@ type SeatProcess = { readonly ready: Promise<void>; readonly stop: () => Promise
 /**
  * Starts a process for each seat (`node start`) and restarts any that exit. If the signal is aborted
  * before all are ready, they are stopped.
- * @throws the signal's reason; OperatorError DEV_SEAT_ENDED
+ * @throws the signal's reason; OperatorError DEV_SEAT_ENDED, DEV_START_TIMEOUT
  */
 export async function startDevProcesses(
   layout: DevLayout,
@@ -167,11 +170,19 @@ export async function startDevProcesses(
   const stop = async (): Promise<void> => {
     await Promise.all(processes.map((seatProcess) => seatProcess.stop()));
   };
+  const late = new AbortController();
+  const giveUp = (): void =>
+    late.abort(new OperatorError({ code: 'DEV_START_TIMEOUT', ms: readyMsMax }));
+  const warn = (): void => log.warn('the validators are still starting; this computer may be busy');
+  const timers = [setTimeout(warn, slowStartMs), setTimeout(giveUp, readyMsMax)];
   try {
-    await abortable(Promise.all(processes.map(({ ready }) => ready)), signal);
+    const allReady = Promise.all(processes.map(({ ready }) => ready));
+    await abortable(allReady, AbortSignal.any([signal, late.signal]));
   } catch (error) {
     await stop();
     throw error;
+  } finally {
+    timers.forEach(clearTimeout);
   }
   const api = `http://127.0.0.1:${layout.seats[0]!.ports.api}`;
   return { api, failed: new Promise<never>(() => undefined), stop };
@@ -185,10 +196,6 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
   let timer: NodeJS.Timeout | null = null;
   let waitMs = restartDelayMs.first;
   let last = 'no error message';
-  const readyTimer = setTimeout(
-    () => reject(new Error(`seat ${seat} was not ready within ${readyMsMax / 1_000} s`)),
-    readyMsMax,
-  );
   const start = (): void => {
     const startedAt = Date.now();
     const args = [
@@ -206,9 +213,7 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
     });
     child = started;
     started.stdout!.setEncoding('utf8').on('data', (text: string) => {
-      if (!text.includes('ready network')) return;
-      clearTimeout(readyTimer);
-      resolve();
+      if (text.includes('ready network')) resolve();
     });
     started.stderr!.setEncoding('utf8').on('data', (text: string) => {
       for (const line of text.split('\n')) {
@@ -232,7 +237,6 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
   start();
   const stop = async (): Promise<void> => {
     stopping = true;
-    clearTimeout(readyTimer);
     if (timer !== null) clearTimeout(timer);
     const running = child;
     if (running === null) return;
@@ -381,7 +385,7 @@ async function loadOrCreateGenesis(file: string, options: DevOptions): Promise<G
     const { epochMs } = options;
     const genesis = {
       ...dev,
-      parameters: { ...dev.parameters, ...options.parameters },
+      parameters: { ...parametersFor(version, dev.seats.length), ...options.parameters },
       ...(epochMs === undefined ? {} : { epochMs }),
     };
     await writeWhole(file, genesisCodec.encode(genesis));

@@ -72,6 +72,8 @@ const messages = {
     'trust file of this network. If you delete it instead, the node trusts the genesis alone',
   DEV_SEAT_ENDED: (detail: { seat: number; exitCode: number; reason: string }) =>
     `the validator of seat ${detail.seat} did not start: ${detail.reason}`,
+  DEV_START_TIMEOUT: (detail: { ms: number }) =>
+    `the validators were not ready within ${detail.ms / 1_000} s`,
   DEV_OTHER_NETWORK: (detail: { file: string; found: number; wanted: number }) => {
     if (detail.found === detail.wanted)
       return `${detail.file} is not from a development network: it does not use the development keys`;

@@ -35,6 +35,7 @@ import { wholeNumber } from '../../base/printed-values.ts';
 import { savedBytes, savedText } from '../../base/saved-text.ts';
 import { nearestWord } from '../../base/text.ts';
 import { defaultFee } from '../../program/fuel.ts';
+import { parametersFor } from '../runtime/parameters.ts';
 import { type ClosedSince, splitClosedMark, withClosedMark } from './closed-mark.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
@@ -153,27 +154,6 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
     accounts.set(hex(key), { key, tokens });
   }
   return [...accounts.values()];
-}
-
-/** Above this many seats, empty blocks take a noticeable share of a core. */
-const largeSeatCount = 32;
-/** Nodes of earlier releases do not start with a heartbeat of 3 s or more. */
-const largeHeartbeatMs = 2_800;
-/** A collector must verify a vote of every seat within a quarter of a timeout, on a slow machine too. */
-const timeoutMsPerSeat = 8;
-
-/** The default parameters for a new network of this size. */
-export function parametersFor(version: number, seats: number): NetworkParameters {
-  const defaults = defaultParameters(version);
-  if (seats <= largeSeatCount) return defaults;
-  const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
-  return {
-    ...defaults,
-    heartbeatMs: largeHeartbeatMs,
-    viewTimeoutMs: Math.max(defaults.viewTimeoutMs, timeoutMs),
-    commitWindowMs: Math.max(defaults.commitWindowMs, timeoutMs),
-    revealWindowMs: Math.max(defaults.revealWindowMs, timeoutMs),
-  };
 }
 
 /**

@@ -21,6 +21,7 @@ import { memoryNetworks } from '../network/memory.ts';
 import type { Libp2pNetwork } from '../network/network.ts';
 import { installHashes } from './hashes.ts';
 import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
+import { parametersFor } from './parameters.ts';
 import type { FaultName } from './simulated-faults.ts';
 
 export type EmbeddedOptions = {
@@ -146,7 +147,7 @@ function freshGenesis({
   rules = defaultRules,
 }: EmbeddedOptions): Genesis {
   const dev = devGenesis({ seats, nonce, timeMs: Date.now(), version: rules, keysOf: nativeKeys });
-  return { ...dev, parameters: { ...dev.parameters, ...parameters } };
+  return { ...dev, parameters: { ...parametersFor(rules, seats), ...parameters } };
 }
 
 async function createHosts(

@@ -1,0 +1,36 @@
+/** The parameters that a new network gets. An existing network keeps those of its genesis. */
+import { assert } from '../../../protocol/assert.ts';
+import { defaultParameters, type NetworkParameters } from '../../../protocol/ledger/genesis.ts';
+import { recentHeightCount } from '../../../protocol/ledger/state.ts';
+import { jobLifeMsMax } from '../../../protocol/params.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+
+/** A write takes three blocks, so it waits for this step twice. */
+const shortStepMs = 10;
+assert(
+  shortStepMs * recentHeightCount > jobLifeMsMax,
+  'the state remembers the anchor of every job',
+);
+
+/** Above this many seats, empty blocks take a noticeable share of a core. */
+const largeSeatCount = 32;
+/** Nodes of earlier releases do not start with a heartbeat of 3 s or more. */
+const largeHeartbeatMs = 2_800;
+/** A collector must verify a vote of every seat within a quarter of a timeout, on a slow machine too. */
+const timeoutMsPerSeat = 8;
+
+/** The default parameters for a new network of this size. */
+export function parametersFor(version: number, seats: number): NetworkParameters {
+  const defaults = defaultParameters(version);
+  // Networks of earlier rules are made only to work with the releases that had them.
+  if (seats <= largeSeatCount)
+    return featuresOf(version).largeOrders ? { ...defaults, stepMinMs: shortStepMs } : defaults;
+  const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
+  return {
+    ...defaults,
+    heartbeatMs: largeHeartbeatMs,
+    viewTimeoutMs: Math.max(defaults.viewTimeoutMs, timeoutMs),
+    commitWindowMs: Math.max(defaults.commitWindowMs, timeoutMs),
+    revealWindowMs: Math.max(defaults.revealWindowMs, timeoutMs),
+  };
+}
