@@ -138,7 +138,11 @@ function route(draft: EngineDraft, input: EngineInput): void {
       break;
     case 'absent':
       follow(draft, 'C27');
-      draft.state = { ...draft.state, absentView: draft.state.view };
+      draft.state = {
+        ...draft.state,
+        absentView: draft.state.view,
+        isAbsentDown: input.isDown ?? false,
+      };
       break;
     case 'deferred':
       follow(draft, 'C27');
@@ -257,6 +261,7 @@ function rootState(rules: EngineRules, boot: Boot): EngineState {
     entry: finalCertificate,
     busySince: null,
     absentView: null,
+    isAbsentDown: false,
     deferredUntil: 0,
     root: { id: root.id, view: root.view },
     finalCertificate,

@@ -41,8 +41,8 @@ export type EngineInput = { readonly now: number } & (
   | { readonly kind: 'vote'; readonly vote: Vote }
   | { readonly kind: 'certificate'; readonly certificate: Certificate }
   | { readonly kind: 'busy'; readonly busy: boolean }
-  /** The leader of the current view is probably down. */
-  | { readonly kind: 'absent' }
+  /** The leader of the current view is probably down. With `isDown`, we would have seen any vote of it. */
+  | { readonly kind: 'absent'; readonly isDown?: boolean }
   /** There is work, but no block is needed before `until`. */
   | { readonly kind: 'deferred'; readonly until: number }
   | { readonly kind: 'proposed'; readonly block: BlockRef }
@@ -108,6 +108,8 @@ export type EngineState = {
   readonly busySince: number | null;
   /** The last view whose leader was reported absent. */
   readonly absentView: number | null;
+  /** Whether that leader was reported to be down, so that it gets no time at all. */
+  readonly isAbsentDown: boolean;
   /** The time until which the leader may legitimately wait, as last reported by the host. */
   readonly deferredUntil: number;
   /** The last final block; its header may still be unseen. */

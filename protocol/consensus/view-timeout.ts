@@ -6,7 +6,7 @@ import { mayHaveLostFinal } from './fence.ts';
 import { type EngineRules, type EngineState, ownVotes } from './state.ts';
 
 /**
- * The timeout of an absent leader is divided by this. It is not zero: the leader may have just returned.
+ * The timeout of an absent leader is divided by this. It is not zero: its votes may have gone to others.
  */
 const absentTimeoutParts = 8;
 
@@ -43,7 +43,9 @@ export function skipDueAt(state: EngineState, rules: EngineRules): number | null
   const { notar, skip, final } = ownVotes(state, state.view);
   if (rules.self === null || skip !== null || final !== null) return null;
   if (mayHaveLostFinal(rules, state.view)) return null;
-  const parts = state.absentView === state.view && notar === null ? absentTimeoutParts : 1;
+  const isAbsent = state.absentView === state.view && notar === null;
+  if (isAbsent && state.isAbsentDown) return state.enteredAt;
+  const parts = isAbsent ? absentTimeoutParts : 1;
   return timerStart(state, rules) + Math.floor(viewTimeout(state, rules) / parts);
 }
 

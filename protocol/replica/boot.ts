@@ -142,6 +142,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
       pauseMs: 0,
     },
     sentVotes: new Map(),
+    heldCertificates: new Map(),
     sentStatements: new Map(),
     nextId: 1,
     source: null,

@@ -6,6 +6,7 @@ import { type EngineEffect, ownVotes } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { gossipBytesMax } from '../params.ts';
 import { askFinal } from './block-requests.ts';
+import { holdCertificate } from './certificate-relay.ts';
 import { sendVote } from './collectors.ts';
 import { accuseVoter } from './evidence.ts';
 import { isFencedView } from './fence.ts';
@@ -33,10 +34,7 @@ export function follow(
       if (!sendVote(state, effect.vote)) publishBallot(state, { kind: 'vote', vote: effect.vote });
       return;
     case 'relay':
-      keepCertificate(state, effect.certificate);
-      state.effects.push({ kind: 'log-certificate', certificate: effect.certificate });
-      if (effect.certificate === gossiped && usesCollectors(state)) mark('CL9');
-      else publishBallot(state, { kind: 'certificate', certificate: effect.certificate });
+      relay(state, effect.certificate, effect.certificate === gossiped);
       return;
     case 'repeat':
       mark('R62');
@@ -75,6 +73,17 @@ export function follow(
     default:
       unreachable(effect);
   }
+}
+
+function relay(state: ReplicaState, certificate: Certificate, isGossiped: boolean): void {
+  const knownCount = state.certificates.size;
+  keepCertificate(state, certificate);
+  state.effects.push({ kind: 'log-certificate', certificate });
+  // The engine relays a certificate again before a Skip vote, when some seat may lack it.
+  const isNew = state.certificates.size > knownCount;
+  if (isGossiped && usesCollectors(state)) mark('CL9');
+  else if (isGossiped || !isNew || !holdCertificate(state, certificate))
+    publishBallot(state, { kind: 'certificate', certificate });
 }
 
 function isOwn({ rules }: ReplicaState, { header }: TreeEntry): boolean {

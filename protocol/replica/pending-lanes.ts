@@ -64,9 +64,14 @@ const inspected = new WeakMap<
  * draw more seats, or close a lane's commits despite a silent seat. Statements that have no effect until
  * others follow can wait.
  */
-export function makesProgress({ pool, rules }: ReplicaState, chain: ChainState): boolean {
+export function makesProgress(state: ReplicaState, chain: ChainState): boolean {
+  const { pool } = state;
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
-  if (hasOffer(pool.transactions, chain)) return true;
+  return hasOffer(pool.transactions, chain) || advancesLanes(state, chain);
+}
+
+/** Whether the statements in the pool alone would let a block make progress. */
+export function advancesLanes({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   if (pool.ofLane.size > inspectedCountMax) return true;
   let known = inspected.get(chain);
   if (known === undefined) inspected.set(chain, (known = new Map()));

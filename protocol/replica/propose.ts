@@ -17,6 +17,7 @@ import { allowsJump, jumpTimeMsMax } from '../ledger/time-jump.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
+import { awaitedByBlock, paceMsMax } from './block-pace.ts';
 import { removeStatement } from './mempool.ts';
 import { makesProgress } from './pending-lanes.ts';
 import { offeredSwitch } from './readiness.ts';
@@ -58,6 +59,8 @@ export function isBusy({ pool, working, final }: ReplicaState): boolean {
 
 /** Steps to wait for the end of an epoch to become final by itself, without a block on top of it. */
 const overrunStepCount = 4;
+/** With short steps, the votes need longer than that. */
+const overrunMsMin = (state: ReplicaState): number => Math.min(paceMsMax(state), 200);
 
 /** When our proposal is due; null while we do not lead, or lack the parent. */
 export function proposalDueAt(state: ReplicaState): number | null {
@@ -67,30 +70,19 @@ export function proposalDueAt(state: ReplicaState): number | null {
   const { parent } = leadership;
   const chain = chainAt(state, parent.id)!;
   const due = isClosed(chain)
-    ? parent.time + overrunStepCount * stepMinMs
+    ? parent.time + Math.max(overrunStepCount * stepMinMs, overrunMsMin(state))
     : state.busy
-      ? Math.max(busyDueAt(state, parent), pacedAt(state, parent))
+      ? Math.max(busyDueAt(state, parent), pacedAt(state, parent, chain))
       : parent.time + heartbeatMs;
   return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
 }
 
-/** A block costs each node about the same however few items it has, so a busy leader batches more. */
-const paceFactor = 2;
-/** Keeps the pacing delay well below both the view timeout and the commit window. */
-const paceParts = 5;
-
-/** @see spec/protocol/replica.md R81 */
-export function paceOf({ rules }: ReplicaState, blockMs: number): number {
-  mark('R81');
-  const { viewTimeoutMs, commitWindowMs } = rules.ledger.genesis.parameters;
-  const mostMs = Math.floor(Math.min(viewTimeoutMs, commitWindowMs) / paceParts);
-  return Math.min(paceFactor * blockMs, mostMs);
-}
-
-function pacedAt(state: ReplicaState, parent: BlockRef): number {
-  // If the parent appears to have arrived in the future, the clock was set back.
+function pacedAt(state: ReplicaState, parent: BlockRef, chain: ChainState): number {
   const sinceMs = arrivedMs(state, parent);
-  return state.paceMs === 0 || sinceMs > state.now ? 0 : sinceMs + state.paceMs;
+  // If the parent appears to have arrived in the future, the clock was set back.
+  const awaited = sinceMs > state.now ? 'nothing' : awaitedByBlock(state, chain);
+  if (awaited === 'result') return Math.min(sinceMs + paceMsMax(state), deadlineMs(state, chain));
+  return awaited === 'items' ? sinceMs + state.paceMs : 0;
 }
 
 /** When chain time lags, it catches up by 1 / `catchUpParts` of each wait. */
@@ -114,22 +106,26 @@ export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
  * could spend on its lanes, so a block that would make no progress waits for a deadline.
  */
 function neededMs(state: ReplicaState, parent: BlockRef): number {
-  const { genesis } = state.rules.ledger;
-  const { stepMinMs, heartbeatMs } = genesis.parameters;
-  const least = parent.time + stepMinMs;
+  const least = parent.time + state.rules.ledger.genesis.parameters.stepMinMs;
   const chain = chainAt(state, parent.id);
   if (!state.rules.ledger.features.shortWindows || chain === null || awaitsDraw(chain))
     return least;
   if (makesProgress(state, chain)) return least;
   mark('R77');
+  return Math.max(least, deadlineMs(state, chain));
+}
+
+/** The chain time of the next deadline of an open lane, or of the next heartbeat if that is earlier. */
+function deadlineMs({ rules }: ReplicaState, chain: ChainState): number {
+  const { heartbeatMs } = rules.ledger.genesis.parameters;
   let look = nextLooks.get(chain);
   if (look === undefined) {
     const cursor = new StateCursor(chain.map);
-    const fromMs = cursor.runningMs(parent.time);
+    const fromMs = cursor.runningMs(chain.header.timeMs);
     look = nextLookMs(cursor, fromMs, fromMs + heartbeatMs) + cursor.skippedMs();
     nextLooks.set(chain, look);
   }
-  return Math.max(least, look);
+  return look;
 }
 
 // Cached, because every step needs this value.

@@ -31,7 +31,9 @@ import type { Proposal } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isDueAgain, notePublished } from './back-off.ts';
 import { isOrderable, isOrdered, jobFault } from './block-content.ts';
+import { paceOf } from './block-pace.ts';
 import { answered, askDue, nextAskAt, rescheduleAll, wantCertificates } from './block-requests.ts';
+import { noteLateVote, relayOverdueCertificates } from './certificate-relay.ts';
 import { gossipOverdueVotes } from './collectors.ts';
 import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
@@ -43,8 +45,8 @@ import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
 import { insertJob, insertStatement, rebroadcastInTurn, removeJob } from './mempool.ts';
 import { publishStatement, repeatStatements } from './own-statements.ts';
-import { announcePresence, checkSupport, receivePresence } from './presence.ts';
-import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.ts';
+import { announcePresence, checkSupport, isCollectorSize, receivePresence } from './presence.ts';
+import { announce, isBusy, proposalDueAt, proposeDue } from './propose.ts';
 import { receiveReady, signalReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { gossipOverdueStatements } from './statement-routing.ts';
@@ -259,6 +261,7 @@ function receiveBallot(state: ReplicaState, ballot: Ballot): void {
   if (ballot.kind === 'vote') {
     noteVoter(state, ballot.vote.seat);
     checkSupport(state, ballot.vote);
+    noteLateVote(state, ballot.vote);
     runEngine(state, { kind: 'vote', now, vote: ballot.vote });
   } else runEngine(state, { kind: 'certificate', now, certificate: ballot.certificate });
 }
@@ -345,6 +348,9 @@ export function settle(state: ReplicaState): void {
   wantReached(state);
   const fallbacks = [
     gossipOverdueVotes(state),
+    relayOverdueCertificates(state, (certificate) =>
+      publishBallot(state, { kind: 'certificate', certificate }),
+    ),
     gossipOverdueStatements(state, (signed) => publishStatement(state, signed)),
   ];
   if (state.now >= state.repeatAt) repeatAll(state);
@@ -386,7 +392,7 @@ function updatePace(state: ReplicaState): number | null {
     runEngine(state, { kind: 'busy', now, busy });
   }
   if (state.engine.absentView !== state.engine.view && isLeaderAbsent(state))
-    runEngine(state, { kind: 'absent', now });
+    runEngine(state, { kind: 'absent', now, isDown: !isCollectorSize(state.rules.engine.seats) });
   return dueAt;
 }
 

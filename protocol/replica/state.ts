@@ -230,6 +230,11 @@ export type ReplicaState = {
   readonly presence: PresenceState;
   /** Our votes that went only to collectors and have no certificate yet, with the time of sending. */
   readonly sentVotes: Map<Vote, number>;
+  /** Certificates that we relay only if the votes of the `missing` seats do not arrive. */
+  readonly heldCertificates: Map<
+    Certificate,
+    { readonly missing: Set<number>; readonly sinceMs: number }
+  >;
   /** Our statements that went only to some seats and are not ordered yet. */
   readonly sentStatements: Map<SignedStatement, SentStatement>;
   nextId: number;

@@ -371,7 +371,10 @@ function retry(
 /**
  * The entries that passed their last trial and that a chain has not made obsolete. Runs no new trials.
  */
-function* eligible({ places }: TransactionPool, { map, header }: ChainState): Generator<Place> {
+export function* eligible(
+  { places }: TransactionPool,
+  { map, header }: ChainState,
+): Generator<Place> {
   const cursor = new StateCursor(map);
   for (const place of places.values())
     if (place.trial.code === null && !isOver(cursor, header.timeMs, place.signed)) yield place;

@@ -67,6 +67,9 @@ export function readGossip(topic: Topic, bytes: Uint8Array): GossipMessage | nul
   return message;
 }
 
+/** A pushed block is a CBOR list of one field, and a proposal is one of three. */
+const pushedBlockHead = 0x81;
+
 function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
   switch (topic) {
     case 'jobs': {
@@ -77,7 +80,7 @@ function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
       return job === null ? null : { topic, item: { kind: 'job', signed: job } };
     }
     case 'proposals': {
-      const proposal = tryDecode(proposalCodec, bytes);
+      const proposal = bytes[0] === pushedBlockHead ? null : tryDecode(proposalCodec, bytes);
       if (proposal !== null) return { topic, proposal, items: null };
       const pushed = tryDecode(pushedBlockCodec, bytes);
       if (pushed === null) return null;

@@ -55,11 +55,12 @@ describe('a pending job', () => {
   });
 });
 
-test('a leader waits twice the time of a block, but at most a fifth of a timeout', () => {
+test('a leader with several jobs waits twice the time of a block, but at most a fifth of a timeout', () => {
   const { stepMinMs, viewTimeoutMs, commitWindowMs } = network.rules.genesis.parameters;
   const waitedMs = (blockMs: number): number => {
     const one = lone(lab, { seat: lab.leader(1) });
     one.feed({ kind: 'loaded', blockMs });
+    one.feed({ kind: 'submitted', signed: simulatedJob(network, genesis.header, { nonce: 77n }) });
     one.feed({ kind: 'submitted', signed });
     let ms = 10;
     while (ms < 5_000 && only(one.tick(10), 'log-proposal').length === 0) ms += 10;

@@ -1,0 +1,101 @@
+// Goal: a quiet network spends no block, message or wait on a write that the rules do not need, also
+// with a validator down.
+// Method: real replicas in virtual time, with fixed delays. Their blocks and messages are counted.
+import { describe, expect, test } from 'vitest';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { reachEveryLine } from '../support/spec/lines.ts';
+import { linesBut } from './lone.ts';
+import { groupWindowMs, quietParameters, quietWorld } from './quiet.ts';
+import type { World } from './world.ts';
+
+reachEveryLine('replica', linesBut(96, 97));
+
+const hopMs = 5;
+
+function publishedCertificates(world: World): string[] {
+  const kinds: string[] = [];
+  world.watchers.push((_, effect) => {
+    const message = effect.kind === 'publish' ? readGossip(effect.topic, effect.bytes) : null;
+    if (message?.topic === 'votes' && message.ballot.kind === 'certificate')
+      kinds.push(message.ballot.certificate.kind);
+  });
+  return kinds;
+}
+
+describe.each([1, 2])('seed %i', (seed) => {
+  const start = (workMs = 5) => quietWorld({ seed, hopMs, workMs });
+
+  test('a lone write takes three blocks, no timer and no certificate', () => {
+    const { world, height, writeEvery, pass } = start();
+    for (const { state } of world.nodes) state!.paceMs = 100;
+    const certificates = publishedCertificates(world);
+    const before = height();
+    expect(writeEvery(0, 1)[0]!.endedMs).toBeLessThanOrEqual(12 * hopMs);
+    pass(1_000);
+    expect([height() - before, certificates]).toEqual([3, []]);
+  });
+
+  test('certificates are relayed if a vote is missing', () => {
+    const { world, create, pass, stopOne } = start();
+    stopOne();
+    const certificates = publishedCertificates(world);
+    create('other');
+    pass(200);
+    expect(certificates).toEqual(expect.arrayContaining(['notar', 'final']));
+  });
+
+  test.each([false, true])('an idle network makes only heartbeats (one down: %s)', (isDown) => {
+    const { height, pass, stopOne } = start();
+    if (isDown) stopOne();
+    const before = height();
+    pass(10 * quietParameters.heartbeatMs);
+    expect(height() - before).toBe(10);
+  });
+
+  test('orders for a busy table share the block that frees it', () => {
+    const { height, write, writeEvery, pass } = start(100);
+    const before = height();
+    write();
+    pass(30);
+    writeEvery(20, 4);
+    expect(height() - before).toBe(5);
+  });
+
+  test('a slow group delays an order only briefly, and other transactions not at all', () => {
+    const { create, write, pass } = start(1_000);
+    write();
+    pass(40);
+    const order = write();
+    pass(220);
+    const other = create('other');
+    pass(100);
+    expect(order.orderedMs).toBeGreaterThan(100);
+    expect(order.orderedMs).toBeLessThan(220);
+    expect(other.orderedMs).toBeLessThanOrEqual(4 * hopMs);
+  });
+
+  test('a dead validator costs a group at most one window, and a leader no timeout', () => {
+    const { world, writeEvery, stopOne } = start();
+    stopOne();
+    const times = writeEvery(1_900, 10).map(({ endedMs }) => endedMs);
+    const quick = times.filter((ms) => ms < groupWindowMs);
+    expect(quick.length).toBeGreaterThan(0);
+    expect(quick.length).toBeLessThan(times.length);
+    expect(Math.max(...quick)).toBeLessThanOrEqual(16 * hopMs);
+    expect(Math.max(...times)).toBeLessThan(groupWindowMs + 200);
+    expect(world.checker.violations).toEqual([]);
+  });
+
+  test('a validator that returns leads again', () => {
+    const { world, pass, writeEvery, stopOne } = start();
+    stopOne();
+    world.raise(world.nodes[3]!);
+    pass(5_000);
+    const skipped = () =>
+      world.nodes[0]!.state!.finalRef.view - world.nodes[0]!.state!.finalRef.height;
+    writeEvery(200, 1);
+    const before = skipped();
+    writeEvery(200, 4);
+    expect(skipped()).toBe(before);
+  });
+});
