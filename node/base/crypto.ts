@@ -145,21 +145,23 @@ function name(...parts: readonly Uint8Array[]): string {
 /** The keys of a seat, from its 32-byte seed: identical to those of `portableKeys`. */
 export function nativeKeys(seed: Uint8Array): SeatKeys {
   const secrets = seatSecrets(seed);
-  let sign: SeatKeys['sign'] | undefined;
-  let prove: SeatKeys['vrfProve'] | undefined;
+  const signer = ofCurrentLibrary(() => library.signer(secrets.signing));
+  const prover = ofCurrentLibrary(() => library.prover(secrets.vrf));
   return {
     publicKey: publicKeyOf(secrets.signing),
     vrfPublicKey: publicKeyOf(secrets.vrf),
-    // Created lazily, because keys are read before their node installs its library.
-    sign: (message) => {
-      sign ??= library.signer(secrets.signing);
-      return sign(message);
-    },
-    vrfProve: (input) => {
-      prove ??= library.prover(secrets.vrf);
-      return prove(input);
-    },
+    sign: (message) => signer()(message),
+    vrfProve: (input) => prover()(input),
     keyedHash: (bytes) => plain(createHmac('sha256', secrets.salt).update(bytes).digest()),
+  };
+}
+
+/** Makes a value once for each library, because a node uses its keys before it installs the faster one. */
+function ofCurrentLibrary<T>(make: () => T): () => T {
+  let made: { readonly library: CurveLibrary; readonly value: T } | undefined;
+  return () => {
+    if (made?.library !== library) made = { library, value: make() };
+    return made.value;
   };
 }
 

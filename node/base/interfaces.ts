@@ -67,6 +67,8 @@ export type PeerLine = {
   readonly receivedBytes: () => number;
   /** Whether the round trip is too long for a local network. */
   readonly isDistant: () => boolean;
+  /** Whether the peer has sent nothing for seconds, not even the echo of a ping. It is probably down. */
+  readonly isSilent?: () => boolean;
   /** A lower estimate of the rate at which we can send, from recent responses. */
   readonly bytesPerMs: () => number;
   /** Measures that rate within a few seconds, by sending up to `bytesMax` bytes of padding. */

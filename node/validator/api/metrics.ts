@@ -42,7 +42,9 @@ const methods = ['GET', 'HEAD', 'POST', 'DELETE'];
 /** Creates the metrics. No label holds a job, a peer or a content id, so cardinality is bounded. */
 export function createMetrics(parts: MetricsParts): Metrics {
   const registry = new Registry();
-  if (parts.process) collectDefaultMetrics({ register: registry });
+  // By default, the library samples the event loop's utilization ten times a second.
+  const defaults = { register: registry, eventLoopUtilizationTimeout: 1_000 };
+  if (parts.process) collectDefaultMetrics(defaults);
   describeNode(parts, registry);
   countDamagedPages(parts.node, registry);
   countExcesses(parts, registry);

@@ -4,6 +4,7 @@ import { type LaneLeaf, laneLeafCodec } from '../../../protocol/algebra/result.t
 import { assert } from '../../../protocol/assert.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
+import type { Digest } from '../../../protocol/crypto/hash.ts';
 import type { SignedJob } from '../../../protocol/job/job.ts';
 import { jobsIn, statementsIn } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
@@ -11,6 +12,7 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { Header } from '../../../protocol/ledger/header.ts';
 import { type JobRecord, recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { type Recent, recent } from '../../../protocol/lru.ts';
 import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
 import { listCid } from '../../../protocol/merkle/cid.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
@@ -190,12 +192,17 @@ const noHistory: History = { hash: () => null, subtree: () => null };
 type ProofAnchors = Pick<Parameters<typeof issueStateProof>[0], 'history' | 'handovers'>;
 /** The reads in progress. All orders of a group ask for their receipts at the same moment. */
 const anchorReads = new WeakMap<ChainState, Promise<ProofAnchors>>();
+/** The anchors of consecutive blocks share all but a few of their hashes. */
+const anchorHashes = new WeakMap<Store, Recent<Digest>>();
+const anchorHashCountMax = 256;
 
 function readAnchors(store: Store, chain: ChainState): Promise<ProofAnchors> {
   const { height, epoch } = chain.header;
+  if (!anchorHashes.has(store)) anchorHashes.set(store, recent(anchorHashCountMax));
   const read = async (): Promise<ProofAnchors> => ({
     handovers: await readHandovers(store, epoch),
-    history: height === 0 ? noHistory : await readHistory(store, height, [0]),
+    history:
+      height === 0 ? noHistory : await readHistory(store, height, [0], anchorHashes.get(store)),
   });
   if (!anchorReads.has(chain))
     anchorReads.set(

@@ -23,7 +23,7 @@ import type { Network, Store } from '../../base/interfaces.ts';
 import { connectionCountMax } from '../network/limits.ts';
 import { shuffled } from '../network/requests/relay.ts';
 import { isRoute } from '../network/requests/route.ts';
-import { transfer } from '../network/requests/silence.ts';
+import { isSilentPeer, transfer } from '../network/requests/silence.ts';
 import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/chain/records.ts';
 import type { DriverInput } from './driver.ts';
@@ -103,8 +103,9 @@ function peersToAsk(
   candidates: readonly string[],
   isSlow: Recent<boolean>,
 ): readonly string[] {
+  const rank = (peer: string): number => Number(isSlow.get(peer) || isSilentPeer(network, peer));
   const slowLast = (peers: readonly string[]): readonly string[] =>
-    peers.toSorted((a, b) => Number(isSlow.get(a) ?? false) - Number(isSlow.get(b) ?? false));
+    peers.toSorted((a, b) => rank(a) - rank(b));
   const ranked = slowLast(candidates);
   const preferred = ranked
     .filter((peer) => network.isPreferred?.(peer))

@@ -7,7 +7,7 @@ import { backoffMs, poll, withTimeout } from '../../../base/async.ts';
 import { awakeDeadline, awakeMs } from '../../../base/awake.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import type { PeerKeys } from '../peers/seat-peers.ts';
-import { receivedFrom, transfer, watchSilence } from '../requests/silence.ts';
+import { isSilentPeer, receivedFrom, transfer, watchSilence } from '../requests/silence.ts';
 
 /** Timeouts in milliseconds: for a silent peer, and for a new peer to identify its seat. */
 const silenceMs = 20_000;
@@ -34,7 +34,7 @@ export type AskingLimits = {
   readonly holders: ReadonlySet<Hex>;
   /** The fetch gives up at the end of the first round after this many milliseconds. */
   readonly fetchTimeoutMs: number;
-  /** If true, the timeout only starts once a peer is connected. */
+  /** If true, the timeout only starts once a peer is connected, and none is silent. */
   readonly waitsForPeers?: boolean;
   readonly signal: AbortSignal;
 };
@@ -113,9 +113,9 @@ export function holderAsker(
       return key === null ? 2 : fetch.holders.has(key) ? 0 : 1;
     };
     const costs = new Map([...keys.keys()].map((peer) => [peer, costOf(peer)]));
-    const ranked = [...keys.keys()].sort(
-      (a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!,
-    );
+    const ranked = [...keys.keys()]
+      .filter((peer) => !isSilentPeer(network, peer))
+      .sort((a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!);
     const peers = [...ranked];
     const average = averageMs[Math.clz32(fetch.size)];
     let delayMs =
@@ -153,8 +153,11 @@ export function holderAsker(
 
   return async (fetch) => {
     let untilMs = awakeMs() + fetch.fetchTimeoutMs;
+    const patientUntilMs = awakeMs() + silenceMs;
+    const mayPeerReturn = (): boolean =>
+      awakeMs() < patientUntilMs && network.peers().some((peer) => isSilentPeer(network, peer));
     const round = async (): Promise<true | undefined> => {
-      if (fetch.waitsForPeers && network.peers().length === 0)
+      if (fetch.waitsForPeers && (network.peers().length === 0 || mayPeerReturn()))
         untilMs = awakeMs() + fetch.fetchTimeoutMs;
       await askAll(fetch);
       fetch.signal.throwIfAborted();

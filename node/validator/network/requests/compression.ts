@@ -9,6 +9,8 @@ import { responseBytesMax } from '../limits.ts';
 export const compressionSuffix = '/zstd';
 
 const compressedBytesMin = 1_024;
+/** For a nearby peer, two trips to the thread pool take longer than a few packets. */
+const nearbyBytesMin = 4_096;
 /** Each chunk of output costs a trip to the thread pool, and a block fits into one of this size. */
 const chunkBytes = 260 * 1024;
 
@@ -20,7 +22,8 @@ export async function compress(
   answer: Uint8Array,
   line: Pick<PeerLine, 'isDistant' | 'bytesPerMs'>,
 ): Promise<Uint8Array | null> {
-  const isFast = !line.isDistant() && line.bytesPerMs() >= fastBytesPerMs;
+  const isQuick = line.bytesPerMs() >= fastBytesPerMs || answer.length < nearbyBytesMin;
+  const isFast = !line.isDistant() && isQuick;
   if (isFast || answer.length < compressedBytesMin) return null;
   const packed = await promisify(zstdCompress)(answer, {
     chunkSize: Math.min(answer.length, chunkBytes),

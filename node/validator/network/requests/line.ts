@@ -10,6 +10,8 @@ import { createPacer, type Pacer } from './pacer.ts';
 /** Numbers of checks without incoming data before a ping is sent, and before the connection is closed. */
 const quietCheckCount = 3;
 export const silentCheckCountMax = 15;
+/** The checks after that ping from which the peer is avoided. */
+const echoCheckCount = 2;
 /** A peer with a shorter round trip is on the same local network. */
 const nearMsMax = 10;
 /** A large job delays many echoes, so a peer is distant only if this many in a row are late. */
@@ -60,6 +62,7 @@ function createLine(connection: Connection): ConnectionLine {
     },
     receivedBytes: () => responseBytes + partialBytes(),
     isDistant: distance.isDistant,
+    isSilent: () => silentChecks >= quietCheckCount + echoCheckCount,
     bytesPerMs: pacer.bytesPerMs,
     probe: (bytesMax) => probe(pacer, sendPadding, bytesMax),
   };

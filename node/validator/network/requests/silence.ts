@@ -29,6 +29,11 @@ export function receivedFrom(network: Pick<Network, 'line'>, peer: string): numb
   return network.line?.(peer)?.receivedBytes() ?? 0;
 }
 
+/** A computer that has lost power or hangs keeps its connection for a while. */
+export function isSilentPeer(network: Pick<Network, 'line'>, peer: string): boolean {
+  return network.line?.(peer)?.isSilent?.() === true;
+}
+
 export type TransferLimits = {
   readonly silenceMs: number;
   readonly signal?: AbortSignal;

@@ -4,7 +4,7 @@ import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
 import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import type { PeerKeys } from '../../network/peers/seat-peers.ts';
-import { shortAnswer, transfer } from '../../network/requests/silence.ts';
+import { isSilentPeer, shortAnswer, transfer } from '../../network/requests/silence.ts';
 import { type AskSeat, surveyCopies, type TableHolding } from './copies.ts';
 import type { MaintenanceParts } from './maintenance.ts';
 import { readTimeoutMs } from './supply.ts';
@@ -35,7 +35,7 @@ export function seatRequests(
     peers,
     asker: (signal) => async (key, body) => {
       const peer = (await peers()).get(key);
-      if (peer === undefined) return null;
+      if (peer === undefined || isSilentPeer(network, peer)) return null;
       const limits = shortAnswer(holdingMsMax, signal);
       const sent =
         peer === network.self ? answer(body) : transfer(network, peer, 'blob', body, limits);

@@ -37,6 +37,8 @@ export type TableSupplyParts = {
   readonly fetchBlob: (cid: Uint8Array, bytesMax: number, limits: FetchTimeouts) => Promise<void>;
   /** The rules of the final state. */
   readonly rules: () => LedgerRules;
+  /** The keys of the seats to ask first for a blob that has no holders. */
+  readonly lastSeatsOf?: (table: Uint8Array) => readonly Hex[];
 };
 
 /** How long to keep asking peers that report that they do not have something. */
@@ -113,7 +115,10 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     const work = boundedWork(requestCountMax, limits.signal);
     let isLacking = false;
     for (const [bucket, group] of groups) {
-      const keys = new Set(holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)));
+      const keys = new Set(
+        holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)) ??
+          parts.lastSeatsOf?.(of.table),
+      );
       for (let at = 0; at < group.length; at += askedPageCountMax.pages) {
         const asked = group.slice(at, at + askedPageCountMax.pages);
         const cids = asked.map(({ cid }) => cid);

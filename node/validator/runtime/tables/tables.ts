@@ -6,7 +6,7 @@
  * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
  *   `schedule.ts` schedules that work.
  * - `supply.ts` gets pages and lists for both of these and for readers, through
- *   `../../network/fetch/page-fetch.ts`.
+ *   `../../network/fetch/page-fetch.ts`. `group-seats.ts` tells it whom to ask for a group's output.
  * - `../../storage/pages/page-store.ts` stores the pages and tracks why each is kept.
  * - `trie/` does the same for tables of format 2, and `share.ts` has what both formats need.
  * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
@@ -35,6 +35,7 @@ import { openTableJournal, type TableJournalOptions } from '../../storage/table-
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex } from './catalog.ts';
+import { groupSeats } from './group-seats.ts';
 import { startHolder } from './holder.ts';
 import { inputPinner } from './input-pins.ts';
 import {
@@ -126,11 +127,13 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   let proof = parts.peerProof;
   const keysOf = peerKeys(network, parts.rules);
   const askHolders = holderAsker(network, keysOf);
+  const drawn = groupSeats();
   const supply = tableSupply({
     ...parts,
     shelf,
     fetchPages: pageFetcher(askHolders),
     rules: () => final.rules,
+    lastSeatsOf: drawn.of,
   });
   const answer: TableKeeping['answer'] = (body) =>
     isTrieRequest(body)
@@ -243,6 +246,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       const before = final;
       final = next;
       if (!next.rules.features.tables) return;
+      drawn.follow(next);
       for (const table of index.follow(next.chain.map)) {
         keepInputs(table);
         holder.look(table);

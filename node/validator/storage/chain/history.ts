@@ -3,6 +3,7 @@
 import { assert, mark } from '../../../../protocol/assert.ts';
 import { concatBytes, hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { type Digest, uint64, zeroDigest } from '../../../../protocol/crypto/hash.ts';
+import type { Recent } from '../../../../protocol/lru.ts';
 import { type ListFrontier, leafHash, listNodeHash } from '../../../../protocol/merkle/list.ts';
 import { type History, historyProofs } from '../../../../protocol/receipt/inclusion.ts';
 import {
@@ -59,11 +60,15 @@ export async function readFrontier(store: Store, size: number): Promise<ListFron
   return { size, peaks };
 }
 
-/** Reads everything needed to prove the given heights in a history of `size` heights. */
+/**
+ * Reads everything needed to prove the given heights in a history of `size` heights.
+ * @param known - A cache of this store's hashes, which never change.
+ */
 export async function readHistory(
   store: Store,
   size: number,
   heights: readonly number[],
+  known?: Recent<Digest>,
 ): Promise<History> {
   const asked = new Map<string, readonly [level: number, index: number]>();
   const ask = (level: number, index: number): Digest => {
@@ -80,13 +85,15 @@ export async function readHistory(
     heights,
   );
   const found = new Map<string, Digest | null>();
-  for (const [name, [level, index]] of asked)
-    found.set(
-      name,
-      level === hashLevel
-        ? ((await store.get('history', historyKey(level, index))) as Digest | null)
-        : await readSubtree(store, level, index),
-    );
+  for (const [name, [level, index]] of asked) {
+    const digest =
+      known?.get(name) ??
+      (level === hashLevel
+        ? ((await readHeaderHash(store, index)) as Digest | null)
+        : await readSubtree(store, level, index));
+    if (digest !== null) known?.set(name, digest);
+    found.set(name, digest);
+  }
   return {
     hash: (height) => found.get(`${hashLevel}/${height}`) ?? null,
     subtree: (first, count) => found.get(`${levelOf(count)}/${first / count}`) ?? null,

@@ -76,7 +76,8 @@ test('a start or a change of seats reads each table a few times; an idle epoch r
   await tables.stop();
   await tables.close();
   rmSync(folder, { recursive: true });
-  expect(idle).toBe(1);
+  // One read finds the changed tables, and one the drawn lanes.
+  expect(idle).toBe(2);
   for (const all of [atStart, changed]) {
     expect(all).toBeGreaterThan(count);
     expect(all).toBeLessThan(5 * count);

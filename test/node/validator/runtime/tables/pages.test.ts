@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { fired } from '../../../../../node/base/async.ts';
 import { nativeKeys, nativeSuite } from '../../../../../node/base/crypto.ts';
-import type { Network } from '../../../../../node/base/interfaces.ts';
+import type { Network, PeerLine } from '../../../../../node/base/interfaces.ts';
 import { holderAsker } from '../../../../../node/validator/network/fetch/ask-holders.ts';
 import { pageFetcher } from '../../../../../node/validator/network/fetch/page-fetch.ts';
 import {
@@ -123,7 +123,7 @@ const source = (pageOf: (cid: Uint8Array) => Uint8Array | null) => ({
 const honest = source((cid) => [a, b].find((page) => hex(page.cid) === hex(cid))?.bytes ?? null);
 
 /** A peer's seat is its index. A `copy` peer replays the first peer's proof. */
-function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
+function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[], silent?: string) {
   const asked: string[] = [];
   const request: Network['request'] = async (peer, _, body, signal) => {
     const seat = kinds.indexOf(peer as 'honest');
@@ -134,7 +134,13 @@ function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
     const proof = () => seatProof(rules.network, kinds[signer]!, keysOf(signer));
     return answerTableRequest(peer === 'lying' ? source(() => c.bytes) : honest, proof, body);
   };
-  const network = { peers: () => kinds, request };
+  const line = (peer: string) =>
+    ({
+      isSilent: () => peer === silent,
+      isDistant: () => false,
+      receivedBytes: () => 0,
+    }) as PeerLine;
+  const network = { peers: () => kinds, request, line };
   const keys = peerKeys(network, rules);
   const fetcher = pageFetcher(holderAsker(network, keys));
   const fetch = (holders: readonly number[]) =>
@@ -153,6 +159,12 @@ test('pages arrive despite a hanging and a lying holder, which are then asked la
   for (const _ of [1, 2]) expect(await fetch([0, 1, 2])).toEqual([a.bytes, b.bytes]);
   expect(asked).toEqual(['hanging', 'lying', 'honest', 'honest']);
   expect(await peersOf(['lying']).fetch([0])).toEqual([null, null]);
+});
+
+test('a fetch does not wait for a holder that is known to be silent', async () => {
+  const { asked, fetch } = peersOf(['hanging', 'lying'], 'hanging');
+  expect(await fetch([0])).toEqual([null, null]);
+  expect(asked).toEqual(['lying']);
 });
 
 test("holders are asked first, and a peer cannot pose as one with another's proof", async () => {
