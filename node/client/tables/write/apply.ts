@@ -61,7 +61,7 @@ export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
 
 /** A writer also chooses the size of its orders, and limits its bulk batches. */
 type BatchOptions = TransitionOptions &
-  Pick<OrderRequest, 'concurrentCount' | 'fuelMax' | 'onFuel' | 'onOrdered'> & {
+  Pick<OrderRequest, 'concurrentCount' | 'fuelMax' | 'isLean' | 'onFuel' | 'onOrdered'> & {
     readonly bulkSlots?: Semaphore;
   };
 

@@ -28,7 +28,7 @@ import {
   provedRecord,
   wrongAnswer,
 } from '../read/read.ts';
-import type { ReadSession, TableSession } from '../session.ts';
+import { type ReadSession, type TableSession, withSignal } from '../session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {
@@ -86,6 +86,8 @@ export type ApplyProgress =
 
 /** Milliseconds that a node may hold a request for an order's receipt. */
 const orderWaitMs = 10_000;
+/** Milliseconds in which a node must say whether an order is queued. */
+const queuedAnswerMs = 5_000;
 /** Polling interval in milliseconds. It starts below the block time and grows while nothing changes. */
 const pauseMs = { first: 50, most: 500 } as const;
 /** How long to wait for a stalled network, in milliseconds. */
@@ -154,6 +156,18 @@ export async function awaitOrder(
   // A node with too many waiting requests responds at once.
   await wait(Math.max(0, askedAt + pauseMs.most - performance.now()), signal);
   return null;
+}
+
+/** The node's word on whether an order is waiting or running. It rejects for an order in no block. */
+export async function isOrderQueued(
+  session: TableSession,
+  table: Uint8Array,
+  tag: string,
+): Promise<boolean> {
+  const stop = new AbortController();
+  const timer = awakeTimer(queuedAnswerMs, () => stop.abort());
+  const { ask, account } = withSignal(session, stop.signal);
+  return (await ask.order(table, account, tag, 0).finally(timer.clear)).length === 0;
 }
 
 /** Returns the outcome of an order that the node knows, once it has ended. Null proves nothing. */

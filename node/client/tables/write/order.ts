@@ -33,7 +33,7 @@ import {
   wrongAnswer,
 } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
-import { fuelForTransactions } from '../writer/large-size.ts';
+import { fuelForTransactions, leanFuel } from '../writer/large-size.ts';
 import { type AttemptOutcome, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { listFuelOf, orderBudget } from './budget.ts';
 import { entryFor, type TableEntry } from './entry.ts';
@@ -60,6 +60,8 @@ export type OrderRequest = {
   readonly entry?: TableEntry | undefined;
   /** Makes the order large, if {@link allowsLargeOrder}. Transactions always make it large. */
   readonly fuelMax?: bigint | undefined;
+  /** Declares little fuel for transactions. Only for a caller that sends them again if it is too little. */
+  readonly isLean?: boolean | undefined;
   /** Called with the fuel that the order's messages have used, if its cost shows that. */
   readonly onFuel?: ((fuel: number) => void) | undefined;
   /** Called if the node reports, before the order has ended, that its transaction is in a block. */
@@ -276,6 +278,8 @@ async function entryFields(
   const entry = await entryFor(session, basis.head, { batch, entry: asked });
   if (entry === 'transact') {
     const { fuel = transactionFuel } = request;
+    assert(!request.isLean || !request.sharedTag, 'a write with an id has no second try');
+    if (request.isLean) return { fuel, fuelMax: leanFuel(fuel), entry };
     const learned = concurrentCount === undefined ? undefined : fuelMax;
     return { fuel, fuelMax: fuelForTransactions(batch.count, fuel, learned), entry };
   }

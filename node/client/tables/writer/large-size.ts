@@ -61,6 +61,11 @@ export function fuelForTransactions(count: number, fuel: bigint, learned?: bigin
   return learned === undefined ? ample : minBigInt(ample, learned + forMessages(greedyCount));
 }
 
+/** The `fuelMax` of transactions that are likely small, with room for one that uses up its `fuel`. */
+export function leanFuel(fuel: bigint): bigint {
+  return minBigInt(orderFuelMax / BigInt(headroom) + fuel, largeOrderLimits.fuel);
+}
+
 /** Whether a batch is likely to succeed as a small order. */
 export function isLikelySmall(
   { bytes, count }: BatchSize,

@@ -10,7 +10,7 @@
  *
  * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
  * `culprits.ts` divides a failed pack in fewer steps than halving takes. `send-window.ts` sets the pace on a
- * slow line, and `backlog.ts` that for slow validators.
+ * slow line, and `backlog.ts` that for slow validators. `abandoned.ts` holds back retries.
  *
  * A transaction that fails does not fail its order, so a pack of transactions fails only for its size.
  */
@@ -36,15 +36,19 @@ import type { OrderRequest } from '../write/order.ts';
 import { type AppliedBatch, isFailure, type MessageOutcomes } from '../write/result.ts';
 import type { WriteDeadline } from '../write/write-deadline.ts';
 import { asWriteError } from '../write/write-error.ts';
+import type { AbandonedOrders } from './abandoned.ts';
 import type { WriterBacklog } from './backlog.ts';
 import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
 import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
 import type { OrderSize } from './order-size.ts';
 import type { SendWindow } from './send-window.ts';
 
-/** The orders that one writer has under way: in all, and of those that are not full. */
+/**
+ * The orders that one writer has under way: in all, and of those that are not full.
+ * While a validator is down, a message that misses a group may lose a whole deadline.
+ */
 export const writerOrderCountMax = 128;
-const partialCountMax = 4;
+const partialCountMax = { usual: 4, seatDown: 12 };
 /** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
 const placeCountMax = 720;
 /** A shorter order does not count in the window, which saves the requests that tell when it leaves. */
@@ -77,7 +81,10 @@ export type WriteOutcome = {
   readonly receipt: Uint8Array;
 };
 
-type PackOptions = Pick<OrderRequest, 'fuelMax' | 'onFuel' | 'onOrdered' | 'concurrentCount'> &
+type PackOptions = Pick<
+  OrderRequest,
+  'fuelMax' | 'isLean' | 'onFuel' | 'onOrdered' | 'onProgress' | 'concurrentCount'
+> &
   Pick<WriteDeadline, 'signal'>;
 
 export type WriterParts = {
@@ -86,6 +93,8 @@ export type WriterParts = {
   readonly pages: () => number;
   /** Whether the node has not heard from some validator lately. */
   readonly isSeatDown?: () => boolean;
+  /** Whether the node says that the order with this tag is waiting or running. */
+  readonly isQueued?: (tag: string) => Promise<boolean>;
   /** A batch of several messages must go as an order. Errors say whether it may have been applied. */
   readonly apply: (bytes: Uint8Array, count: number, options: PackOptions) => Promise<AppliedBatch>;
   /** Fetches the refusals and replies of a batch again. */
@@ -128,7 +137,9 @@ export type WriterState = {
   readonly failures: FailureRate;
   readonly window: SendWindow;
   readonly backlog: WriterBacklog;
-  readonly running: Record<'all' | 'partial' | 'trials' | 'places', number>;
+  readonly abandoned: AbandonedOrders;
+  /** `all` counts the orders, and a check of the abandoned ones. */
+  readonly running: Record<'all' | 'partial' | 'trials' | 'places' | 'checks', number>;
   /** Asks for another look at the queue. */
   readonly schedule: () => void;
 };
@@ -140,8 +151,13 @@ export function startPack(writer: WriterState): boolean {
   const size = isLarge ? writer.large : writer.small;
   const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
   if (running.all >= writerOrderCountMax) return false;
+  if (!writer.abandoned.isEmpty()) {
+    checkAbandoned(writer);
+    return false;
+  }
   // A group that draws a stopped validator misses its deadline anyway, so it should be full.
-  const keepsUp = backlog.hasRoom() || parts.isSeatDown?.() === true;
+  const isSeatDown = parts.isSeatDown?.() === true;
+  const keepsUp = backlog.hasRoom() || isSeatDown;
   const hasRoom = running.places < placeCountMax && window.hasRoom(bytesMax) && keepsUp;
   if (isLarge && !hasRoom) return false;
   const start = (sized: SizedPack, isPartial = false, isTrial = false): true => {
@@ -164,10 +180,26 @@ export function startPack(writer: WriterState): boolean {
   const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
   if (pack.length === 0) return false;
   const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
-  if (!isPartial || running.partial < partialCountMax)
+  if (!isPartial || running.partial < partialCountMax[isSeatDown ? 'seatDown' : 'usual'])
     return start({ pack }, isPartial, pack.length > proven);
   queue.unshift(pack);
   return false;
+}
+
+/** Asks the node only while some caller waits, so that an idle writer lets its process end. */
+function checkAbandoned({ queue, resends, abandoned, running, schedule }: WriterState): void {
+  // This drops the messages at the front whose callers have left.
+  queue.unshift(takePack(queue, 1, Infinity).pack);
+  if (running.checks > 0 || queue.length + resends.length === 0) return;
+  const count = (change: 1 | -1): void => {
+    running.all += change;
+    running.checks += change;
+  };
+  count(1);
+  void abandoned.check().then(() => {
+    count(-1);
+    schedule();
+  });
 }
 
 /** Gives each message of a pack its outcome, or arranges for it to be sent again. */
@@ -183,19 +215,22 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
   const fitsSmall = isLikelySmall({ bytes, count }, { fuel, fanOut: size.fanOut() });
   const isSmall = !isLarge || (fitsSmall && fuelMin === undefined);
   const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
+  // Declared fuel lengthens the deadline that a group with a stopped validator has to wait out.
+  const isLean = isLarge && isSmall && parts.isSeatDown?.() === true;
   // Without a price, a receipt does not show the fuel.
   let used = count * fuel;
   const onFuel = (measured: number): void => {
     used = measured;
   };
   try {
-    const applied = await sendPack(writer, pack, bytes, { fuelMax, onFuel });
+    const applied = await sendPack(writer, pack, bytes, { fuelMax, isLean, onFuel });
     size.succeeded(count, applied.messages);
     large.measured(count, used);
     failures.ended(count, false);
     await report(parts, pack, applied);
   } catch (error) {
-    if (count === 1 || !isWorthSplitting(error)) {
+    const wasTooLean = isLean && isLimitOfTransactions(error);
+    if ((count === 1 && !wasTooLean) || !isWorthSplitting(error)) {
       for (const { reject } of pack) reject(error);
       return;
     }
@@ -205,7 +240,8 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
     const lacksFuel =
       hasSteps && isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
     const isTooLarge = tooLargeCodes.includes(error.code) && !lacksFuel;
-    if (isTooLarge && hasSteps && isLarge && isSmall) writer.resends.push({ pack, fuelMin: fuel });
+    const needsLargeOrder = wasTooLean || (isTooLarge && hasSteps && isLarge && isSmall);
+    if (needsLargeOrder) writer.resends.push({ pack, fuelMin: fuel });
     else if (isTooLarge) {
       size.exceeded(count);
       writer.queue.unshift(pack);
@@ -250,14 +286,17 @@ function takePack(
 
 /** Stops waiting for the order once all of its callers have. */
 async function sendPack(
-  { parts, running, window, backlog, schedule }: WriterState,
+  { parts, running, window, backlog, abandoned, schedule }: WriterState,
   pack: WriterPack,
   bytes: Uint8Array,
-  options: Pick<PackOptions, 'fuelMax' | 'onFuel'>,
+  options: Pick<PackOptions, 'fuelMax' | 'isLean' | 'onFuel'>,
 ): Promise<AppliedBatch> {
   const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
+  let openTag: string | null = null;
   const leaveOrder = (): void => {
-    if (pack.every(({ isAbandoned }) => isAbandoned)) stop?.abort();
+    if (!pack.every(({ isAbandoned }) => isAbandoned)) return;
+    if (openTag !== null) abandoned.add(openTag);
+    stop?.abort();
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
   const isLarge = parts.isLarge();
@@ -275,15 +314,27 @@ async function sendPack(
       ...options,
       concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
       signal: stop?.signal,
+      onProgress: (progress) => {
+        if (progress.stage === 'sending') openTag = progress.tag;
+      },
       onOrdered: leave ? onOrdered : undefined,
     });
     isApplied = true;
     return applied;
   } finally {
+    openTag = null;
     leave?.(isApplied);
     end(isApplied);
     running.places -= places;
   }
+}
+
+function isLimitOfTransactions(error: unknown): boolean {
+  return (
+    isWorthSplitting(error) &&
+    tooLargeCodes.includes(error.code) &&
+    error.detail.entry === 'transact'
+  );
 }
 
 /** Without a proof of the failure, which is its receipt, sending again could apply a message twice. */

@@ -7,6 +7,7 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import { checkCall } from '../options.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from '../write/write-deadline.ts';
 import { asWriteError } from '../write/write-error.ts';
+import { abandonedOrders } from './abandoned.ts';
 import { writerBacklog } from './backlog.ts';
 import { failureRate } from './culprits.ts';
 import { largeSize } from './large-size.ts';
@@ -50,7 +51,8 @@ export function openWriter(parts: WriterParts): TableWriter {
     failures: failureRate(),
     window: sendWindow(parts.now),
     backlog: writerBacklog(parts.now),
-    running: { all: 0, partial: 0, trials: 0, places: 0 },
+    abandoned: abandonedOrders(parts.isQueued, parts.now),
+    running: { all: 0, partial: 0, trials: 0, places: 0, checks: 0 },
     schedule: () => schedule(),
   };
   const { queue, resends, running } = writer;

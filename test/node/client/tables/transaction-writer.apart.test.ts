@@ -1,6 +1,7 @@
 // Goal: a writer gives each transaction its own outcome, and the search for source lines delays and costs little.
 // Method: a model of a table behind the writer, and a clock that the test moves.
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { abortable } from '../../../../node/base/async.ts';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
 import { searchPacer } from '../../../../node/client/tables/local/sources.ts';
 import {
@@ -137,4 +138,79 @@ test('endless failures get a tenth of the time for their source lines, and a pau
   searchedMs = 0;
   for (let count = 0; count < 10; count++) await pace(search);
   expect(searchedMs).toBe(5_000);
+});
+
+test.each([
+  [true, true, [true, false]],
+  [true, false, [true]],
+  [false, true, [false]],
+])(
+  'a lean order gets one more try (seat down: %s, proved: %s)',
+  async (isDown, isProved, tries) => {
+    const seen: unknown[] = [];
+    const { writer } = modelTable({
+      isSeatDown: () => isDown,
+      apply: async (_bytes, _count, { isLean }) => {
+        seen.push(isLean);
+        const detail = { entry: 'transact', ...(isProved && { receipt }) } as const;
+        throw new TableError('TABLE_NOT_SMALL', 'too much fuel', detail);
+      },
+    });
+    await expect(writer.send(done('a'))).rejects.toMatchObject({ code: 'TABLE_NOT_SMALL' });
+    expect(seen).toEqual(tries);
+  },
+);
+
+/** Orders stay in the queue until `run` is called, even if their callers have left. */
+function stalledTable(parts: Partial<WriterParts> = {}) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const queued = new Map<string, () => void>();
+  const sent: string[] = [];
+  const { writer } = modelTable({
+    now: Date.now,
+    isQueued: async (tag) => queued.has(tag),
+    apply: async (bytes, count, { onProgress, signal }) => {
+      const lines = linesOfBytes(bytes);
+      const tag = `${sent.push(...lines)}`;
+      onProgress!({ stage: 'sending', tag, fuel: 0n, budget: 0n });
+      await abortable(new Promise<void>((end) => queued.set(tag, end)), signal!);
+      const outcomes = transactionOutcomes(lines, new Array(count).fill('["done",1]'));
+      return { receipt, messages: count, ...outcomes } as unknown as AppliedBatch;
+    },
+    ...parts,
+  });
+  const run = (): void => {
+    for (const end of queued.values()) end();
+    queued.clear();
+  };
+  const pay = async (key: string, tries: number): Promise<unknown> =>
+    writer.send(done(key), { timeoutMs: 3_000 }).catch(() => tries > 1 && pay(key, tries - 1));
+  return { writer, sent, run, pay };
+}
+
+test.each([
+  // Three retries find room for a partial order before the last of the ten callers has timed out.
+  ['reports the queue', {}, 10 + 3 + 10],
+  ['fails to report it', { isQueued: () => Promise.reject(new Error('down')) }, 70],
+])('retries wait behind abandoned orders if the node %s', async (_, parts, sentCount) => {
+  const { sent, run, pay } = stalledTable(parts);
+  const paid = Array.from({ length: 10 }, (_, at) => pay(`k${at}`, 10));
+  await vi.advanceTimersByTimeAsync(19_000);
+  run();
+  await vi.advanceTimersByTimeAsync(1_000);
+  run();
+  expect(await Promise.all(paid)).toMatchObject(new Array(10).fill({ reply: 1 }));
+  expect(sent).toHaveLength(sentCount);
+});
+
+test('an abandoned order holds a writer back for a limited time, and never keeps it open', async () => {
+  const { writer, sent, pay } = stalledTable();
+  void pay('a', 45);
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect(sent).toHaveLength(1);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(sent).toHaveLength(2);
+  await writer.close();
+  expect(vi.getTimerCount()).toBe(0);
 });
