@@ -48,6 +48,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersMirror: async () => (await import('./tables/large-tables.ts')).writersMirror,
   writersRestart: async () => (await import('./tables/large-tables.ts')).writersRestart,
   writersHuge: async () => (await import('./tables/large-tables.ts')).writersHuge,
+  quiet: async () => (await import('./tables/quiet.ts')).quiet,
+  quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,
   issuance: async () => (await import('./tables/issuance.ts')).issuance,

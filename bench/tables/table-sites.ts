@@ -93,7 +93,7 @@ export function sitePool(): SitePool {
 }
 
 /** The processes of the validators that are running. */
-export function validatorsOf({ pid }: TableSite): readonly number[] {
+export function validatorsOf({ pid }: Pick<TableSite, 'pid'>): readonly number[] {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
   return children.split(' ').filter(Boolean).map(Number);
 }
