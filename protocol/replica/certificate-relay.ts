@@ -12,6 +12,8 @@ import type { ReplicaState } from './state.ts';
 
 /** A certificate waits for at most the view timeout divided by this. */
 const holdParts = 16;
+/** An observer that is far behind drops votes, and needs a certificate at least once in this many views. */
+const relayedViews = 16;
 
 /**
  * Returns false if a new certificate must be published at once.
@@ -21,7 +23,7 @@ export function holdCertificate(state: ReplicaState, certificate: Certificate): 
   const { engine, ledger } = state.rules;
   const allVotesAreGossiped = !isCollectorSize(engine.seats);
   const mayWait = ledger.features.shortWindows && state.busy && certificate.kind !== 'skip';
-  if (!allVotesAreGossiped || !mayWait) return false;
+  if (!allVotesAreGossiped || !mayWait || certificate.view % relayedViews === 0) return false;
   mark('R96');
   const missing = new Set(ledger.seats.keys());
   for (const seat of certificate.seats) missing.delete(seat);

@@ -74,14 +74,20 @@ export function proposalDueAt(state: ReplicaState): number | null {
     : state.busy
       ? Math.max(busyDueAt(state, parent), pacedAt(state, parent, chain))
       : parent.time + heartbeatMs;
-  return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
+  return isLate(state, parent)
+    ? Math.max(due, state.engine.enteredAt + catchUpStepMs(stepMinMs))
+    : due;
 }
+
+/** Two such steps must cover the time to build and deliver a block, or chain time would fall behind. */
+const catchUpStepMs = (stepMinMs: number): number => Math.max(stepMinMs, 50);
 
 function pacedAt(state: ReplicaState, parent: BlockRef, chain: ChainState): number {
   const sinceMs = arrivedMs(state, parent);
   // If the parent appears to have arrived in the future, the clock was set back.
   const awaited = sinceMs > state.now ? 'nothing' : awaitedByBlock(state, chain);
-  if (awaited === 'result') return Math.min(sinceMs + paceMsMax(state), deadlineMs(state, chain));
+  if (awaited === 'result')
+    return sinceMs + Math.min(paceMsMax(state), deadlineMs(state, chain) - parent.time);
   return awaited === 'items' ? sinceMs + state.paceMs : 0;
 }
 
@@ -158,7 +164,7 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
   // From version 2 on, a leader may have waited for a deadline, and its block must reach that time.
-  const leastMs = Math.max(2 * stepMinMs, neededMs(state, parent) - parent.time);
+  const leastMs = Math.max(2 * catchUpStepMs(stepMinMs), neededMs(state, parent) - parent.time);
   const viewsMs = (view - parent.view) * viewTimeoutMs;
   const waitedMs = state.now - arrivedMs(state, parent);
   // With short windows, an outage must not use up more chain time than this.

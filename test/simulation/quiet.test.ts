@@ -35,6 +35,14 @@ describe.each([1, 2])('seed %i', (seed) => {
     expect([height() - before, certificates]).toEqual([3, []]);
   });
 
+  test('under steady writes, chain time keeps up, and observers still get some certificates', () => {
+    const { world, writeEvery } = quietWorld({ seed, hopMs: 10, workMs: 5 });
+    const certificates = publishedCertificates(world);
+    writeEvery(40, 30);
+    expect(world.now - world.nodes[0]!.state!.final.header.timeMs).toBeLessThanOrEqual(50);
+    expect(certificates).toContain('final');
+  });
+
   test('certificates are relayed if a vote is missing', () => {
     const { world, create, pass, stopOne } = start();
     stopOne();

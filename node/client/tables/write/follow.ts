@@ -158,7 +158,7 @@ export async function awaitOrder(
   return null;
 }
 
-/** The node's word on whether an order is waiting or running. It rejects for an order in no block. */
+/** The node's word on whether an order is waiting or running. A node that is too slow to answer counts as yes. */
 export async function isOrderQueued(
   session: TableSession,
   table: Uint8Array,
@@ -167,7 +167,11 @@ export async function isOrderQueued(
   const stop = new AbortController();
   const timer = awakeTimer(queuedAnswerMs, () => stop.abort());
   const { ask, account } = withSignal(session, stop.signal);
-  return (await ask.order(table, account, tag, 0).finally(timer.clear)).length === 0;
+  const answer = ask.order(table, account, tag, 0).finally(timer.clear);
+  return answer.then(
+    ({ length }) => length === 0,
+    () => stop.signal.aborted,
+  );
 }
 
 /** Returns the outcome of an order that the node knows, once it has ended. Null proves nothing. */

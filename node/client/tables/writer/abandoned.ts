@@ -8,13 +8,16 @@
 import { wait } from '../../../base/async.ts';
 
 const pollMs = 250;
+/** A younger order is no sign of overload: its caller may simply have left. */
+const overdueMs = 3_000;
 /** The node's word is not verified, so an order holds the writer back for at most this many milliseconds. */
 const holdMsMax = 120_000;
 
 export type AbandonedOrders = {
-  readonly add: (tag: string) => void;
-  readonly isEmpty: () => boolean;
-  /** Forgets the oldest order if it has left the table's queue, and otherwise pauses briefly. */
+  /** Notes an order that is being sent. Call the result if all of its callers leave before it ends. */
+  readonly enter: (tag: string) => () => void;
+  readonly hasOverdue: () => boolean;
+  /** Forgets one overdue order if it has left the table's queue, and otherwise pauses briefly. */
   readonly check: () => Promise<void>;
 };
 
@@ -23,15 +26,19 @@ export function abandonedOrders(
   isQueued: (tag: string) => Promise<boolean> = async () => false,
   now: () => number = () => performance.now(),
 ): AbandonedOrders {
-  const heldUntilMs = new Map<string, number>();
+  const orders = new Map<string, { readonly sentMs: number; readonly leftMs: number }>();
+  const firstOverdue = () => [...orders].find(([, { sentMs }]) => now() - sentMs >= overdueMs);
   return {
-    add: (tag) => void heldUntilMs.set(tag, now() + holdMsMax),
-    isEmpty: () => heldUntilMs.size === 0,
+    enter: (tag) => {
+      const sentMs = now();
+      return () => orders.set(tag, { sentMs, leftMs: now() });
+    },
+    hasOverdue: () => firstOverdue() !== undefined,
     check: async () => {
-      const [tag, untilMs] = heldUntilMs.entries().next().value!;
-      const isHeld = now() < untilMs && (await isQueued(tag).catch(() => false));
+      const [tag, { leftMs }] = firstOverdue()!;
+      const isHeld = now() - leftMs < holdMsMax && (await isQueued(tag).catch(() => false));
       if (isHeld) await wait(pollMs);
-      else heldUntilMs.delete(tag);
+      else orders.delete(tag);
     },
   };
 }

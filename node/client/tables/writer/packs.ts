@@ -140,6 +140,8 @@ export type WriterState = {
   readonly abandoned: AbandonedOrders;
   /** `all` counts the orders, and a check of the abandoned ones. */
   readonly running: Record<'all' | 'partial' | 'trials' | 'places' | 'checks', number>;
+  /** False once an order has failed because it declared less fuel than usual. */
+  mayBeLean: boolean;
   /** Asks for another look at the queue. */
   readonly schedule: () => void;
 };
@@ -151,7 +153,7 @@ export function startPack(writer: WriterState): boolean {
   const size = isLarge ? writer.large : writer.small;
   const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
   if (running.all >= writerOrderCountMax) return false;
-  if (!writer.abandoned.isEmpty()) {
+  if (writer.abandoned.hasOverdue()) {
     checkAbandoned(writer);
     return false;
   }
@@ -188,8 +190,12 @@ export function startPack(writer: WriterState): boolean {
 
 /** Asks the node only while some caller waits, so that an idle writer lets its process end. */
 function checkAbandoned({ queue, resends, abandoned, running, schedule }: WriterState): void {
-  // This drops the messages at the front whose callers have left.
+  // Messages whose callers have left must not count as waiting.
   queue.unshift(takePack(queue, 1, Infinity).pack);
+  for (let left = resends.length; left > 0; left--) {
+    const next = resends.shift()!;
+    if (next.pack.some(({ isAbandoned }) => !isAbandoned)) resends.push(next);
+  }
   if (running.checks > 0 || queue.length + resends.length === 0) return;
   const count = (change: 1 | -1): void => {
     running.all += change;
@@ -216,7 +222,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
   const isSmall = !isLarge || (fitsSmall && fuelMin === undefined);
   const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
   // Declared fuel lengthens the deadline that a group with a stopped validator has to wait out.
-  const isLean = isLarge && isSmall && parts.isSeatDown?.() === true;
+  const isLean = isLarge && isSmall && writer.mayBeLean && parts.isSeatDown?.() === true;
   // Without a price, a receipt does not show the fuel.
   let used = count * fuel;
   const onFuel = (measured: number): void => {
@@ -230,6 +236,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
     await report(parts, pack, applied);
   } catch (error) {
     const wasTooLean = isLean && isLimitOfTransactions(error);
+    if (wasTooLean) writer.mayBeLean = false;
     if ((count === 1 && !wasTooLean) || !isWorthSplitting(error)) {
       for (const { reject } of pack) reject(error);
       return;
@@ -292,10 +299,10 @@ async function sendPack(
   options: Pick<PackOptions, 'fuelMax' | 'isLean' | 'onFuel'>,
 ): Promise<AppliedBatch> {
   const stop = pack.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
-  let openTag: string | null = null;
+  let abandon: (() => void) | null = null;
   const leaveOrder = (): void => {
     if (!pack.every(({ isAbandoned }) => isAbandoned)) return;
-    if (openTag !== null) abandoned.add(openTag);
+    abandon?.();
     stop?.abort();
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
@@ -315,14 +322,14 @@ async function sendPack(
       concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
       signal: stop?.signal,
       onProgress: (progress) => {
-        if (progress.stage === 'sending') openTag = progress.tag;
+        if (progress.stage === 'sending') abandon = abandoned.enter(progress.tag);
       },
       onOrdered: leave ? onOrdered : undefined,
     });
     isApplied = true;
     return applied;
   } finally {
-    openTag = null;
+    abandon = null;
     leave?.(isApplied);
     end(isApplied);
     running.places -= places;

@@ -53,6 +53,7 @@ export function openWriter(parts: WriterParts): TableWriter {
     backlog: writerBacklog(parts.now),
     abandoned: abandonedOrders(parts.isQueued, parts.now),
     running: { all: 0, partial: 0, trials: 0, places: 0, checks: 0 },
+    mayBeLean: true,
     schedule: () => schedule(),
   };
   const { queue, resends, running } = writer;

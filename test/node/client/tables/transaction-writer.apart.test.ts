@@ -158,6 +158,8 @@ test.each([
     });
     await expect(writer.send(done('a'))).rejects.toMatchObject({ code: 'TABLE_NOT_SMALL' });
     expect(seen).toEqual(tries);
+    await writer.send(done('b')).catch(() => {});
+    expect(seen.slice(tries.length)).toEqual([tries.at(-1)]);
   },
 );
 
@@ -213,4 +215,11 @@ test('an abandoned order holds a writer back for a limited time, and never keeps
   expect(sent).toHaveLength(2);
   await writer.close();
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test('a caller that leaves early delays nobody', async () => {
+  const { writer, sent, pay } = stalledTable();
+  writer.send(done('a'), { timeoutMs: 50 }).catch(() => pay('b', 1));
+  await vi.advanceTimersByTimeAsync(100);
+  expect(sent).toHaveLength(2);
 });

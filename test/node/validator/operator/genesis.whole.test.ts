@@ -72,7 +72,10 @@ test('a genesis has its seats in the given order, and its trust file matches', a
   const expected = await Promise.all(named.map(async (file) => (await readValidator(file)).seat));
   expect(genesis.seats).toEqual(expected);
   expect(genesis.accounts.map(({ key, tokens }) => [hex(key), tokens])).toEqual([[account, 1000n]]);
-  expect(genesis).toMatchObject({ parameters: quickParameters, contracts: 'fees' });
+  expect(genesis).toMatchObject({
+    parameters: { ...quickParameters, stepMinMs: 10 },
+    contracts: 'fees',
+  });
   const trust = parseTrust(readFileSync(join(folder, 'trust.json'), 'utf8'));
   expect(trust).toEqual(checkpointOf(genesis, trust.policy));
   expect(trust.policy.loss).toBe('1e-9');
@@ -204,6 +207,7 @@ test('a parameters file overrides the defaults, and must be valid and consistent
   writeFileSync(file, 'heartbeatMs = 3000\nrevealWindowMs = 5000\n');
   expect((await made(words)).parameters).toEqual({
     ...quickParameters,
+    stepMinMs: 10,
     heartbeatMs: 3_000,
     revealWindowMs: 5_000,
   });
