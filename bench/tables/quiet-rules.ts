@@ -13,11 +13,12 @@ function latenciesOf(plan: QuietPlan) {
         .writeEvery(100, count)
         .map(({ endedMs }) => endedMs),
     );
-  const degradedMs = (spare: number): number => {
+  const meanJobMs = (spare: number, isOneDown: boolean): number => {
     const { stopOne, jobMs } = quietWorld(plan);
-    stopOne();
+    if (isOneDown) stopOne();
     return mean(Array.from({ length: count }, () => jobMs(spare)));
   };
+  const degradedMs = meanJobMs(0, true);
   const lone = quietWorld(plan).writeEvery(1_000, count);
   return {
     'a lone write, until its first block is final': [
@@ -25,7 +26,8 @@ function latenciesOf(plan: QuietPlan) {
       mean(lone.map(({ endedMs }) => endedMs)),
     ],
     'ten writes a second, spread over ten tables': [steadyMs(10), steadyMs(1)],
-    'a job with a spare seat, one validator down': [degradedMs(1), degradedMs(0)],
+    'one validator down, a spare seat': [meanJobMs(1, true), degradedMs],
+    'a spare seat, and no wait for a silent one': [meanJobMs(1, false), degradedMs],
   };
 }
 
