@@ -8,7 +8,7 @@
 import { wait } from '../../../base/async.ts';
 
 const pollMs = 250;
-/** A younger order is no sign of overload: its caller may simply have left. */
+/** A younger order is not a sign of overload: its caller may simply have left. */
 const overdueMs = 3_000;
 /** The node's word is not verified, so an order holds the writer back for at most this many milliseconds. */
 const holdMsMax = 120_000;

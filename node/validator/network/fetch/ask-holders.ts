@@ -153,9 +153,9 @@ export function holderAsker(
 
   return async (fetch) => {
     let untilMs = awakeMs() + fetch.fetchTimeoutMs;
-    const patientUntilMs = awakeMs() + silenceMs;
+    const returnByMs = awakeMs() + silenceMs;
     const mayPeerReturn = (): boolean =>
-      awakeMs() < patientUntilMs && network.peers().some((peer) => isSilentPeer(network, peer));
+      awakeMs() < returnByMs && network.peers().some((peer) => isSilentPeer(network, peer));
     const round = async (): Promise<true | undefined> => {
       if (fetch.waitsForPeers && (network.peers().length === 0 || mayPeerReturn()))
         untilMs = awakeMs() + fetch.fetchTimeoutMs;
