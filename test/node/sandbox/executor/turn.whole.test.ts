@@ -175,6 +175,8 @@ test('the time guard applies per step, and cancelling ends a turn', async () => 
     // In total, the 4,096 steps take many times longer than the guard allows for one.
     const messages = Array.from({ length: 64 }, (): Order[] => []);
     const many = Array.from({ length: 64 }, () => ({ budget: 10_000n, messages }));
+    // The guard also counts the time of the compiler's threads, so a first run lets them finish.
+    expect(await run(executor, turnOf(5, many))).toMatchObject({ kind: 'done' });
     guard.mockReturnValue(200);
     expect(await run(executor, turnOf(5, many))).toMatchObject({ kind: 'done' });
     const stop = new AbortController();
