@@ -44,7 +44,7 @@ import {
 } from './state.ts';
 import { count, emptyTally, isAdmissible, keep } from './tally.ts';
 import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './validate.ts';
-import { nextWake, rebased, skipDueAt } from './view-timeout.ts';
+import { nextWake, rebased, skipDueAt, standstillInterval } from './view-timeout.ts';
 import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
 
 export type {
@@ -223,7 +223,8 @@ function standstill(draft: EngineDraft): void {
   for (const [open, { tally }] of views.entries())
     if (open > root.view && tally.certificates.notar !== null)
       wantBlock(draft, tally.certificates.notar.block, open);
-  draft.state = { ...draft.state, repeatAt: draft.now + draft.rules.standstillMs };
+  const repeatAt = draft.now + standstillInterval(draft.state, draft.rules);
+  draft.state = { ...draft.state, repeatAt };
 }
 
 function repeat(draft: EngineDraft): void {

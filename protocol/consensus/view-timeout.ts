@@ -9,6 +9,9 @@ import { type EngineRules, type EngineState, ownVotes } from './state.ts';
  * The timeout of an absent leader is divided by this. It is not zero: its votes may have gone to others.
  */
 const absentTimeoutParts = 8;
+/** The number of views that are rebroadcast per `standstillMs`, and the longest interval in that unit. */
+const viewsPerStandstill = 3;
+const standstillFactorMax = 8;
 
 /**
  * The timeout of the current view, in milliseconds. Constant for the first 2f + 1 views after the
@@ -49,6 +52,15 @@ export function skipDueAt(state: EngineState, rules: EngineRules): number | null
   return timerStart(state, rules) + Math.floor(viewTimeout(state, rules) / parts);
 }
 
+/**
+ * The time from one rebroadcast to the next. A rebroadcast covers every view since the last final one,
+ * so at a fixed interval it would add ever more load to a network that is stalled by load.
+ */
+export function standstillInterval({ view, root }: EngineState, rules: EngineRules): number {
+  const factor = 1 + Math.floor((view - root.view - 1) / viewsPerStandstill);
+  return rules.standstillMs * Math.min(factor, standstillFactorMax);
+}
+
 /** The next time at which the engine has to act without other input. */
 export function nextWake(state: EngineState, rules: EngineRules): number {
   const due = skipDueAt(state, rules);
@@ -61,7 +73,7 @@ export function nextWake(state: EngineState, rules: EngineRules): number {
  */
 export function rebased(state: EngineState, now: number, rules: EngineRules): EngineState {
   const { enteredAt, busySince } = state;
-  const repeatAt = Math.min(state.repeatAt, now + rules.standstillMs);
+  const repeatAt = Math.min(state.repeatAt, now + standstillInterval(state, rules));
   if (enteredAt <= now && repeatAt === state.repeatAt && (busySince ?? now) <= now) return state;
   return {
     ...state,

@@ -119,6 +119,21 @@ describe('timeouts', () => {
     expect(seat.state().repeatAt).toBe(17_000);
   });
 
+  test.each([
+    [2, 5_000],
+    [3, 10_000],
+    [11, 20_000],
+    [40, 40_000],
+  ])('repeat %i skipped views every %i ms, until a block becomes final', (count, intervalMs) => {
+    const seat = seatOf(rulesOf(null));
+    for (let view = 1; view <= count; view++) seat.certify(skipOf(view));
+    const repeatsAt = (now: number) => only(seat.tick(now), 'repeat').length;
+    const dueAt = 5_000 + intervalMs;
+    expect([5_000, 5_001, dueAt - 1, dueAt].map(repeatsAt)).toEqual([1, 0, 0, 1]);
+    seat.certify(finalOf(blockOf(count + 1, genesis)));
+    expect(seat.state().repeatAt).toBe(dueAt + 5_000);
+  });
+
   test('also request a missing final block again', () => {
     const seat = seatOf(rulesOf(null));
     seat.certify(finalOf(a));
