@@ -34,7 +34,7 @@ export type AskingLimits = {
   readonly holders: ReadonlySet<Hex>;
   /** The fetch gives up at the end of the first round after this many milliseconds. */
   readonly fetchTimeoutMs: number;
-  /** If true, the timeout only starts once a peer is connected, and none is silent. */
+  /** If true, the timeout only starts once a peer is connected, and no holder is silent. */
   readonly waitsForPeers?: boolean;
   readonly signal: AbortSignal;
 };
@@ -154,10 +154,12 @@ export function holderAsker(
   return async (fetch) => {
     let untilMs = awakeMs() + fetch.fetchTimeoutMs;
     const returnByMs = awakeMs() + silenceMs;
-    const mayPeerReturn = (): boolean =>
-      awakeMs() < returnByMs && network.peers().some((peer) => isSilentPeer(network, peer));
+    const isSilentHolder = ([peer, key]: [string, Hex | null]): boolean =>
+      key !== null && fetch.holders.has(key) && isSilentPeer(network, peer);
+    const mayHolderReturn = async (): Promise<boolean> =>
+      awakeMs() < returnByMs && [...(await keysOf(0))].some(isSilentHolder);
     const round = async (): Promise<true | undefined> => {
-      if (fetch.waitsForPeers && (network.peers().length === 0 || mayPeerReturn()))
+      if (fetch.waitsForPeers && (network.peers().length === 0 || (await mayHolderReturn())))
         untilMs = awakeMs() + fetch.fetchTimeoutMs;
       await askAll(fetch);
       fetch.signal.throwIfAborted();

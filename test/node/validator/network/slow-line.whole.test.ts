@@ -80,6 +80,7 @@ test('one large frame of an older node counts as progress, until the line is cut
   const { network, line, id } = await olderOrigin(answer, 24);
   const ask = () => transfer(network, id, 'sync', question, { silenceMs: 1_000 });
   expect(hex(await ask())).toBe(hex(answer));
+  expect(network.line!(id)!.isSilent!()).toBe(false);
   await expect(
     transfer({ request: network.request }, id, 'sync', question, { silenceMs: 1_000 }),
     'the twin: without the count of arriving bytes',
@@ -87,8 +88,10 @@ test('one large frame of an older node counts as progress, until the line is cut
   line.bytesPerMs = 0;
   await expect(ask()).rejects.toMatchObject({ code: 'NETWORK_TIMEOUT' });
 
-  const { check } = network.line!(id) as ConnectionLine;
-  for (let count = 0; count <= silentCheckCountMax + 1; count++) check();
+  const { check, isSilent } = network.line!(id) as ConnectionLine;
+  for (let count = 0; count < silentCheckCountMax / 2; count++) check();
+  expect(isSilent!()).toBe(true);
+  for (let count = 0; count <= silentCheckCountMax / 2 + 1; count++) check();
   expect(network.line!(id)).toBeNull();
 });
 
