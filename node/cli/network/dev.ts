@@ -1,6 +1,7 @@
 /** The command `dev`: runs a development network. */
 
 import { randomBytes } from 'node:crypto';
+import { availableParallelism } from 'node:os';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
@@ -111,6 +112,7 @@ export const dev = defineCommand({
       '../../validator/operator/dev-network.ts'
     );
     const { openLog } = await import('../../validator/operator/log.ts');
+    const { sharedCoreTimeouts } = await import('../../validator/runtime/parameters.ts');
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)
@@ -122,6 +124,9 @@ export const dev = defineCommand({
       apiPort: values.apiPort,
       storesFile: values.stores,
       origins: values.origin,
+      parameters: values.processes
+        ? sharedCoreTimeouts(values.nodes ?? defaultSeatCount, availableParallelism())
+        : {},
       ...(values.rules === undefined ? {} : { rules: values.rules }),
       ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),
     });

@@ -34,3 +34,24 @@ export function parametersFor(version: number, seats: number): NetworkParameters
     revealWindowMs: Math.max(defaults.revealWindowMs, timeoutMs),
   };
 }
+
+/**
+ * With more validator processes on each core, a round of votes can exceed the default timeout, and empty
+ * blocks can leave no time for the sandboxes.
+ */
+const seatsPerCoreMax = 4;
+const sharedTimeoutMs = { perSeat: 1_000, max: 16_000 };
+
+/** The longer timeouts and heartbeat that validator processes need if they all share a few cores. */
+export function sharedCoreTimeouts(seats: number, cores: number): Partial<NetworkParameters> {
+  const seatsPerCore = Math.ceil(seats / cores);
+  if (seatsPerCore <= seatsPerCoreMax) return {};
+  const ms = Math.min(seatsPerCore * sharedTimeoutMs.perSeat, sharedTimeoutMs.max);
+  return {
+    heartbeatMs: ms,
+    stepMaxMs: 2 * ms,
+    viewTimeoutMs: ms,
+    commitWindowMs: ms,
+    revealWindowMs: ms,
+  };
+}

@@ -9,6 +9,14 @@ import {
   startDevProcesses,
 } from '../../../../node/validator/operator/dev-network.ts';
 import { openLog } from '../../../../node/validator/operator/log.ts';
+import { sharedCoreTimeouts } from '../../../../node/validator/runtime/parameters.ts';
+import { devParameters } from '../../../../protocol/ledger/genesis.ts';
+
+test('only processes that share few cores get longer timeouts', () => {
+  expect([sharedCoreTimeouts(7, 2), sharedCoreTimeouts(16, 4)]).toEqual([{}, {}]);
+  expect(sharedCoreTimeouts(9, 2).commitWindowMs).toBeGreaterThan(devParameters.commitWindowMs);
+  expect(sharedCoreTimeouts(64, 1).viewTimeoutMs).toBeLessThan(devParameters.viewTimeoutMaxMs);
+});
 
 test('a slow start is not reported as a bug', async () => {
   const root = mkdtempSync(join(tmpdir(), 'anwansi-dev-start-'));
