@@ -11,6 +11,8 @@ import { type MirrorFile, mirrorFile, openForReading } from './sqlite-file.ts';
 /** A statement inserts a power of two of rows, up to this many, so that few distinct ones are prepared. */
 const insertedCountMax = 512;
 const lockMsMax = 10_000;
+/** A mirror that is behind flushes its log at 256 MiB. At the default of 4 MiB, it would after each version. */
+const logPageCountMax = 65_536;
 
 export type MirrorValue = string | number | Uint8Array | null;
 
@@ -45,7 +47,7 @@ export async function openDatabase(
         ? openForReading(target, lockMsMax)
         : new (sqlite().DatabaseSync)(target, { timeout: lockMsMax });
     if (access === 'write') file.exec('pragma journal_mode = wal; pragma synchronous = normal');
-    file.exec('pragma cache_size = -131072');
+    file.exec(`pragma cache_size = -131072; pragma wal_autocheckpoint = ${logPageCountMax}`);
     const prepared = new Map<string, StatementSync>();
     const query = async <Row>(
       sql: string,

@@ -4,15 +4,28 @@
  * Every node is a stub with a *slot*. The slot of a small subtree has its lines, that of a larger one has
  * its branch, and an empty slot must be fetched. Versions share their unchanged stubs, and thus also
  * whatever is fetched for them later.
+ *
+ * The lines are followed by the summaries of their *pieces*, which are subtrees of a few rows. A read or a
+ * change then decodes and hashes the rows of only one piece.
  */
+import { assert } from '../../../protocol/assert.ts';
+import { concatBytes } from '../../../protocol/bytes.ts';
 import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
-import { isSameTrie, TrieNode, trieOf } from '../../../protocol/table/trie/node.ts';
+import {
+  isSameTrie,
+  readSummary,
+  summariesOf,
+  summaryLength,
+  TrieNode,
+  trieOf,
+} from '../../../protocol/table/trie/node.ts';
 import { bitAt, sideOf, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { type NodeOpener, TrieView } from '../../../protocol/table/trie/view.ts';
 import { byFirstByte, type LineChunks } from './format-replica.ts';
 
-/** A change hashes all rows of its small subtree again, and each subtree costs about 1 kB of objects. */
+/** A change copies its small subtree, and each subtree costs about 1 kB of objects. */
 const smallLimits = { rows: 16, bytes: 8_192 };
+const pieceRowCountMax = 4;
 
 type Slot = { content: Uint8Array | TrieNode | null };
 export type PackedTrie = Pick<TrieView, 'separator' | 'top'>;
@@ -26,6 +39,36 @@ function rowOf(line: string, separator: string | null): TrieNode {
   return TrieNode.row(triePathOf(textAt(line), separator), line);
 }
 
+const lineBytesOf = (stub: TrieNode): Uint8Array =>
+  (slotOf(stub).content as Uint8Array).subarray(0, stub.bytes);
+
+/** The pieces of a small subtree as stubs, or its rows if it has only one piece. */
+function unpack(stub: TrieNode, pack: Uint8Array, separator: string | null): TrieNode[] {
+  if (pack.length === stub.bytes) return linesOfBytes(pack).map((line) => rowOf(line, separator));
+  const pieces: TrieNode[] = [];
+  let linesAt = 0;
+  for (let at = stub.bytes; at < pack.length; ) {
+    const summary = readSummary(pack, at);
+    const content = pack.subarray(linesAt, linesAt + summary.bytes);
+    pieces.push(TrieNode.stub(summary, { content }));
+    linesAt += summary.bytes;
+    at += summaryLength(summary);
+  }
+  return pieces;
+}
+
+function piecesOf(node: TrieNode): TrieNode[] {
+  if (node.isStub || node.rows <= pieceRowCountMax) return [node];
+  return [...piecesOf(node.left!), ...piecesOf(node.right!)];
+}
+
+function packOf(node: TrieNode, lines: readonly string[]): Uint8Array {
+  const pieces = piecesOf(node);
+  const bytes = bytesOfLines(lines);
+  assert(bytes.length === node.bytes, 'the summaries begin at the size of their subtree');
+  return pieces.length === 1 ? bytes : concatBytes(bytes, summariesOf(pieces));
+}
+
 /** Keeps every subtree that it has decoded, so it should not live long. */
 export class UnpackingView extends TrieView {
   readonly unpacked: Map<TrieNode, TrieNode> = new Map();
@@ -37,10 +80,8 @@ export class UnpackingView extends TrieView {
   override readonly tryOpen: NodeOpener = (node) => {
     const content = node.isStub ? slotOf(node).content : node;
     if (!(content instanceof Uint8Array)) return content;
-    if (!this.unpacked.has(node)) {
-      const rows = linesOfBytes(content).map((line) => rowOf(line, this.separator));
-      this.unpacked.set(node, trieOf(rows)!);
-    }
+    if (!this.unpacked.has(node))
+      this.unpacked.set(node, trieOf(unpack(node, content, this.separator))!);
     return this.unpacked.get(node)!;
   };
 }
@@ -49,7 +90,7 @@ export class UnpackingView extends TrieView {
 function addLines(node: TrieNode, lines: string[]): boolean {
   const content = node.isStub ? ((node.place as Slot | null)?.content ?? null) : node;
   if (content === null) return false;
-  if (content instanceof Uint8Array) lines.push(...linesOfBytes(content));
+  if (content instanceof Uint8Array) lines.push(...linesOfBytes(lineBytesOf(node)));
   else if (content.line !== null) lines.push(content.line);
   else return addLines(content.left!, lines) && addLines(content.right!, lines);
   return true;
@@ -63,7 +104,7 @@ export function packed(node: TrieNode, isFetched = false): TrieNode {
   if (node.place !== null) return node;
   const stub = (content: Slot['content']): TrieNode => TrieNode.stub(node, { content });
   const lines: string[] = [];
-  if (isSmall(node) && addLines(node, lines)) return stub(bytesOfLines(lines));
+  if (isSmall(node) && addLines(node, lines)) return stub(packOf(node, lines));
   if (node.isStub || (isFetched && isSmall(node))) return stub(null);
   return stub(TrieNode.branch(packed(node.left!, isFetched), packed(node.right!, isFetched)));
 }
@@ -109,8 +150,7 @@ export const missingIn = (top: TrieNode | null): TrieNode[] =>
   endsOf(top).filter((stub) => slotOf(stub).content === null);
 
 /** The lines of a subtree in which nothing is missing. */
-export const packsOf = (top: TrieNode | null): Uint8Array[] =>
-  endsOf(top).map((stub) => slotOf(stub).content as Uint8Array);
+export const packsOf = (top: TrieNode | null): Uint8Array[] => endsOf(top).map(lineBytesOf);
 
 export type TriePair = readonly [old: TrieNode | null, next: TrieNode | null];
 
