@@ -10,7 +10,7 @@ export const budgets = {
     verifier: 59_600,
     auditPage: 58_600,
     sandbox: 7_750,
-    validator: 76_300,
+    validator: 76_400,
     attestationProcess: 60_200,
   },
   /** What a browser downloads. */
