@@ -40,7 +40,8 @@ export function parametersFor(version: number, seats: number): NetworkParameters
  * blocks can leave no time for the sandboxes.
  */
 const seatsPerCoreMax = 4;
-const sharedTimeoutMs = { perSeat: 1_000, max: 16_000 };
+/** Nodes and clients would mistake a heartbeat of 10 s for a stall. */
+const sharedTimeoutMs = { perSeat: 1_000, max: 8_000 };
 
 /** The longer timeouts and heartbeat that validator processes need if they all share a few cores. */
 export function sharedCoreTimeouts(seats: number, cores: number): Partial<NetworkParameters> {

@@ -16,6 +16,7 @@ test('only processes that share few cores get longer timeouts', () => {
   expect([sharedCoreTimeouts(7, 2), sharedCoreTimeouts(16, 4)]).toEqual([{}, {}]);
   expect(sharedCoreTimeouts(9, 2).commitWindowMs).toBeGreaterThan(devParameters.commitWindowMs);
   expect(sharedCoreTimeouts(64, 1).viewTimeoutMs).toBeLessThan(devParameters.viewTimeoutMaxMs);
+  expect(sharedCoreTimeouts(64, 1).heartbeatMs).toBeLessThan(10_000);
 });
 
 test('a slow start is not reported as a bug', async () => {
