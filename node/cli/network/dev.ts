@@ -125,7 +125,11 @@ export const dev = defineCommand({
       storesFile: values.stores,
       origins: values.origin,
       parameters: values.processes
-        ? sharedCoreTimeouts(values.nodes ?? defaultSeatCount, availableParallelism())
+        ? sharedCoreTimeouts(
+            values.rules ?? defaultRules,
+            values.nodes ?? defaultSeatCount,
+            availableParallelism(),
+          )
         : {},
       ...(values.rules === undefined ? {} : { rules: values.rules }),
       ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),

@@ -44,7 +44,13 @@ const seatsPerCoreMax = 4;
 const sharedTimeoutMs = { perSeat: 1_000, max: 8_000 };
 
 /** The longer timeouts and heartbeat that validator processes need if they all share a few cores. */
-export function sharedCoreTimeouts(seats: number, cores: number): Partial<NetworkParameters> {
+export function sharedCoreTimeouts(
+  version: number,
+  seats: number,
+  cores: number,
+): Partial<NetworkParameters> {
+  // Some releases that had the earlier rules do not start with such a long heartbeat.
+  if (!featuresOf(version).largeOrders) return {};
   const seatsPerCore = Math.ceil(seats / cores);
   if (seatsPerCore <= seatsPerCoreMax) return {};
   const ms = Math.min(seatsPerCore * sharedTimeoutMs.perSeat, sharedTimeoutMs.max);
