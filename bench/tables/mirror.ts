@@ -1,5 +1,5 @@
 /** Measures how fast mirrors catch up with a busy table, what the journal costs, and a mirror's memory. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -79,14 +79,15 @@ export async function startMirror(
   const select = async (sql: string): Promise<number> =>
     Number((await database.query<{ n: number }>(sql))[0]!.n);
   const changes = `bank_${rowCount}_changes`;
+  const isFlushed = (): boolean => !statSync(`${target}-wal`, { throwIfNoEntry: false })?.size;
   return {
-    /** Lets the mirror run until it has this version. */
+    /** Lets the mirror run until it has this version, and SQLite has emptied its log. */
     catchUp: async (version: number) => {
       const since = await select('select version as n from anwansi_mirrors');
       const before = bytes;
       child.kill('SIGCONT');
       const isDone = async () =>
-        (await select('select version as n from anwansi_mirrors')) === version;
+        (await select('select version as n from anwansi_mirrors')) === version && isFlushed();
       const { ms } = await take(() => until('the mirror has caught up', isDone, waitMsMax));
       await says('complete up to').then(() => child.kill('SIGSTOP'));
       const changed = await select(
