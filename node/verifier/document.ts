@@ -13,6 +13,7 @@ import { isConversion } from '../../protocol/table/change.ts';
 import type { SqlQuestion } from '../engines/sql/question.ts';
 import { commandDocument } from '../engines/wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';
+import { explanationDocument } from './explain/explain.ts';
 import type { JobReport } from './jobs/chain.ts';
 import { entryDocument } from './state-entry.ts';
 import { statementDocument } from './tables/row-statement.ts';
@@ -38,6 +39,7 @@ export function reportDocument(report: VerifyReport, out: string | null = null):
     ...(validators && { validators }),
     ...(report.statement && { statement: report.statement }),
     ...kindDocument(report, out),
+    ...(report.explanation && { explanation: explanationDocument(report.explanation) }),
   };
 }
 

@@ -36,6 +36,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
+import type { ProofExplanation } from './explain/explain.ts';
 import { withEscapedWords } from './look-alikes.ts';
 import { describeSubmitters, type ProvedSubmitter } from './submitters.ts';
 import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
@@ -77,7 +78,12 @@ export type CommonReport = {
   readonly validators: VouchingValidators | null;
   /** The part with the latest epoch, for `renewTrust`; null unless verified. */
   readonly history: SignedPart['history'] | null;
+  /** The hashes and signatures that were checked. Only `verify --explain` and the pages ask for it. */
+  readonly explanation?: ProofExplanation;
 };
+
+/** Their proved facts follow the table's name at once. Other results need their whole question first. */
+const tableKinds: readonly string[] = ['table-proof', 'table-rows', 'statement'];
 
 export function conclude<Fields extends KindFields>(
   evidence: FileEvidence<Fields>,
@@ -101,6 +107,11 @@ export function conclude<Fields extends KindFields>(
   const history = isVerified ? latestPart(parts).history : null;
   const asked = verdict === 'refuted' ? [] : question;
   const accounts = verdict === 'refuted' ? [] : describeSubmitters(parts, trust, isVerified);
+  const askedFacts = [
+    ...asked.map((row) => (isDependency(row) ? factOf(row) : row)),
+    ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
+  ];
+  const leadingCount = tableKinds.includes(fields.kind) ? 1 : askedFacts.length;
   return {
     ...fields,
     proved: isVerified ? fields.proved : null,
@@ -112,9 +123,9 @@ export function conclude<Fields extends KindFields>(
     hasFailed: outcome?.hasFailed ?? false,
     result: outcome?.result ?? null,
     facts: [
-      ...asked.map((row) => (isDependency(row) ? factOf(row) : row)),
-      ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
+      ...askedFacts.slice(0, leadingCount),
       ...(outcome?.facts ?? []),
+      ...askedFacts.slice(leadingCount),
       ...(validators === null ? [] : [validatorsFact(validators)]),
     ].flatMap(withEscapedWords),
     dependencies: asked.filter(isDependency),
@@ -236,7 +247,7 @@ function comparisonWords(dependency: Dependency): string {
   }
 }
 
-/** The warnings for a front end that shows the one about a development network above the result. */
+/** The warnings for a front end that shows the one about a development network separately. */
 export function remainingWarnings({ display }: Pick<CommonReport, 'display'>): readonly string[] {
   return display.warnings.filter((warning) => warning !== developmentSentence);
 }

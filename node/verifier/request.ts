@@ -4,7 +4,9 @@ import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import type { Audit, FoldOutcome, FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { ReexecutedSubtask } from '../../protocol/receipt/job/reexecution.ts';
+import type { StateAuditOptions } from '../../protocol/receipt/state/audit.ts';
 import type { ProvedOrder } from '../../protocol/receipt/table/audit.ts';
+import type { ProofTrace } from '../../protocol/receipt/trace.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../protocol/receipt/verdict.ts';
 import type { OutputCopy } from '../engines/outputs/compare.ts';
@@ -162,5 +164,12 @@ export type VerifyRequest = {
   readonly supplied?: readonly Uint8Array[] | undefined;
   /** In a chain, the result of the previous query. It is compared with each table of this query. */
   readonly previous?: readonly SavedResult[] | undefined;
+  /** Give an empty list to get a report with an `explanation`. The audits record their links in it. */
+  readonly trace?: ProofTrace | undefined;
   readonly host: VerifyHost;
 };
+
+/** The options for the audit of the file itself. */
+export function auditSettings({ host: { suite, nowMs }, trace }: VerifyRequest): StateAuditOptions {
+  return { suite, nowMs, trace };
+}

@@ -8,7 +8,7 @@ import {
 } from '../../protocol/receipt/state/audit.ts';
 import { oneLine } from '../base/text.ts';
 import type { Dependency, FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
-import type { VerifyRequest } from './request.ts';
+import { auditSettings, type VerifyRequest } from './request.ts';
 import { entryWords } from './state-entry.ts';
 import { dateText } from './text.ts';
 
@@ -21,9 +21,9 @@ export type StateFields = {
 
 export function stateEvidence(
   bytes: Uint8Array,
-  { trust, host }: VerifyRequest,
+  request: VerifyRequest,
 ): FileEvidence<StateFields> {
-  const audit = auditStateProof(bytes, trust, host);
+  const audit = auditStateProof(bytes, request.trust, auditSettings(request));
   const { proof, proved, findings } = audit;
   const key = proof && formatStateKey(proof.key);
   const isEntry = proved !== null && key!.startsWith('entry/');

@@ -12,6 +12,7 @@
  *    (`jobs/job-description.ts`).
  * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
  * 4. `requirements.ts` checks what else the reader requires of a verified file.
+ * 5. On request, `explain/` describes the hashes and signatures that the audits checked.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
  * row in the matrix of test/node/verifier/matrix.whole.test.ts.
@@ -24,6 +25,7 @@ import { answerEvidence } from './answer.ts';
 import type { AnyFields, UnknownFields, VerifyReport } from './any-report.ts';
 import { VerifyError } from './error.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
+import { explainProof } from './explain/explain.ts';
 import { chainEvidence, outputEvidence } from './jobs/chain.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
 import { conclude } from './report.ts';
@@ -42,6 +44,12 @@ export type { VerifyReport };
  * @throws VerifyError for a copy that does not apply to this kind of file; errors of reading a copy
  */
 export async function verifyFile(bytes: Uint8Array, request: VerifyRequest): Promise<VerifyReport> {
+  const report = await reportOf(bytes, request);
+  if (request.trace === undefined) return report;
+  return { ...report, explanation: explainProof(request.trace, report.findings) };
+}
+
+async function reportOf(bytes: Uint8Array, request: VerifyRequest): Promise<VerifyReport> {
   validateRequirements(request.requirements ?? {});
   const kind = fileKindOf(bytes);
   if (kind === null) return conclude(unknownEvidence, request.trust);

@@ -57,6 +57,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --require LIST    Require any of: success, no-refusals, inputs (all were compared), no-warnings.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source of a Python script or a JavaScript program.
+  --explain         Show each hash from the proved data up to the signatures.
   -v, --verbose     Print every check.
   --json            Print one JSON document.
   --version         Show the version.
@@ -80,6 +81,7 @@ const options = {
   require: { type: 'string', multiple: true },
   out: { type: 'string' },
   source: { type: 'string' },
+  explain: { type: 'boolean' },
   verbose: { type: 'boolean', short: 'v' },
   json: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
@@ -154,7 +156,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     suite: nativeSuite,
   };
   try {
-    const request = { name: file, trust, copies, requirements, supplied, host };
+    const trace = values.explain ? [] : undefined;
+    const request = { name: file, trust, copies, requirements, supplied, trace, host };
     return verdictCode(await verifyAndPrint(bytes, request, { out, source }, output));
   } finally {
     host.close();

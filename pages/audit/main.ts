@@ -222,6 +222,7 @@ async function reportOf(
       name,
       trust: trusted,
       ...(await requestCopies(bytes, copies)),
+      trace: [],
       host,
     });
   } finally {

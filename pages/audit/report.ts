@@ -13,6 +13,7 @@ import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { browserReport } from '../browser-text.ts';
 import { element, section, visible } from '../elements.ts';
+import { chainView } from './chain.ts';
 import { factsView, singleRowOf } from './facts.ts';
 import { openedView, resultView, rowView } from './result.ts';
 import { seatsView } from './seats.ts';
@@ -99,6 +100,7 @@ export function reportView(
       : null,
     // The cautions about a proof qualify its error bound, so they follow it.
     job === null ? cautions : drawnView(job, trust),
+    report.explanation ? chainView(report.explanation) : null,
     findingsView(report.findings),
   ];
   return {

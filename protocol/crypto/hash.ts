@@ -27,6 +27,26 @@ export function installSha256(next: HashFunction): void {
   backend = next;
 }
 
+/** One use of SHA-256. */
+export type HashCall = { readonly input: Uint8Array; readonly hash: Uint8Array };
+
+/** Runs synchronous work, and also returns every SHA-256 that it computed, in order. */
+export function recordHashes<T>(work: () => T): { result: T; hashes: readonly HashCall[] } {
+  const installed = backend;
+  const hashes: HashCall[] = [];
+  backend = (bytes) => {
+    const digest = installed(bytes);
+    // Callers reuse their buffers.
+    hashes.push({ input: new Uint8Array(bytes), hash: digest });
+    return digest;
+  };
+  try {
+    return { result: work(), hashes };
+  } finally {
+    backend = installed;
+  }
+}
+
 /** SHA-256 of bytes, without a domain: for content addresses and Merkle nodes only. */
 export function sha256(bytes: Uint8Array): Digest {
   return backend(bytes) as Digest;

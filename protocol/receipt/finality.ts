@@ -7,7 +7,7 @@
  *   seats of a later epoch from those of an earlier one.
  * - `inclusion.ts` proves block items and older headers under a final header.
  * - `chain-time.ts`, `early-votes.ts` and `signers.ts` detect signatures that a reader cannot rely on.
- * - `verdict.ts` turns the findings of an audit into a verdict.
+ * - `verdict.ts` turns the findings of an audit into a verdict, and `trace.ts` records its hashes.
  * - `magic.ts` and `kind.ts` recognize a file by its first bytes.
  *
  * The formats and their audits are in the subfolders: `job/` for job receipts, `state/` for state
@@ -38,6 +38,7 @@ import { followHandovers, type SeatSet } from './handover.ts';
 import { neededHeights } from './job/heights.ts';
 import type { Receipt } from './job/receipt.ts';
 import { type Signers, signersOf } from './signers.ts';
+import { type ProofTrace, traceHashes, traceSignatures } from './trace.ts';
 import { genesisHeader } from './trust/genesis-header.ts';
 import { confirmedRenewal, otherSuccession, staleSeats } from './trust/renewal.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust/trust.ts';
@@ -138,6 +139,7 @@ export function checkFinality(
   network: Network,
   trust: Trust | null,
   nowMs: number | undefined,
+  trace?: ProofTrace,
 ): CheckOutcome<Finality> {
   const first = { digest: network.seatSet, seats: network.seats };
   const sets = followHandovers(first, handovers, network);
@@ -148,7 +150,12 @@ export function checkFinality(
     mark('V16');
     return fails('AUDIT_FINAL_HEADER', `the final block header ${mismatch}`);
   }
-  const wrong = finalVotesFault(final, votes, last.seats, network);
+  const { id, known } = network;
+  trace?.push({ name: 'trust', network: id, changes: handovers.length, holds: known, hashes: [] });
+  const link = { name: 'signatures', height: final.height, seats: last.seats } as const;
+  const wrong = traceSignatures(trace, link, network.suite, (suite) =>
+    finalVotesFault(final, votes, last.seats, { id, suite }),
+  );
   if (wrong !== null) {
     mark('V16');
     return fails(
@@ -218,6 +225,9 @@ function foreign(
   return null;
 }
 
+/** The part of a receipt that proves the job's record and the headers that the record refers to. */
+export type RecordEvidence = Omit<Receipt, 'magic' | 'jobPath' | 'lanes' | 'program'>;
+
 /** The job as recorded in the final state. */
 export type ProvedRecord = {
   readonly id: Digest;
@@ -227,15 +237,23 @@ export type ProvedRecord = {
 };
 
 /** @see spec/protocol/receipt.md V18, V19 */
-export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<ProvedRecord> {
+export function checkRecord(
+  receipt: RecordEvidence,
+  final: Header,
+  trace?: ProofTrace,
+): CheckOutcome<ProvedRecord> {
   const id = jobId(receipt.job.job);
   const wrong = (code: string, because: string): CheckOutcome<never> => {
     mark('V18');
     return fails(code, because);
   };
   const record = tryDecode(recordCodec, receipt.record);
-  const root = record === null ? final.stateRoot : recordRoot(receipt, record, final);
-  if (!verifyMapProof(root, stateKeys.job(id), receipt.record, receipt.recordProof))
+  const { stateRoot, height } = record === null ? final : recordHeader(receipt, record, final);
+  const key = stateKeys.job(id);
+  const isInState = traceHashes(trace, { name: 'state', key, height, expected: stateRoot }, () =>
+    verifyMapProof(stateRoot, key, receipt.record, receipt.recordProof),
+  );
+  if (!isInState)
     return wrong(
       'AUDIT_RECORD_PROOF',
       `the record of job ${short(id)} does not match the finalized state`,
@@ -278,15 +296,15 @@ export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<Prove
 }
 
 /**
- * The state root that proves a record. In networks of version 2 it is the root of the block that ended
+ * The header whose state has a record. In networks of version 2 it is that of the block that ended
  * the job, because records leave the state later; {@link checkHistory} proves that block.
  * @see spec/protocol/receipt.md V70
  */
-function recordRoot({ headers }: Receipt, record: JobRecord, final: Header): Uint8Array {
-  if (!hidesClaims(record) || record.ended === final.height) return final.stateRoot;
+function recordHeader({ headers }: RecordEvidence, record: JobRecord, final: Header): Header {
+  if (!hidesClaims(record) || record.ended === final.height) return final;
   mark('V70');
   const carried = headers.find(({ header }) => header.height === record.ended);
-  return carried?.header.stateRoot ?? final.stateRoot;
+  return carried?.header ?? final;
 }
 
 /** The header at a height that the receipt depends on. */
@@ -294,10 +312,11 @@ export type HeaderAt = (height: number) => Header;
 
 /** @see spec/protocol/receipt.md V20, V21 */
 export function checkHistory(
-  receipt: Receipt,
+  receipt: RecordEvidence,
   network: Network,
   sets: readonly SeatSet[],
   { record, ended }: ProvedRecord,
+  trace?: ProofTrace,
 ): CheckOutcome<HeaderAt> {
   const { final, headers } = receipt;
   const wrong = (because: string): CheckOutcome<never> => {
@@ -324,7 +343,13 @@ export function checkHistory(
     const mismatch = foreign(header, network, sets);
     if (mismatch !== null) return wrong(`block ${height} ${mismatch}`);
     const claim = { root: final.historyRoot, size: final.height, index: height, proof };
-    if (!verifyInclusion({ ...claim, leaf: headerHash(header) }))
+    const provesRecord = height === ended && hidesClaims(record);
+    const isAncestor = traceHashes(
+      provesRecord ? trace : undefined,
+      { name: 'history', height, finalHeight: final.height, expected: claim.root },
+      () => verifyInclusion({ ...claim, leaf: headerHash(header) }),
+    );
+    if (!isAncestor)
       return wrong(`block ${height} is not proved to be an ancestor of the final block`);
     known.set(height, header);
   }

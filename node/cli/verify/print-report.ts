@@ -15,6 +15,7 @@ import { remainingWarnings } from '../../verifier/report.ts';
 import type { VerifyReport } from '../../verifier/verify.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
+import { explanationLines } from './explain-lines.ts';
 
 /**
  * @param out - The file to which the result was written.
@@ -31,9 +32,10 @@ export function printReport(
   const body =
     report.kind === 'chain' ? chainLines(report, out, output) : bodyLines(report, out, output);
   const lines = [
-    ...(report.isDevelopment ? [developmentSentence] : []),
     // The query and the result of a verified job are shown exactly as they are.
     ...(report.verdict === 'verified' ? body : body.map(withoutVerdict)),
+    ...(report.explanation ? explanationLines(report.explanation).map(withoutVerdict) : []),
+    ...(report.isDevelopment ? [developmentSentence] : []),
     ...[...report.display.assumptions, ...remainingWarnings(report)].map(withoutVerdict),
     ...report.findings.filter(decides).map(findingLine),
     ...remedyLines(report),

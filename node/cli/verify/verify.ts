@@ -38,6 +38,7 @@ export const verify = defineCommand({
     ],
     ['anwansi verify html.receipt --trust dev --output html/', 'Check the files that a job wrote.'],
     ['anwansi verify account.proof --trust trust.json', 'Verify a state entry.'],
+    ['anwansi verify row.proof --trust dev --explain', 'Also show the Merkle path.'],
     [
       'anwansi verify job.receipt --trust trust.json --renew',
       'Also update the trust file with changes of validators.',
@@ -55,6 +56,11 @@ export const verify = defineCommand({
       placeholder: 'FILE|dev',
       orSource: true,
       describe: 'Trust file that identifies the network, or `dev` for any development network.',
+    },
+    explain: {
+      kind: 'flag',
+      describe:
+        'Show each hash from the proved data up to the signatures, and the link that fails.',
     },
     renew: {
       kind: 'flag',
@@ -246,7 +252,7 @@ export const verify = defineCommand({
     return verdictCode(
       await verifyAndPrint(
         bytes,
-        { ...request, requirements },
+        { ...request, requirements, trace: values.explain ? [] : undefined },
         { out, source },
         context.output,
         confirm ? undefined : remember,

@@ -121,11 +121,11 @@ const nothingToFold: FoldOutcome = { kind: 'not-run', because: 'there is nothing
 
 function auditOptions(
   { program, copy: input }: JobDescription<unknown>,
-  { copies, host }: VerifyRequest,
+  { copies, host, trace }: VerifyRequest,
 ): AuditOptions {
   const { suite, nowMs } = host;
   const { copy, supplied, standsFor } = program;
-  const options = { suite, nowMs, input, program: copy?.bytes, supplied, standsFor };
+  const options = { suite, nowMs, trace, input, program: copy?.bytes, supplied, standsFor };
   if (copies.reexecute === undefined) return options;
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const seed = crypto.getRandomValues(new Uint8Array(32));

@@ -28,6 +28,7 @@ export async function stagedEvidence(
   const { audit, conclusion, query } = auditStaged(bytes, trust, {
     suite: host.suite,
     nowMs: host.nowMs,
+    trace: request.trace,
   });
   const fields = { kind: 'staged', outputs: [] } as const;
   const parts = (audit.segments ?? []).flatMap(jobParts);

@@ -7,7 +7,7 @@ import {
 } from '../../../protocol/receipt/table/statement-audit.ts';
 import { oneLine } from '../../base/text.ts';
 import { type Fact, type FileEvidence, reportFinding } from '../evidence.ts';
-import type { VerifyRequest } from '../request.ts';
+import { auditSettings, type VerifyRequest } from '../request.ts';
 import { controlText } from './control-text.ts';
 import { checkRowOpening, type OpenedField, openedFact, readOpening } from './openings.ts';
 import { compareRowCopies } from './table.ts';
@@ -25,7 +25,11 @@ export async function statementEvidence(
   request: VerifyRequest,
 ): Promise<FileEvidence<RowStatementFields>> {
   const given = (request.copies.opening ?? []).map(readOpening);
-  const { findings, proved, file, signers } = auditStatement(bytes, request.trust, request.host);
+  const { findings, proved, file, signers } = auditStatement(
+    bytes,
+    request.trust,
+    auditSettings(request),
+  );
   const accounts = proved ? [{ role: 'owner', key: proved.owner } as const] : [];
   const part = { name: 'the statement', id: '', isUsed: true, accounts };
   const parts = signers === null ? [] : [{ ...part, signers, history: file!.seats }];

@@ -7,7 +7,7 @@ import {
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import { oneLine } from '../../base/text.ts';
 import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
-import type { VerifyRequest } from '../request.ts';
+import { auditSettings, type VerifyRequest } from '../request.ts';
 import { stateParts } from '../state.ts';
 import { dateText } from '../text.ts';
 import { compareRowCopies, holderOf } from './table.ts';
@@ -19,8 +19,8 @@ export async function tableRowsEvidence(
   bytes: Uint8Array,
   request: VerifyRequest,
 ): Promise<FileEvidence<TableRowsFields>> {
-  const { trust, host } = request;
-  const { findings, proved, states } = auditRowsProof(bytes, trust, host);
+  const { trust } = request;
+  const { findings, proved, states } = auditRowsProof(bytes, trust, auditSettings(request));
   const accounts = proved ? [{ role: 'owner', key: proved.entry.owner } as const] : [];
   // The two proofs can be of one entry at different times.
   const parts = states.flatMap(stateParts).map((part, at) => ({ ...part, id: `${at}`, accounts }));

@@ -28,7 +28,13 @@ import {
   type ReportFinding,
   reportFinding,
 } from '../evidence.ts';
-import type { BuiltProgram, FileContent, InputSource, VerifyRequest } from '../request.ts';
+import {
+  auditSettings,
+  type BuiltProgram,
+  type FileContent,
+  type InputSource,
+  type VerifyRequest,
+} from '../request.ts';
 import { stateParts } from '../state.ts';
 import { sentence } from '../text.ts';
 import { oneBatch } from './batch.ts';
@@ -48,7 +54,7 @@ export async function tableEvidence(
   bytes: Uint8Array,
   request: VerifyRequest,
 ): Promise<FileEvidence<TableFields>> {
-  const { findings, proved, state } = auditTableProof(bytes, request.trust, request.host);
+  const { findings, proved, state } = auditTableProof(bytes, request.trust, auditSettings(request));
   const signed = { title: '', findings, parts: stateParts(state) };
   if (proved === null) {
     const fields = { kind: 'table-proof', proved } as const;

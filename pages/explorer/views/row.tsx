@@ -1,12 +1,23 @@
-/** The page of one row: its value, its history, and its statement and proof to save. */
-import { useState } from 'preact/hooks';
+/** The page of one row: its value, its history, the chain of its proof, and files to save. */
+import { useMemo, useState } from 'preact/hooks';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
+import { chainView } from '../../audit/chain.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { Card, Download, Grid, nameText, oneLine, Page, Value, Verified } from '../parts.tsx';
+import {
+  Card,
+  Download,
+  Grid,
+  Mount,
+  nameText,
+  oneLine,
+  Page,
+  Value,
+  Verified,
+} from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { columnsOf, isRecord } from '../values.ts';
 import { History } from './history.tsx';
@@ -94,6 +105,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
   const row = useLoad('row', (signal) =>
     perform('tables.js', 'row', { table: address, key: rowKey, at }, { signal }),
   );
+  const chain = useMemo(() => (row.data ? [chainView(row.data.explanation)!] : []), [row.data]);
   const [wantsStatement, setWantsStatement] = useState(false);
   return (
     <Page
@@ -160,6 +172,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                 <FileLinks what="proof" rowKey={rowKey} bytes={proof} />
               </Card>
             </div>
+            <Mount nodes={chain} />
           </>
         )}
       </Loaded>

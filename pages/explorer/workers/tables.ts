@@ -9,9 +9,16 @@ import { provedRange } from '../../../node/client/tables/read/range.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
+import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
+import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
+import {
+  auditRowsProof,
+  isRowsProof,
+  otherRowCount,
+} from '../../../protocol/receipt/table/rows-proof.ts';
+import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
@@ -75,17 +82,22 @@ const tasks = {
     };
   },
   row: async ({ table, key, at }: RowName, access: NodeAccess) => {
-    const tables = tableAccountOf(await sessionOf(access));
+    const session = await sessionOf(access);
+    const tables = tableAccountOf(session);
     const read = await (at === undefined
       ? tables.get(table, key)
       : tables.getMany(table, [key], { at }));
     const value = 'rows' in read ? read.rows[0]!.value : read.value;
     const { version, proof, staleWarning } = read;
+    const trace: ProofTrace = [];
+    const audit = isRowsProof(proof) ? auditRowsProof : auditTableProof;
+    const { findings } = audit(proof, session.trust, { suite: session.suite, trace });
     return {
       value,
       version,
       proof,
       staleWarning,
+      explanation: explainProof(trace, findings),
       otherCount: otherRowCount(proof, Number(value !== null)),
     };
   },

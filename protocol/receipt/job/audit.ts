@@ -47,6 +47,7 @@ import {
   type ProvedRecord,
 } from '../finality.ts';
 import type { Signers } from '../signers.ts';
+import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
@@ -87,6 +88,8 @@ export type AuditOptions = {
   readonly suite?: CryptoSuite;
   /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
+  /** Receives the hashes and signatures that the audit checks. */
+  readonly trace?: ProofTrace | undefined;
   /** Subtasks that the reader wants to re-execute. */
   readonly reexecute?: ReexecutionOptions;
   /** The reader's copies of the input and the program. The job must have been run on these. */
@@ -260,7 +263,7 @@ type Evidence = {
 function gatherEvidence(
   bytes: Uint8Array,
   trust: Trust | null,
-  { suite = portableSuite, nowMs, ...copies }: AuditOptions,
+  { suite = portableSuite, nowMs, trace, ...copies }: AuditOptions,
   report: RecordFinding,
   shared: HashedProgram | undefined,
 ): Evidence {
@@ -268,18 +271,18 @@ function gatherEvidence(
   const unread = { receipt, proved: null, job: null, question: null, lanes: null };
   if (receipt === null) return { ...unread, signers: null };
   const start = report('network', checkNetwork(receipt, trust, suite));
-  const finality = start && report('finality', checkFinality(receipt, start, trust, nowMs));
+  const finality = start && report('finality', checkFinality(receipt, start, trust, nowMs, trace));
   const nothing: Evidence = { ...unread, signers: finality?.signers ?? null };
-  const proved = finality && report('record', checkRecord(receipt, finality.final));
+  const proved = finality && report('record', checkRecord(receipt, finality.final, trace));
   if (start === null || proved === null) return nothing;
   const { sets } = finality!;
-  const headerAt = report('history', checkHistory(receipt, start, sets, proved));
+  const headerAt = report('history', checkHistory(receipt, start, sets, proved, trace));
   if (headerAt === null) return { ...nothing, proved };
   const network = networkOfJob(start, sets, headerAt(proved.record.includedHeight));
   const job = report('job', checkJob(receipt, network, proved, headerAt));
   const plan = job && report('draw', checkDraw(receipt, network, proved, headerAt));
   if (plan === null) return { ...nothing, proved, job };
-  const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, report);
+  const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, report, trace);
   const program = report('program', checkProgram(receipt, job!, copies, shared));
   const sound = lanes !== null && program !== null;
   const { timeMs } = headerAt(proved.ended);
@@ -314,6 +317,7 @@ function readReceipt(bytes: Uint8Array): CheckOutcome<Receipt> {
 function checkLanes(
   { receipt, network, proved, headerAt, job, plan }: Omit<SoundReceipt, 'lanes'>,
   report: RecordFinding,
+  trace: ProofTrace | undefined,
 ): readonly AuditedLane[] | null {
   if (receipt.lanes.length !== plan.lanes) {
     mark('V58');
@@ -330,7 +334,7 @@ function checkLanes(
   }
   const question = { network, proved, headerAt, job, orderOf: permutations(network, headerAt) };
   const lanes = receipt.lanes.map((carried, lane) =>
-    report('lane', checkLane(lane, carried, question), lane),
+    report('lane', checkLane(lane, carried, question, trace), lane),
   );
   const sound = lanes.filter((lane) => lane !== null);
   return sound.length === lanes.length ? sound : null;

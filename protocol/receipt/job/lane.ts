@@ -25,6 +25,7 @@ import { listRoot } from '../../merkle/list.ts';
 import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { LoggedStatement, ReceiptLane } from './receipt.ts';
 import { logEntries, replayLane, replayLegacyLane } from './replay.ts';
@@ -61,7 +62,7 @@ export function permutations(
 export type SeatVerdict = LegacySlotVerdict | SlotVerdict;
 
 /** A replayed lane, in a form that is independent of the network's version. */
-type ReplayedLane = {
+export type ReplayedLane = {
   readonly closed: ClosedLane;
   readonly waves: readonly { readonly skippedViews: number; readonly reopened: boolean }[];
   /** In the public order of the draws. */
@@ -96,12 +97,12 @@ export function laneReport({ claim, closed, waves, seats }: AuditedLane, lane: n
   return { lane, claim, waves: waves.length, closed: closed.closed, seats };
 }
 
-/** @see spec/protocol/receipt.md V30 to V36 */
-export function checkLane(
+/** Checks who was drawn for a lane, and what they signed. @see spec/protocol/receipt.md V30 to V33 */
+export function checkLaneLog(
   lane: number,
-  carried: ReceiptLane,
+  carried: Pick<ReceiptLane, 'log'>,
   question: LaneAuditInput,
-): CheckOutcome<AuditedLane> {
+): CheckOutcome<ReplayedLane> {
   const { record } = question.proved;
   const closed = record.lanes[lane]!;
   if (
@@ -128,15 +129,30 @@ export function checkLane(
       'AUDIT_ACCEPTANCE',
       "replaying the lane's messages gives a different outcome from the job record",
     );
-  const claim = closed.claim!;
+  return holds("the lane's messages lead to the outcome in the job record", state);
+}
+
+/** @see spec/protocol/receipt.md V30 to V36 */
+export function checkLane(
+  lane: number,
+  carried: ReceiptLane,
+  question: LaneAuditInput,
+  trace?: ProofTrace,
+): CheckOutcome<AuditedLane> {
+  const { value: state, ...logged } = checkLaneLog(lane, carried, question);
+  if (state === null) return { ...logged, value: null };
+  const claim = question.proved.record.lanes[lane]!.claim!;
   const fault = leafFault(lane, carried, claim, question);
   if (fault !== null) return wrong('V34', 'AUDIT_LEAVES', fault);
   const { leaves, value } = carried;
-  const named = value === null ? null : blobCid(value);
+  const expected = claim.valueCid;
+  const agreed = state.seats.flatMap(({ seat, verdict }) => (verdict === 'agreed' ? seat : []));
   const fits =
-    named === null || claim.valueCid === null
-      ? named === claim.valueCid
-      : sameBytes(named, claim.valueCid);
+    value === null || expected === null
+      ? value === expected
+      : traceHashes(trace, { name: 'lane', lane, agreed, expected }, () =>
+          sameBytes(blobCid(value), expected),
+        );
   if (!fits)
     return wrong(
       'V35',
@@ -200,7 +216,7 @@ function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => Wave
 
 function replayedLegacy(
   lane: number,
-  { log }: ReceiptLane,
+  { log }: Pick<ReceiptLane, 'log'>,
   question: LaneAuditInput,
 ): ReplayedLane | string {
   const { network, proved, headerAt } = question;
@@ -231,7 +247,7 @@ function replayedLegacy(
 /** @see spec/protocol/receipt.md V71 */
 function replayed(
   lane: number,
-  { log }: ReceiptLane,
+  { log }: Pick<ReceiptLane, 'log'>,
   question: LaneAuditInput,
 ): ReplayedLane | string {
   mark('V71');

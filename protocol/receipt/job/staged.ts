@@ -97,7 +97,7 @@ export function readStaged(bytes: Uint8Array): CheckOutcome<StagedReceipt> {
   return holds(`a staged receipt with ${jobs} jobs`, staged);
 }
 
-export type StagedAuditOptions = Pick<AuditOptions, 'suite' | 'nowMs'> & {
+export type StagedAuditOptions = Pick<AuditOptions, 'suite' | 'nowMs' | 'trace'> & {
   /** Audits that the caller made with the same trust, by stage and job. They are not repeated. */
   readonly audited?: readonly (readonly Audit[])[];
 };

@@ -24,6 +24,7 @@ import { verifyMapProof } from '../../merkle/proof.ts';
 import { StateProofError } from '../error.ts';
 import { checkFinality, checkNetwork, type Network } from '../finality.ts';
 import type { Signers } from '../signers.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import { genesisHeader } from '../trust/genesis-header.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
@@ -81,6 +82,8 @@ export type StateAuditOptions = {
   readonly suite?: CryptoSuite;
   /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
+  /** Receives the hashes and signatures that the audit checks. */
+  readonly trace?: ProofTrace | undefined;
 };
 
 /**
@@ -92,7 +95,7 @@ export type StateAuditOptions = {
 export function auditStateProof(
   bytes: Uint8Array,
   trust: Trust | null,
-  { suite = portableSuite, nowMs }: StateAuditOptions = {},
+  { suite = portableSuite, nowMs, trace }: StateAuditOptions = {},
 ): StateAudit {
   const findings: StateFinding[] = [];
   const report = <T>(
@@ -104,10 +107,11 @@ export function auditStateProof(
   };
   const proof = report('proof', readProof(bytes));
   const network = proof && report('network', checkNetwork(proof, trust, suite));
-  const finality = network && report('finality', checkFinality(proof!, network, trust, nowMs));
+  const finality =
+    network && report('finality', checkFinality(proof!, network, trust, nowMs, trace));
   const final = finality?.final ?? null;
   const rooted = final && report('history', checkOrigin(proof!, network!, final));
-  if (rooted !== null) report('state', checkEntry(proof!, final!));
+  if (rooted !== null) report('state', checkEntry(proof!, final!, trace));
   fillSkipped(findings);
   const { verdict, code } = verdictOf(findings);
   const proved = verdict === 'verified' ? provedEntry(proof!, network!) : null;
@@ -146,10 +150,16 @@ function checkOrigin(
 function checkEntry(
   { key, path, value, mapProof }: StateProof,
   { height, stateRoot }: Header,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<true> {
   const name = formatStateKey(key);
   const held = value === null ? 'nothing' : `the given ${value.length}-byte value`;
-  if (!sameBytes(path, mapPath(key)) || !verifyMapProof(stateRoot, key, value, mapProof)) {
+  const isInState =
+    sameBytes(path, mapPath(key)) &&
+    traceHashes(trace, { name: 'state', key, height, expected: stateRoot }, () =>
+      verifyMapProof(stateRoot, key, value, mapProof),
+    );
+  if (!isInState) {
     mark('V67');
     const because = `the proof that ${name} holds ${held} does not match the finalized state`;
     return fails('AUDIT_STATE', because);

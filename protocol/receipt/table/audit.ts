@@ -45,6 +45,7 @@ import {
   type StateFinding,
 } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
@@ -153,11 +154,14 @@ export function auditTableProof(
   let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
   const about = file?.about;
   if (about && isAboutHead(about))
-    shown = report('row', shown?.kind === 'row' ? checkRows(shown, about) : undefined);
+    shown = report(
+      'row',
+      shown?.kind === 'row' ? checkRows(shown, about, options.trace) : undefined,
+    );
   if (about?.kind === 'outcome')
     shown = report(
       'outcome',
-      shown?.kind === 'transition' ? checkMessage(shown, about) : undefined,
+      shown?.kind === 'transition' ? checkMessage(shown, about, options.trace) : undefined,
     );
   const terms = shown && tableTerms(shown, state!.proof!.final.version!);
   report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
@@ -236,11 +240,12 @@ function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOf
 function checkMessage(
   { table, record, order }: Extract<ProvedOfTable, { kind: 'transition' }>,
   about: About<'outcome'>,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedOfTable> {
   mark('Z144');
   if (record.outcome.kind !== 'done' || !order?.outcomes)
     return fails('AUDIT_OUTCOME', 'the order is not a successful order of transactions');
-  const { value, ...outcome } = checkOutcome(order.outcomes, record.messages, about);
+  const { value, ...outcome } = checkOutcome(order.outcomes, record.messages, about, trace);
   return { ...outcome, value: value && { kind: 'outcome', table, record, order, ...value } };
 }
 
@@ -285,21 +290,23 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
 function checkRows(
   shown: Extract<ProvedOfTable, { kind: 'row' }>,
   about: About<'row' | 'trieRow' | 'range'>,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedOfTable> {
-  if (about.kind !== 'range') return checkRow(shown, about);
+  if (about.kind !== 'range') return checkRow(shown, about, trace);
   const { table, head } = shown;
-  const { value, ...outcome } = checkRange(head.root, about.range, about.witness);
+  const { value, ...outcome } = checkRange(head.root, about.range, about.witness, trace);
   return { ...outcome, value: value && { kind: 'range', table, head, ...value } };
 }
 
 function checkRow(
   shown: Extract<ProvedOfTable, { kind: 'row' }>,
   about: About<'row' | 'trieRow'>,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedOfTable> {
   const { value, ...outcome } =
     about.kind === 'row'
-      ? checkPage(shown.head, about)
-      : checkTrieRows(shown.head.root, about.witness, [about.key]);
+      ? checkPage(shown.head, about, trace)
+      : checkTrieRows(shown.head.root, about.witness, [about.key], trace);
   const row = value && ('value' in value ? value : value[0]!);
   return {
     ...outcome,
@@ -312,11 +319,15 @@ type RowInPage = Omit<About<'row'>, 'kind'>;
 export function checkPageUnder(
   { root, pages: size }: Pick<TableHead, 'root' | 'pages'>,
   { page, index, path: proof, lines }: Omit<RowInPage, 'key'>,
+  trace?: ProofTrace,
 ): CheckOutcome<true> {
   const leaf = pageCodec.encode(page);
-  if (!isCid(root) || !verifyInclusion({ root: cidDigest(root), size, index, leaf, proof }))
+  const isListed = (): boolean =>
+    isCid(root) && verifyInclusion({ root: cidDigest(root), size, index, leaf, proof });
+  if (!traceHashes(trace, { name: 'page-list', index, expected: root }, isListed))
     return fails('AUDIT_ROW', "the page in the proof does not match the table's root hash");
-  if (!sameBytes(blobCid(lines), page.cid))
+  const hasRows = (): boolean => sameBytes(blobCid(lines), page.cid);
+  if (!traceHashes(trace, { name: 'page', index, expected: page.cid }, hasRows))
     return fails('AUDIT_ROW', "the rows in the proof do not match the page's hash");
   return holds(`page ${index} belongs to the version`, true);
 }
@@ -325,10 +336,11 @@ export function checkPageUnder(
 export function checkPage(
   version: Pick<TableHead, 'root' | 'pages'>,
   about: RowInPage,
+  trace?: ProofTrace,
 ): CheckOutcome<{ readonly value: string | null }> {
   mark('Z52');
   const { key, page, index, lines } = about;
-  const under = checkPageUnder(version, about);
+  const under = checkPageUnder(version, about, trace);
   if (under.value === null) return { ...under, value: null };
   if (!isUnder(pathOf(key), page.prefix))
     return fails('AUDIT_ROW', 'the key belongs to a different page from the one in the proof');

@@ -5,6 +5,7 @@ import { listProofShape, verifyInclusion } from '../../merkle/list.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
 import { InvalidRow, keyText, parseTuple, textOfBytes, valueText } from '../../table/row.ts';
 import { type FailureCause, parseOutcome } from '../../table/transact/outcomes.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import { requestField, type SignedOutcome, signedOutcomeText } from './signed-outcome.ts';
 
@@ -39,9 +40,11 @@ export function checkOutcome(
   root: Uint8Array,
   size: number,
   { line, leaf, path }: OutcomeInclusion,
+  trace?: ProofTrace,
 ): CheckOutcome<ProvedMessage> {
   mark('Z145');
-  if (!verifyInclusion({ root, size, index: line - 1, leaf, proof: path }))
+  const claim = { root, size, index: line - 1, leaf, proof: path };
+  if (!traceHashes(trace, { name: 'outcome', expected: root }, () => verifyInclusion(claim)))
     return fails('AUDIT_OUTCOME', "the message and its outcome do not match the order's root hash");
   try {
     const proved = messageOfLeaf(line, leaf);

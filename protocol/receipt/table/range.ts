@@ -6,6 +6,7 @@ import { rowKeyBytesMax, textAt } from '../../table/row.ts';
 import { rangeSpan } from '../../table/trie/path.ts';
 import { grains, pathQuery, select, spanQuery, type TrieQuery } from '../../table/trie/view.ts';
 import { viewOfWitness } from '../../table/trie/witness.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import { storedValueOf } from './trie-rows.ts';
 
@@ -50,9 +51,12 @@ export function checkRange(
   root: Uint8Array,
   range: KeyRange,
   witness: Uint8Array,
+  trace?: ProofTrace,
 ): CheckOutcome<ProvedRange> {
   mark('Z142');
-  const view = viewOfWitness(root, witness);
+  const view = traceHashes(trace, { name: 'row', expected: root }, () =>
+    viewOfWitness(root, witness),
+  );
   if (view === null) return fails('AUDIT_ROW', "the proof does not match the table's root hash");
   const flaw = rangeFlaw(range, view.separator);
   if (flaw !== null) return fails('AUDIT_ROW', flaw);

@@ -31,6 +31,7 @@ import {
 } from '../state/audit.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
+import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
 import { checkPage, headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
@@ -196,14 +197,16 @@ export function auditRowsProof(
       ? holds(`the file is a well-formed proof of rows (${bytes.length} bytes)`, decoded)
       : fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged'),
   );
-  const states = [file?.state, file?.later].flatMap((state) =>
-    state ? auditStateProof(state, trust, options) : [],
+  // The later proof only dates the version, so it is not a link between the rows and a signature.
+  const { trace, ...untraced } = options;
+  const states = [file?.state, file?.later].flatMap((state, at) =>
+    state ? auditStateProof(state, trust, at === 0 ? options : untraced) : [],
   );
   findings.push(...((states.find(({ proved }) => proved === null) ?? states[0])?.findings ?? []));
   const entries = states.flatMap(({ proved }) => proved ?? []);
   const isSigned = file !== null && entries.length === states.length;
   const shown = isSigned ? report('table', checkVersion(file.tableVersion, entries)) : null;
-  const rows = shown && report('row', checkRows(file!, shown.root));
+  const rows = shown && report('row', checkRows(file!, shown.root, trace));
   if (rows) report('policy', checkTerms(rowsTerms(shown, states[0]!), trust!.policy));
   const { verdict, code } = verdictOf(findings);
   return {
@@ -264,8 +267,9 @@ export function checkVersion(
 function checkRows(
   file: RowsProof | TrieRowsProof,
   root: Uint8Array,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedRows['rows']> {
-  if ('witness' in file) return checkTrieRows(root, file.witness, file.keys);
+  if ('witness' in file) return checkTrieRows(root, file.witness, file.keys, trace);
   const { keys, pages, pageCount } = file;
   mark('Z92');
   const used = keys.map((key) => pages.find(({ page }) => isUnder(pathOf(key), page.prefix)));
@@ -273,7 +277,7 @@ function checkRows(
     return fails('AUDIT_ROW', 'the pages in the proof are not those of its keys');
   const rows: ProvedRows['rows'][number][] = [];
   for (const [at, key] of keys.entries()) {
-    const outcome = checkPage({ root, pages: pageCount }, { ...used[at]!, key });
+    const outcome = checkPage({ root, pages: pageCount }, { ...used[at]!, key }, trace);
     if (outcome.value === null) return { ...outcome, value: null };
     rows.push({ key, ...outcome.value });
   }

@@ -12,6 +12,7 @@ import { frontVersion } from '../magic.ts';
 import type { Signers } from '../signers.ts';
 import type { StateAuditOptions } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
+import { type ProofTrace, traceHashes, traceSignatures } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
@@ -62,7 +63,7 @@ export type StatementAudit = {
 export function auditStatement(
   bytes: Uint8Array,
   trust: Trust | null,
-  { suite = portableSuite, nowMs }: StateAuditOptions = {},
+  { suite = portableSuite, nowMs, trace }: StateAuditOptions = {},
 ): StatementAudit {
   const findings: StatementAudit['findings'][number][] = [];
   const report = <T>(check: StatementCheck, { value, ...finding }: CheckOutcome<T>): T | null => {
@@ -71,9 +72,11 @@ export function auditStatement(
   };
   const file = report('file', readStatement(bytes));
   const network = file && report('network', checkNetwork(file.seats, trust, suite));
-  const finality = network && report('finality', checkFinality(file!.seats, network, trust, nowMs));
-  const isSigned = finality && report('signatures', checkSignatures(file!, network!, finality));
-  const row = isSigned && report('row', checkLeaf(file!));
+  const finality =
+    network && report('finality', checkFinality(file!.seats, network, trust, nowMs, trace));
+  const isSigned =
+    finality && report('signatures', checkSignatures(file!, network!, finality, trace));
+  const row = isSigned && report('row', checkLeaf(file!, trace));
   if (row && trust) report('policy', checkTerms(statementTerms(file!), trust.policy));
   const { verdict, code } = verdictOf(findings);
   const audit = { findings, verdict, code, file, signers: finality?.signers ?? null };
@@ -110,6 +113,7 @@ function checkSignatures(
   { claim, signatures }: StatementFile,
   { id, suite }: Network,
   { final, sets }: Finality,
+  trace: ProofTrace | undefined,
 ): CheckOutcome<true> {
   mark('Z96');
   const { digest, seats } = sets.at(-1)!;
@@ -117,26 +121,31 @@ function checkSignatures(
   if (!sameBytes(claim.seatSet, digest) || claim.untilMs > final.timeMs)
     return fails('AUDIT_ROW_STATEMENT', 'the statement does not belong to the block in the file');
   const message = claimMessage(id, claim);
-  const isValid = signatures.every(
-    ({ seat, signature }, at) =>
-      seat > (signatures[at - 1]?.seat ?? -1) &&
-      seat < seats.length &&
-      suite.verify(seats[seat]!.publicKey, message, signature),
-  );
-  return isValid && signatures.length === quorum(seats.length)
+  const fault = traceSignatures(trace, { name: 'statement', seats }, suite, (observed) => {
+    const isValid = signatures.every(
+      ({ seat, signature }, at) =>
+        seat > (signatures[at - 1]?.seat ?? -1) &&
+        seat < seats.length &&
+        observed.verify(seats[seat]!.publicKey, message, signature),
+    );
+    return isValid && signatures.length === quorum(seats.length)
+      ? null
+      : 'a quorum of the validators has not signed this statement';
+  });
+  return fault === null
     ? holds(`${signatures.length} of ${seats.length} validators signed the statement`, true)
-    : fails('AUDIT_ROW_STATEMENT', 'a quorum of the validators has not signed this statement');
+    : fails('AUDIT_ROW_STATEMENT', fault);
 }
 
-function checkLeaf({
-  claim,
-  leaf,
-  index,
-  path,
-}: StatementFile): CheckOutcome<Pick<ProvedStatement, 'key' | 'value'>> {
+function checkLeaf(
+  { claim, leaf, index, path }: StatementFile,
+  trace: ProofTrace | undefined,
+): CheckOutcome<Pick<ProvedStatement, 'key' | 'value'>> {
   mark('Z97');
-  if (!verifyInclusion({ root: claim.root, size: claim.count, index, leaf, proof: path }))
-    return fails('AUDIT_ROW', 'the row is not among those that the validators signed');
+  const isListed = traceHashes(trace, { name: 'stated-row', expected: claim.root }, () =>
+    verifyInclusion({ root: claim.root, size: claim.count, index, leaf, proof: path }),
+  );
+  if (!isListed) return fails('AUDIT_ROW', 'the row is not among those that the validators signed');
   try {
     return holds('the validators signed this row', rowOfLeaf(leaf));
   } catch (error) {

@@ -4,6 +4,7 @@ import { InvalidRow, parseJsonText, quoted, valueText } from '../../table/row.ts
 import { valueOfLine } from '../../table/trie/overlay.ts';
 import { grains, pathQuery, select, spanQuery } from '../../table/trie/view.ts';
 import { viewOfWitness } from '../../table/trie/witness.ts';
+import { type ProofTrace, traceHashes } from '../trace.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 
 /** Enough for one row at the greatest depth. */
@@ -17,9 +18,12 @@ export function checkTrieRows(
   root: Uint8Array,
   witness: Uint8Array,
   keys: readonly string[],
+  trace?: ProofTrace,
 ): CheckOutcome<readonly WitnessedRow[]> {
   mark('Z114');
-  const view = viewOfWitness(root, witness);
+  const view = traceHashes(trace, { name: 'row', expected: root }, () =>
+    viewOfWitness(root, witness),
+  );
   if (view === null) return fails('AUDIT_ROW', "the proof does not match the table's root hash");
   const paths = keys.map((key) => view.pathOf(key));
   const shown = select(view.top, spanQuery(grains.rows), view.tryOpen).pieces;

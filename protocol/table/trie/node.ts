@@ -10,7 +10,7 @@ import { bitAt, type PathPrefix, pathBytesMax, prefixOf, sharedBits } from './pa
 
 export const trieBytesMax = 2 ** 44;
 /** The first byte of what is hashed. */
-const tags = { row: 0x10, branch: 0x11, root: 0x12 } as const;
+export const trieTags = { row: 0x10, branch: 0x11, root: 0x12 } as const;
 const countBytes = 6;
 const countLimit = 2 ** (8 * countBytes);
 const fixedSummaryBytes = 2 + 2 * countBytes + digestBytes;
@@ -115,8 +115,8 @@ function digestOfScratch(length: number): string {
 function rowDigest(line: string): string {
   const { read, written } = encoder.encodeInto(line, afterTag);
   // Only colluding seats can have written a line that does not fit.
-  if (read < line.length) return byteText(sha256OfParts(Uint8Array.of(tags.row), utf8(line)));
-  scratch[0] = tags.row;
+  if (read < line.length) return byteText(sha256OfParts(Uint8Array.of(trieTags.row), utf8(line)));
+  scratch[0] = trieTags.row;
   return digestOfScratch(1 + written);
 }
 
@@ -125,7 +125,7 @@ function branchDigest(left: TrieNode, right: TrieNode): string {
   mark('Z102');
   // Both are hashed first, because that uses the same buffer.
   void [left.digest, right.digest];
-  scratch[0] = tags.branch;
+  scratch[0] = trieTags.branch;
   return digestOfScratch(writeSummary(right, scratch, writeSummary(left, scratch, 1)));
 }
 
@@ -251,7 +251,7 @@ export function trieRoot(separator: string | null, top: TrieSummary | null): Cid
   mark('Z103');
   const text = utf8(separator ?? '');
   const summary = summariesOf(top === null ? [] : [top]);
-  return rawCid(sha256OfParts(Uint8Array.of(tags.root, text.length), text, summary));
+  return rawCid(sha256OfParts(Uint8Array.of(trieTags.root, text.length), text, summary));
 }
 
 /** Whether a root is that of a table of format 2. */
