@@ -494,7 +494,7 @@ export const codeTable: Readonly<Record<string, CodeRow>> = {
   RECEIPT_MALFORMED: ['The receipt cannot be decoded, or is not in canonical form.', 'It was changed, or was not issued by an honest node.', 'Do not rely on the receipt; get another one from a node.', 'refuted'],
   RECEIPT_NOT_A_RECEIPT: ['The file is neither a receipt nor a state proof.', 'The expected file header is missing.', 'Give a file that --receipt or --proof wrote.', 'usage'],
   RECEIPT_NOT_FOUND: ['There is no such receipt or state proof.', 'The path does not exist, or is not a regular file.', 'Check the path; it is relative to the current directory.', 'notFound'],
-  RECEIPT_OF_MACHINE: ['This job has no receipt.', "It is a machine's turn or a `compute` request, so no account signed it.", 'Prove what it wrote with `anwansi machine get NAME KEY --proof FILE`.', 'usage'],
+  RECEIPT_OF_MACHINE: ['This job has no receipt.', "It is a step of a table's transition, a machine's turn or a `compute` request, so no account signed it.", 'For a table, use `anwansi table log TABLE --number N --receipt FILE`. For a machine, use `anwansi machine get NAME KEY --proof FILE`.', 'usage'],
   RECEIPT_PIECE_MISSING: ['This node lacks a part of the receipt.', 'It was offline, or has evicted it.', 'Ask a node that was drawn for the job.', 'inconclusive'],
   RECEIPT_TOO_LARGE: ["The job's partial results are too large for a receipt.", 'A receipt can hold 256 MiB of partial results.', 'Change the program to produce smaller values.', 'jobFailed'],
   RECEIPT_UNVERIFIED: ['The receipt that was just issued does not verify.', 'The check named in the message failed or could not be completed.', 'Verify the receipt file separately; if this repeats, report it with the findings.', 'inconclusive'],

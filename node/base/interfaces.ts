@@ -158,6 +158,8 @@ export const buckets = {
   signers: 28,
   /** The height and the outcome of each transaction, by its id. */
   transaction: 29,
+  /** The jobs that the ledger has ordered for tables. */
+  tableJob: 30,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -5,7 +5,8 @@ import { useHashLocation } from 'wouter-preact/use-hash-location';
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import { visible } from '../elements.ts';
 import { links, textOf } from './links.ts';
-import { access, storageKeys, useNetwork } from './network.ts';
+import { useLoad } from './load.tsx';
+import { access, ask, node, storageKeys, useNetwork } from './network.ts';
 import { Page, trustName } from './parts.tsx';
 import { AccountPage } from './views/account.tsx';
 import { BlockPage, BlocksPage, TransactionPage } from './views/blocks.tsx';
@@ -118,7 +119,26 @@ export function App() {
   );
 }
 
+/** These sections are hidden while their lists are empty. */
+const optionalLists = { tables: ask.tables, jobs: node.jobs, machines: node.machines };
+
+function useUnusedSections(): ReadonlySet<string> {
+  const unused = useRef(new Set(Object.keys(optionalLists))).current;
+  const isConnected = useNetwork().status !== null;
+  const look = async (): Promise<void> => {
+    for (const [name, list] of Object.entries(optionalLists)) {
+      if (!isConnected || !unused.has(name)) continue;
+      // A network with early rules may refuse the request.
+      const page = await list({ limit: 1 }).catch(() => null);
+      if (page !== null && (page.data.length > 0 || page.next !== null)) unused.delete(name);
+    }
+  };
+  useLoad(`${isConnected}`, look, true);
+  return unused;
+}
+
 function Header({ section }: { readonly section: string }) {
+  const unused = useUnusedSections();
   const search = (event: SubmitEvent): void => {
     event.preventDefault();
     const wanted = `${new FormData(event.target as HTMLFormElement).get('text')}`.trim();
@@ -127,6 +147,7 @@ function Header({ section }: { readonly section: string }) {
   };
   const sectionLinks = (from: number) => [
     ...Object.entries(sections)
+      .filter(([name]) => name === section || !unused.has(name))
       .slice(from)
       .map(([name, title]) => (
         <a key={name} href={`#/${name}`} aria-current={name === section ? 'page' : undefined}>

@@ -46,6 +46,17 @@ export function useLoad<T>(
   return result.of === of ? { ...result, reload } : { reload };
 }
 
+const repeatMs = 500;
+
+/** Loads again shortly after each success. Draws and deadlines also happen in blocks without content. */
+export function useRepeat({ data, reload }: Loading<object>, isActive: boolean): void {
+  useEffect(() => {
+    if (!isActive || data === undefined) return;
+    const timer = setTimeout(reload, repeatMs);
+    return () => clearTimeout(timer);
+  }, [data, isActive]);
+}
+
 type LoadedProps<T> = {
   readonly from: Loading<T>;
   readonly wait?: string;

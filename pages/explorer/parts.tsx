@@ -155,9 +155,13 @@ function readOwnNames(): ReadonlyMap<string, string> {
 }
 const ownNames = readOwnNames();
 
-export function Account({ id }: { readonly id: string }) {
+export function useAccountName(id: string | undefined): string | undefined {
   const declared = useNetwork().names.find(({ key }) => key === id)?.name;
-  return <Id id={id} href={links.account(id)} name={ownNames.get(id) ?? declared} />;
+  return ownNames.get(id ?? '') ?? declared;
+}
+
+export function Account({ id }: { readonly id: string }) {
+  return <Id id={id} href={links.account(id)} name={useAccountName(id)} />;
 }
 
 export function Accounts({ ids }: { readonly ids: readonly string[] }) {

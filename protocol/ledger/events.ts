@@ -31,7 +31,14 @@ export type BatchEvent = {
   | { readonly kind: 'batch-ended'; readonly number: number }
 );
 
-export type LedgerEvent = AdminEvent | BatchEvent;
+/** The job of a group of orders was ordered. */
+type GroupEvent = {
+  readonly kind: 'group-job';
+  readonly table: Uint8Array;
+  readonly job: Uint8Array;
+};
+
+export type LedgerEvent = AdminEvent | BatchEvent | GroupEvent;
 
 export function logAdmin(
   { events }: { readonly events: LedgerEvent[] },

@@ -7,7 +7,7 @@ export type ReceiptErrorDetail = Readonly<
   | { code: 'RECEIPT_MALFORMED'; reason: string }
   | { code: 'RECEIPT_TOO_LARGE'; valueBytes: number; valueBytesMax: number }
   | { code: 'RECEIPT_JOB_UNFINISHED'; state: string }
-  | { code: 'RECEIPT_OF_MACHINE' }
+  | { code: 'RECEIPT_OF_MACHINE'; table?: string }
   | { code: 'RECEIPT_PIECE_MISSING'; piece: string }
 >;
 
@@ -39,7 +39,9 @@ function describe(detail: ReceiptErrorDetail): string {
     case 'RECEIPT_JOB_UNFINISHED':
       return `the job is ${detail.state}; a receipt is available only after a job has settled or failed in a final block`;
     case 'RECEIPT_OF_MACHINE':
-      return 'this job ran on behalf of a machine, so it has no receipt';
+      return detail.table === undefined
+        ? 'the ledger ordered this job for a table or a machine, so it has no receipt of its own'
+        : `this job is one step of a transition of the table ${detail.table}, so it has no receipt of its own`;
     case 'RECEIPT_PIECE_MISSING':
       return `this node does not have ${detail.piece}; try another node`;
   }

@@ -15,7 +15,7 @@ test('the batch has several parts on several lanes, and the liar is outvoted', a
   const lanes = lines
     .filter((line) => line.trimStart().startsWith('run '))
     .map((line) => line.trim().split(/ {2,}/))
-    .map((cells) => cells.map((cell) => cell.split(', ')))
+    .map((cells) => cells.map((cell) => (cell === '-' ? [] : cell.split(', '))))
     .map(([, parts, drawn, , signers, outvoted = []]) => ({ parts, drawn, signers, outvoted }));
   expect(lanes.length).toBe(3);
   const parts = lanes.flatMap((lane) => lane.parts!).sort();

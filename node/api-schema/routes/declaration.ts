@@ -98,6 +98,12 @@ export const hex32 = z
   .regex(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
   .openapi({ example: '00'.repeat(32) });
 
+export const numberText = z
+  .string()
+  .regex(/^\d{1,15}$/, 'a whole number')
+  .transform(Number)
+  .openapi({ type: 'integer', minimum: 0 });
+
 /** A count in a query, with its default. */
 export function countText(max: number, fallback: number) {
   const expected = `a whole number from 1 to ${max}`;

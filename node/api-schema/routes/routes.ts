@@ -18,6 +18,7 @@ import { blobDeclarations } from './blobs.ts';
 import { chainDeclarations } from './chain.ts';
 import { explorerDeclarations } from './explorer.ts';
 import { jobDeclarations } from './jobs.ts';
+import { laneDeclarations } from './lanes.ts';
 import { machineDeclarations } from './machines.ts';
 import { nodeDeclarations } from './node.ts';
 import { statementDeclarations } from './statements.ts';
@@ -34,4 +35,5 @@ export const routes = {
   ...attestationDeclarations,
   ...statementDeclarations,
   ...explorerDeclarations,
+  ...laneDeclarations,
 };

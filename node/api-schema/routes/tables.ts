@@ -26,14 +26,10 @@ import {
   countText,
   hex32,
   jsonAnswer,
+  numberText as number,
   type RouteDeclarations,
 } from './declaration.ts';
 
-const number = z
-  .string()
-  .regex(/^\d{1,15}$/, 'a whole number')
-  .transform(Number)
-  .openapi({ type: 'integer', minimum: 0 });
 const ofTable = z.strictObject({ address: hex32 });
 const ofTransition = z.strictObject({ address: hex32, number });
 const ofVersion = z.strictObject({ address: hex32, version: number });

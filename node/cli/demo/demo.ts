@@ -6,11 +6,13 @@
  * receipts offline. This file prints what they recorded.
  */
 
+import type { TransitionSplit } from '../../client/split/shapes.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
-import { startProgress, table } from '../frame/output.ts';
+import { startProgress } from '../frame/output.ts';
 import { developmentCaveat } from '../job/print-summary.ts';
+import { splitLines } from '../table/split-lines.ts';
 import type { DemoResults } from './jobs.ts';
-import type { DemoLane, DemoTransition } from './transition.ts';
+import type { DemoTransition } from './transition.ts';
 
 /** Six seats make three lanes of two, so the dishonest seat is always drawn. */
 const seatCount = 6;
@@ -43,11 +45,11 @@ export const demo = defineCommand({
       context,
     );
     const connection = await embeddedConnection(network, context);
-    const [transition, results] = await Promise.all([
-      runTransition(network, connection, context),
+    const [{ transition, split }, results] = await Promise.all([
+      runTransition(connection, context),
       runJobs(connection, withoutProgress(context)),
     ]);
-    const lines = [...transitionLines(transition), ...jobLines(results, primesBelow)];
+    const lines = [...transitionLines(transition, split), ...jobLines(results, primesBelow)];
     output.result({ primes: results.primes, words: results.words, transition }, lines.join('\n'));
     output.note(developmentCaveat);
   },
@@ -57,38 +59,20 @@ function withoutProgress(context: Context): Context {
   return { ...context, output: { ...context.output, progress: () => startProgress(null, false) } };
 }
 
-/** Letters, so that parts are not mistaken for validators. */
-const partName = (part: number): string => String.fromCodePoint(0x41 + part);
-
-function transitionLines(transition: DemoTransition): readonly string[] {
+function transitionLines(transition: DemoTransition, split: TransitionSplit): readonly string[] {
   const { lanes, row, tampered } = transition;
   const accounts = transition.accounts.toLocaleString('en');
   const partCount = lanes.flatMap(({ parts }) => parts).length;
-  const header = ['step', 'parts', 'drawn validators', 'result hash', 'signed by', 'outvoted'];
   return [
     `A transition pays interest on ${accounts} accounts. It is split into ${partCount} parts that`,
     'share no row, so their results merge in any order. Each line below is a lane:',
     'validators are drawn at random until two of them sign the same result.',
     '',
-    `root before  ${transition.rootBefore}`,
-    table([header, ...lanes.map(laneCells)]).replace(/^/gm, '  '),
-    `root after   ${transition.rootAfter}`,
-    `error bound  ${transition.guarantee}`,
+    ...splitLines(split),
     `             With one liar, that meets the requested error probability, ${transition.loss}.`,
     `offline      Merkle proof of ${row.key} = ${JSON.stringify(row.value)}: ${row.verdict.toUpperCase()}`,
     `             the same proof with one byte changed: ${tampered.verdict.toUpperCase()} (${tampered.code})`,
     '',
-  ];
-}
-
-function laneCells(lane: DemoLane): readonly string[] {
-  return [
-    lane.step,
-    lane.parts.map(partName).join(', ') || 'all',
-    lane.drawn.join(', '),
-    `…${lane.result.slice(-8)}`,
-    lane.agreed.join(', '),
-    lane.outvoted.join(', '),
   ];
 }
 

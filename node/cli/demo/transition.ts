@@ -1,20 +1,15 @@
 /** The state transition of the demo: a bulk batch that pays interest, and what each lane did with it. */
 
 import { assert } from '../../../protocol/assert.ts';
-import { type Hex, hex } from '../../../protocol/bytes.ts';
-import { laneSubtasks } from '../../../protocol/job/split.ts';
-import { acceptedClaim } from '../../../protocol/lane/lane.ts';
-import { type SlotVerdict, slotVerdicts } from '../../../protocol/lane/votes.ts';
-import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
-import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
-import { cidView } from '../../api-schema/table-views.ts';
+import type { TransitionStep } from '../../api-schema/lane-views.ts';
 import { buildExample } from '../../authoring/load-program.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
-import { openTables } from '../../client/tables/tables.ts';
-import type { Embedded } from '../../validator/runtime/dev-network.ts';
-import { stateConfidence } from '../../verifier/confidence.ts';
+import type { TransitionSplit } from '../../client/split/shapes.ts';
+import { transitionSplit } from '../../client/split/transition.ts';
+import { openSession, tableAccountOf } from '../../client/tables/tables.ts';
 import type { Context } from '../frame/command.ts';
 import type { JobConnection } from '../job/embedded-network.ts';
+import { partsOf, validatorsOf } from '../table/split-lines.ts';
 import { expectEqual, verifyOffline } from './check.ts';
 
 /** Enough rows and messages for more parts than there are lanes (Z12). */
@@ -26,14 +21,10 @@ const closingCents = 10_100;
 const batchLimits = { fuel: 2n ** 20n, budget: 1_000_000n };
 const tableTerms = { lossExponent: defaultLossExponent, adversary: 'max' } as const;
 
-/** The jobs of a transition with one round, in their order. */
-const steps = ['split', 'run', 'merge'] as const;
-
-/** One lane of one of the transition's jobs, as the final blocks recorded it. */
-export type DemoLane = {
-  /** The split and the merge are gathers, and the parts run in the round between them. */
-  readonly step: (typeof steps)[number];
-  /** Empty for a gather. */
+/** One lane of one of the transition's jobs, in the released form of `demo --json`. */
+type DemoLane = {
+  readonly step: TransitionStep;
+  /** Empty for the split and the merge. */
   readonly parts: readonly number[];
   /** In the order of the draw. */
   readonly drawn: readonly number[];
@@ -61,24 +52,23 @@ export type DemoTransition = {
 const accountKey = (number: number): string => `acct-${`${number + 1}`.padStart(4, '0')}`;
 
 export async function runTransition(
-  network: Embedded,
   { node, keys, signal }: JobConnection,
   context: Context,
-): Promise<DemoTransition> {
+): Promise<{ transition: DemoTransition; split: TransitionSplit }> {
   const accounts = Array.from({ length: accountCount }, (_, number) => accountKey(number));
-  const tables = await openTables({ node, keys, signal });
+  const session = await openSession({ node, keys, signal });
+  const tables = tableAccountOf(session);
   const before = await tables.create('bank', {
     ...tableTerms,
     program: await buildExample('bank'),
     rows: accounts.map((key) => ({ key, value: { cents: openingCents } })),
   });
-  const jobs = recordBatchJobs(network);
-  const applied = await tables
-    .apply('bank', {
-      ...batchLimits,
-      messages: accounts.map((key) => ({ key, message: { kind: 'interest' } })),
-    })
-    .finally(jobs.stop);
+  const applied = await tables.apply('bank', {
+    ...batchLimits,
+    messages: accounts.map((key) => ({ key, message: { kind: 'interest' } })),
+  });
+  const split = await transitionSplit(session, tables.address('bank'), applied.number);
+  assert(split.verified, 'the node has all jobs of the transition');
 
   const key = accounts[0]!;
   const { value, root, proof } = await tables.get('bank', key);
@@ -89,58 +79,30 @@ export async function runTransition(
   expectEqual('the verdict on the row', honest.verdict, 'verified');
   const { verdict, code } = await verifyOffline(withChangedBalance(proof, key), context);
   expectEqual('the verdict on the changed row', verdict, 'refuted');
-  return {
+  const transition = {
     accounts: before.rows,
     rootBefore: before.root,
-    lanes: lanesOf(jobs.ended, network),
+    lanes: lanesOf(split),
     rootAfter: applied.root,
     loss: before.loss,
-    guarantee: stateConfidence(
-      { ...tableTerms, rules: network.genesis.version, subject: 'the root' },
-      [network.nodes.length],
-    ),
+    guarantee: split.guarantee,
     row: { key, value, verdict: honest.verdict },
     tampered: { verdict, code },
   };
+  return { transition, split };
 }
 
-/** Collects the jobs that the ledger orders for bulk batches from now on, as they end. */
-function recordBatchJobs({ nodes }: Embedded): { ended: readonly EndedJob[]; stop: () => void } {
-  const ordered = new Set<Hex>();
-  const ended: EndedJob[] = [];
-  const stop = nodes[0]!.watch((event) => {
-    if (event.kind !== 'final') return;
-    for (const one of event.events?.flat() ?? [])
-      if (one.kind === 'batch-job') ordered.add(hex(one.job));
-    ended.push(...event.ended.filter(({ id }) => ordered.has(hex(id))));
-  });
-  return { ended, stop };
-}
-
-function lanesOf(jobs: readonly EndedJob[], { genesis }: Embedded): readonly DemoLane[] {
-  assert(jobs.length === steps.length, 'the batch has one round');
-  return jobs.flatMap(({ id, record, hidden }, at) => {
-    const step = steps[at]!;
-    return hidden.map((lane, number): DemoLane => {
-      const verdicts = slotVerdicts(lane, rulesOfLane(id, record, genesis.parameters, number));
-      const seatsWith = (wanted?: SlotVerdict): readonly number[] => {
-        const slots = lane.slots.filter(
-          (_, slot) => wanted === undefined || verdicts[slot] === wanted,
-        );
-        return [...new Set(slots.map(({ seat }) => seat))];
-      };
-      const result = acceptedClaim(lane)?.valueCid;
-      assert(result != null, 'every lane of a completed transition has accepted a value');
-      return {
-        step,
-        parts: step === 'run' ? laneSubtasks(record.subtasks, hidden.length, number) : [],
-        drawn: seatsWith(),
-        result: cidView(result),
-        agreed: seatsWith('agreed'),
-        outvoted: seatsWith('dissenting'),
-      };
-    });
-  });
+function lanesOf({ jobs }: TransitionSplit): readonly DemoLane[] {
+  return jobs.flatMap((job) =>
+    job.lanes.map((lane, number) => ({
+      step: job.step!,
+      parts: partsOf(job, number),
+      drawn: validatorsOf(lane),
+      result: lane.result!,
+      agreed: validatorsOf(lane, ['agreed']),
+      outvoted: validatorsOf(lane, ['dissenting']),
+    })),
+  );
 }
 
 /** A copy of a row's proof in which the balance begins with a 9. */

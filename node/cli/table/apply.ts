@@ -37,6 +37,7 @@ import { checkHideOptions, hiddenMessages, hideOptions } from './private-fields.
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import { pieceSaver, writeRefusals } from './refusals-file.ts';
+import { showSplit } from './split-lines.ts';
 import type { TicketFolder } from './tickets.ts';
 
 function parseEach(text: string | undefined): unknown {
@@ -96,6 +97,7 @@ export const tableApply = defineCommand({
   examples: [
     ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
+    ['anwansi table apply bank transfers.jsonl -v', 'Also show who computed each part.'],
     ['anwansi table apply bank pay.jsonl --id invoice-4711', 'Safe to repeat, from any computer.'],
     ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
     ['anwansi table apply bank old.jsonl --edit --replace --expect 3', 'Go back to an export.'],
@@ -224,7 +226,7 @@ export const tableApply = defineCommand({
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
       budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
     };
-    return withTables(context, values, 'write', async ({ tables, table }) => {
+    return withTables(context, values, 'write', async ({ tables, table, session }) => {
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
       const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
@@ -338,7 +340,8 @@ export const tableApply = defineCommand({
         );
       else if (outcome.pieces === undefined) await writeRefusals(refusalsFile, outcome);
       await saveReceipt(receipt);
-      printResult(context, outcome, [
+      const split = await showSplit(context, session, tables.address(table), applied.number);
+      printResult(context, { ...outcome, ...split }, [
         ...appliedLines(applied, refusalsFile),
         costLine(applied.cost),
       ]);

@@ -59,6 +59,7 @@ import {
   refuseOptions,
 } from './part-proofs.ts';
 import { rowShower, showOptions } from './private-fields.ts';
+import { showSplit } from './split-lines.ts';
 import { printVersion, transitionLine } from './version-lines.ts';
 
 type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
@@ -264,6 +265,7 @@ const log = defineCommand({
   examples: [
     ['anwansi table log bank', 'Includes failed batches, with the reason.'],
     ['anwansi table log bank --at 7', 'Its messages, and its rows before and after.'],
+    ['anwansi table log bank --at 7 -v', 'Also its parts, and the validators that signed each.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
     [
       'anwansi table log bank --order day1.receipt --position 2 --proof reply.proof',
@@ -292,6 +294,8 @@ const log = defineCommand({
         return printOutcome(context, { tables, table }, values);
       }
       refuseOptions(values, ['position', 'proof'], 'needs --order');
+      const splitOf = (number?: number) =>
+        showSplit(context, session, tables.address(table), number);
       if (values.at !== undefined) {
         if ((values.number ?? values.receipt) !== undefined)
           throw usageError(
@@ -299,15 +303,17 @@ const log = defineCommand({
             'Give only one of them.',
           );
         const { versionDetails } = await import('../../client/feed/one-version.ts');
-        return printVersion(
-          context,
-          await versionDetails(session, tables.address(table), values.at),
-        );
+        const details = await versionDetails(session, tables.address(table), values.at);
+        return printVersion(context, {
+          ...details,
+          ...(await splitOf(details.transition?.number)),
+        });
       }
       if (values.number !== undefined) {
         const { transition, receipt } = await tables.receipt(table, values.number);
         if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
-        return printResult(context, { transitions: [transition] }, [transitionLine(transition)]);
+        const data = { transitions: [transition], ...(await splitOf(values.number)) };
+        return printResult(context, data, [transitionLine(transition)]);
       }
       if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
@@ -319,6 +325,7 @@ const log = defineCommand({
       context.output.note(adminLogNote(admin));
       if (transitions.length > 0)
         context.output.note('Columns: transition number, time, writer, batch, outcome');
+      context.output.detail('To see who computed one of them, add --at VERSION or --number N.');
       printResult(context, { transitions, admin, ...freshness }, logLines(transitions, admin));
     }),
 });

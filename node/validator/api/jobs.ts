@@ -16,6 +16,7 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
 import { type LastEvent, openStreams, readEventId, type StreamLimits } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
+import { laneRoutes } from './lanes.ts';
 import { openResults } from './results.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 import { storeRoutes } from './stores.ts';
@@ -45,6 +46,7 @@ export function jobRoutes(
     cancelRoute(parts),
     forgetRoute(parts),
     ...storeRoutes(parts),
+    ...laneRoutes(parts),
     route(routes.jobEvents, ({ params, request }) =>
       streams.open(unhex(params.id)!, lastEvent(request), request.signal),
     ),

@@ -51,8 +51,7 @@ export function openResults(parts: ApiParts): Results {
     });
   return {
     receipt: async (id) => {
-      const view = await endedJob(parts, id);
-      if (view.state !== 'settled' && view.state !== 'failed') throw withoutResult(view);
+      await requireReceiptState(parts, id);
       return receipt(id);
     },
     result: async (id) => {
@@ -63,6 +62,12 @@ export function openResults(parts: ApiParts): Results {
       );
     },
   };
+}
+
+/** @throws ApiServerError, RulingError unless the job has settled or failed, and is not forgotten */
+export async function requireReceiptState(parts: ApiParts, id: Uint8Array): Promise<void> {
+  const view = await endedJob(parts, id);
+  if (view.state !== 'settled' && view.state !== 'failed') throw withoutResult(view);
 }
 
 /** The view of a job that has ended. @throws ApiServerError API_JOB_UNKNOWN, API_JOB_NOT_ENDED */

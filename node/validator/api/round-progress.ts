@@ -27,7 +27,7 @@ export function roundProgress(
 }
 
 /** Whether the lane drew its next wave without the statement that was due from this slot. */
-function missedDeadline({ waves, log }: LaneState, { seat, wave }: Slot): boolean {
+export function missedDeadline({ waves, log }: LaneState, { seat, wave }: Slot): boolean {
   const { closed, commitClose } = waves[wave]!;
   if (closed === null) return false;
   const due = commitClose !== null && commitClose <= closed ? 'name' : 'commit';

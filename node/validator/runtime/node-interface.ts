@@ -22,6 +22,7 @@ import type { BlobUser } from '../storage/blobs/blob-uses.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { AdminLog } from '../storage/chain/admin-log.ts';
 import type { JobPage, Submission } from '../storage/chain/jobs.ts';
+import type { TableJob, TransitionSpan } from '../storage/chain/table-jobs.ts';
 import type { IdKind, IndexedTransaction } from '../storage/chain/transaction-index.ts';
 import type { DamageCounts } from './damage.ts';
 import type { ExpiryAnswer } from './expiry.ts';
@@ -108,6 +109,11 @@ export type AnwansiNode = {
   readonly tables: NodeTables;
   readonly adminChanges: AdminLog['read'];
   readonly transitionCost: TransitionCosts['of'];
+  /** Null unless this node has seen the ledger order the job for a table. */
+  readonly tableJob: (id: Uint8Array) => Promise<TableJob | null>;
+  readonly tableJobs: (table: Uint8Array, span: TransitionSpan) => Promise<readonly Uint8Array[]>;
+  /** The proof of who computed a settled or failed job. */
+  readonly laneProof: (id: Uint8Array) => Promise<Uint8Array>;
   readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;

@@ -62,6 +62,7 @@ import {
 } from '../storage/chain/jobs.ts';
 import { hasVote } from '../storage/chain/records.ts';
 import { readKept, refuseOtherKey } from '../storage/chain/recovery.ts';
+import { tableJobChanges } from '../storage/chain/table-jobs.ts';
 import { transactionChanges } from '../storage/chain/transaction-index.ts';
 import { StorageError } from '../storage/error.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
@@ -438,6 +439,7 @@ function derive(
   const stretch = { before, ended, chain };
   try {
     lists.push(...(options.attest?.changes([before, ...chains]) ?? []));
+    lists.push(...chains.flatMap((one, index) => tableJobChanges(one, events[index] ?? [])));
     parts.transitionCosts.follow(events.flat(), ended);
     lists.push(...parts.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))

@@ -25,6 +25,7 @@ import {
   submissionChanges,
 } from '../storage/chain/jobs.ts';
 import { readBlock, readCertificate, readHeight } from '../storage/chain/records.ts';
+import { listTableJobs, readTableJob } from '../storage/chain/table-jobs.ts';
 import { completeId, readTransaction } from '../storage/chain/transaction-index.ts';
 import type { Driver } from './driver.ts';
 import { expiryProofOf } from './expiry.ts';
@@ -34,7 +35,7 @@ import { noteJob } from './job-data.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
-import { makeReceipt, stateProofOf } from './receipts.ts';
+import { makeLaneProof, makeReceipt, stateProofOf } from './receipts.ts';
 import { fetch, type Parts, suite } from './resources.ts';
 import { createLagMeter } from './stats/chain-lag.ts';
 import { dutyPageMax, readDuties } from './stats/duty-history.ts';
@@ -137,14 +138,16 @@ export function nodeApi(
     clocksAhead: () => parts.clocks.ahead(),
     unknownVote: () => parts.unknownVote,
     receipt: async (job) => {
-      const stored = await storedChain(parts, driver);
-      if (stored === null)
-        throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'a final block' });
+      const stored = await certifiedChain(parts, driver);
       const { signal } = stopped;
       const bring = (cid: Uint8Array, bytesMax: number): Promise<void> =>
         fetch(parts, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
       return makeReceipt(job, { genesis, store, blobs, ...stored, fetch: bring });
     },
+    laneProof: async (job) =>
+      makeLaneProof(job, { genesis, store, ...(await certifiedChain(parts, driver)) }),
+    tableJob: (id) => readTableJob(store, id),
+    tableJobs: (table, span) => listTableJobs(store, table, span),
     stateProof: (key) => finalStateProof(parts, driver, key),
     expiryProof: async (signed) =>
       parts.stored === null
@@ -210,6 +213,13 @@ async function storedChain(parts: Parts, driver: Driver): Promise<Parts['stored'
   await withTimeout(promise, storeMsMax, () => {});
   parts.listeners.delete(look);
   return parts.stored;
+}
+
+async function certifiedChain(parts: Parts, driver: Driver): Promise<NonNullable<Parts['stored']>> {
+  const stored = await storedChain(parts, driver);
+  if (stored === null)
+    throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'a final block' });
+  return stored;
 }
 
 type JobAnswers = Pick<

@@ -2,7 +2,7 @@
 
 import { type LaneLeaf, laneLeafCodec } from '../../../protocol/algebra/result.ts';
 import { assert } from '../../../protocol/assert.ts';
-import { sameBytes } from '../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import type { SignedJob } from '../../../protocol/job/job.ts';
@@ -20,7 +20,13 @@ import { programBytesMax, valueBytesMax } from '../../../protocol/params.ts';
 import { ReceiptError } from '../../../protocol/receipt/error.ts';
 import type { History } from '../../../protocol/receipt/inclusion.ts';
 import { neededHeights } from '../../../protocol/receipt/job/heights.ts';
-import { issueReceipt, type LanePiece } from '../../../protocol/receipt/job/issue.ts';
+import {
+  type ChainPieces,
+  issueLaneProof,
+  issueReceipt,
+  type LanePiece,
+} from '../../../protocol/receipt/job/issue.ts';
+import { laneProofCodec } from '../../../protocol/receipt/job/lane-proof.ts';
 import { omitsProgram } from '../../../protocol/receipt/job/named-program.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { issueStateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
@@ -31,8 +37,9 @@ import type { Blobs } from '../storage/blobs/blobs.ts';
 import { readHandovers } from '../storage/chain/handovers.ts';
 import { readHistory } from '../storage/chain/history.ts';
 import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
-import { readEnded, readJobLog } from '../storage/chain/jobs.ts';
+import { readEnded, readJobLog, readSignedJob } from '../storage/chain/jobs.ts';
 import { readBlock } from '../storage/chain/records.ts';
+import { readTableJob } from '../storage/chain/table-jobs.ts';
 
 /** What a node provides in order to issue a receipt. */
 export type ReceiptParts = {
@@ -46,7 +53,37 @@ export type ReceiptParts = {
 
 /** The bytes of a job's receipt. @throws ReceiptError, or a network's error for missing values. */
 export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise<Uint8Array> {
-  const { chain, certificate, store, genesis } = parts;
+  const { record, pieces } = await readChainPieces(job, parts);
+  const own = pieces.body(record.includedHeight);
+  const signed = jobsIn(own ?? []).find(({ id }) => sameBytes(id, job))?.signed;
+  if (own !== null && signed === undefined) {
+    const indexed = await readTableJob(parts.store, job);
+    throw new ReceiptError({
+      code: 'RECEIPT_OF_MACHINE',
+      ...(indexed && { table: hex(indexed.table) }),
+    });
+  }
+  const lanes = await lanePieces(record, parts);
+  const program = signed === undefined ? null : await programOf(signed, parts);
+  return receiptCodec.encode(
+    issueReceipt({ ...pieces, lanes, program: program ?? new Uint8Array(0) }),
+  );
+}
+
+type ChainParts = Omit<ReceiptParts, 'blobs' | 'fetch'>;
+
+/** The proof of who computed a job. It needs nothing from peers. @throws ReceiptError, HistoryError */
+export async function makeLaneProof(job: Uint8Array, parts: ChainParts): Promise<Uint8Array> {
+  const { pieces, signed } = await readChainPieces(job, parts);
+  if (signed === null) throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the job' });
+  const indexed = await readTableJob(parts.store, job);
+  return laneProofCodec.encode(issueLaneProof(pieces, signed, indexed?.proved ?? null));
+}
+
+async function readChainPieces(
+  job: Uint8Array,
+  { chain, certificate, store, genesis }: ChainParts,
+): Promise<{ record: JobRecord; signed: SignedJob | null; pieces: ChainPieces }> {
   const end = await readEnded(store, job);
   const record =
     end === null ? new StateCursor(chain.map).job(job) : recordCodec.decode(end.record);
@@ -59,8 +96,10 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
   if (ended > chain.header.height)
     throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the block that ends the job' });
   const own = await load(store, record.includedHeight);
-  const signed = jobsIn(own?.items ?? []).find(({ id }) => sameBytes(id, job))?.signed;
-  if (own !== null && signed === undefined) throw new ReceiptError({ code: 'RECEIPT_OF_MACHINE' });
+  // The ledger's own jobs are in no block.
+  const signed =
+    jobsIn(own?.items ?? []).find(({ id }) => sameBytes(id, job))?.signed ??
+    (await readSignedJob(store, job));
   const anchorHeight = signed?.job.anchorHeight ?? 0;
   const heights = neededHeights({ record, ended, anchorHeight });
   const headers = new Map<number, Header>();
@@ -69,10 +108,8 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
     if (block !== null) headers.set(height, block.header);
   }
   const statements = await statementsOf(job, record, ended, store);
-  const lanes = await lanePieces(record, parts);
-  const program = signed === undefined ? null : await programOf(signed, parts);
   const below = heights.filter((height) => height < chain.header.height);
-  const receipt = issueReceipt({
+  const pieces: ChainPieces = {
     genesis,
     jobId: job,
     final: chain.header,
@@ -85,10 +122,8 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
     statementHeights: [...statements.keys()],
     body: (height) =>
       height === record.includedHeight ? (own?.items ?? null) : (statements.get(height) ?? null),
-    lanes,
-    program: program ?? new Uint8Array(0),
-  });
-  return receiptCodec.encode(receipt);
+  };
+  return { record, signed, pieces };
 }
 
 /** Reads a final block, and cross-checks its root with a second implementation. */

@@ -1,23 +1,18 @@
 /** The list of jobs, and one job as it runs. */
 import { useEffect, useState } from 'preact/hooks';
-import { seatsText } from '../../../node/base/text.ts';
 import type { JobView } from '../../../node/client/http/http.ts';
 import { retryStreamWhileDown, retryWhileDown } from '../../../node/client/http/retry.ts';
 import { isEnd } from '../../../node/client/jobs/gateway.ts';
 import { count, visible } from '../../elements.ts';
-import { clockText, failureText, figure, jobTitle, stateWords } from '../labels.ts';
+import { failureText, figure, jobTitle, stateWords } from '../labels.ts';
 import { links, segment } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
 import { Account, Card, Facts, Grid, Id, Page, Pager, Time } from '../parts.tsx';
 import { Guess, type JobFiles, Result } from './job-result.tsx';
-import { Subtasks } from './subtasks.tsx';
-
-type Lane = NonNullable<JobView['provisional']>['lanes'][number];
+import { JobLanes, useJobSplit } from './split.tsx';
 
 const steps = ['Order', 'Draw', 'Execute', 'Reveal', 'Settle'] as const;
-/** Maximum number of lanes listed, unfinished ones first. */
-const laneCountMax = 12;
 
 const StateBadge = ({ job: { state } }: { readonly job: JobView }) => (
   <span class={`badge ${state}`}>{stateWords[state].name}</span>
@@ -47,7 +42,7 @@ export function JobGrid({
       label="jobs"
       columns={['Job', 'State', ...(isBrief ? [] : ['Submitted', 'By'])]}
       rows={rows}
-      empty="There are no jobs yet."
+      empty="Accounts have submitted no jobs yet. The jobs of a table are on the pages of its versions."
     />
   );
 }
@@ -127,8 +122,6 @@ export function Job({
             </li>
           ))}
         </ol>
-        <Subtasks job={job} />
-        <Lanes lanes={job.provisional?.lanes ?? []} />
         <Guess job={job} />
         <Facts
           of={{
@@ -145,8 +138,26 @@ export function Job({
           }}
         />
       </Card>
-      {hasReceipt && files !== null && <Result job={job} files={files} />}
+      {job.includedHeight !== null && <OrderedJob job={job} files={hasReceipt ? files : null} />}
     </div>
+  );
+}
+
+/** The job of a table has no receipt or result of its own. */
+function OrderedJob({
+  job,
+  files,
+}: {
+  readonly job: JobView;
+  readonly files: JobFiles | null | undefined;
+}) {
+  const split = useJobSplit(job.id);
+  const mayHaveReceipt = split.data?.table === null || split.error !== undefined;
+  return (
+    <>
+      <JobLanes split={split} />
+      {mayHaveReceipt && files !== null && <Result job={job} files={files} />}
+    </>
   );
 }
 
@@ -164,54 +175,4 @@ function sentenceOf({ state, reason, awaits, provisional }: JobView): string {
     return `${sentence} ${visible(reason.meaning)}`;
   // For a running job, the list of lanes shows what each is waiting for.
   return awaits === null || provisional !== null ? sentence : `${sentence} ${visible(awaits)}`;
-}
-
-function Lanes({ lanes }: { readonly lanes: readonly Lane[] }) {
-  if (lanes.length === 0) return null;
-  const sorted = lanes.toSorted((a, b) => Number(a.accepted) - Number(b.accepted));
-  return (
-    <>
-      <h3>Lanes</h3>
-      <p class="hint">
-        A lane is a group of validators that run the same subtasks, so that their results can be
-        compared.
-      </p>
-      <ul class="lane-list">
-        {sorted.slice(0, laneCountMax).map((lane) => (
-          <li key={lane.lane}>
-            <strong>Lane {lane.lane}</strong>
-            <span>
-              <span class="votes" aria-hidden="true">
-                {Array.from({ length: Math.max(lane.votes, lane.needed) }, (_, at) => (
-                  <i key={at} class={at < lane.votes ? 'given' : undefined} />
-                ))}
-              </span>
-              {laneWords(lane)}
-            </span>
-          </li>
-        ))}
-      </ul>
-      {sorted.length > laneCountMax && (
-        <p>And {count(sorted.length - laneCountMax, 'lane')} more.</p>
-      )}
-    </>
-  );
-}
-
-function laneWords({ phase, accepted, votes, needed, awaited, until }: Lane): string {
-  if (accepted) return `accepted: ${count(votes, 'validator agrees', 'validators agree')}`;
-  const by = until === null ? '' : `, until ${clockText(Date.parse(until))}`;
-  const from = awaited.length === 0 ? '' : ` from ${seatsText(awaited, 'validator')}`;
-  switch (phase) {
-    case 'committing':
-      return `waiting for commitments${from}${by}`;
-    case 'revealing':
-      return `waiting for results${from}${by}; ${votes} of ${needed} agree`;
-    case 'opening':
-      return `waiting for samples of the work${from}${by}; ${votes} of ${needed} agree`;
-    case 'drawing':
-      return `waiting for more validators to be selected; ${votes} of ${needed} agree`;
-    case 'closed':
-      return 'ended without a result';
-  }
 }

@@ -214,7 +214,8 @@ export function TablePage({ address, from }: { readonly address: string; readonl
         {run && (
           <p class="hint">
             Running: {oneLine(batchText(run))}, {stageText(run)}.
-            {waiting > 0 && ` ${figure(waiting)} more are waiting.`}
+            {waiting > 0 && ` ${figure(waiting)} more are waiting.`}{' '}
+            <a href={links.version(address, latest + 1)}>Watch its lanes</a>
           </p>
         )}
         <VersionList address={address} from={undefined} limit={5} />

@@ -8,7 +8,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
-import { Loaded, useLoad } from '../load.tsx';
+import { Loaded, useLoad, useRepeat } from '../load.tsx';
 import { ask } from '../network.ts';
 import {
   Account,
@@ -27,6 +27,7 @@ import {
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { claimedRequest, isRecord, shownOutcome } from '../values.ts';
+import { RunningSplit, VersionSplit } from './split.tsx';
 import { TableLink, useTable } from './table-link.tsx';
 
 const shownCount = 50;
@@ -132,10 +133,11 @@ export function VersionPage({
   readonly address: string;
   readonly version: number;
 }) {
-  const details = useLoad(`${address} ${version}`, (signal) =>
-    perform('tables.js', 'version', { table: address, version }, { signal }),
-  );
-  const latest = useTable(address, true).data?.version ?? 0;
+  const table = useTable(address, true);
+  const latest = table.data?.version ?? 0;
+  const isNext = table.data !== undefined && version === latest + 1;
+  const isAnswered = (table.data ?? table.error) !== undefined;
+  useRepeat(table, isNext);
   const previous = version - 1;
   return (
     <Page
@@ -146,14 +148,31 @@ export function VersionPage({
         </>
       }
     >
-      <Loaded from={details} wait="Running this version again, to verify it …">
-        {(data) => <Details address={address} details={data} />}
-      </Loaded>
+      {!isAnswered && <p class="hint waiting">Loading …</p>}
+      {isNext && <RunningSplit table={table.data!} />}
+      {isAnswered && !isNext && <FinalVersion address={address} version={version} />}
       <Pager
         earlier={previous > 0 && ['Previous version', links.version(address, previous)]}
         later={version < latest && ['Next version', links.version(address, version + 1)]}
       />
     </Page>
+  );
+}
+
+function FinalVersion({
+  address,
+  version,
+}: {
+  readonly address: string;
+  readonly version: number;
+}) {
+  const details = useLoad(`${address} ${version}`, (signal) =>
+    perform('tables.js', 'version', { table: address, version }, { signal }),
+  );
+  return (
+    <Loaded from={details} wait="Running this version again, to verify it …">
+      {(data) => <Details address={address} details={data} />}
+    </Loaded>
   );
 }
 
@@ -275,6 +294,7 @@ function Details({
           </p>
         )}
       </Card>
+      <VersionSplit address={address} number={transition.number} />
       {messages.length > 0 && (
         <Card title="Messages" aside={<Verified />}>
           <Grid

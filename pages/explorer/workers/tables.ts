@@ -1,16 +1,19 @@
-/** The worker that reads tables. Everything that it returns is verified. */
+/** The worker that reads tables and lanes. What it returns is verified, unless it says otherwise. */
 import '../zod-setup.ts';
 
 import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts';
 import { cidView } from '../../../node/api-schema/table-views.ts';
 import { versionDetails } from '../../../node/client/feed/one-version.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
+import { provedLanes, verifiedSplit } from '../../../node/client/split/job.ts';
+import { transitionSplit } from '../../../node/client/split/transition.ts';
 import { provedRange } from '../../../node/client/tables/read/range.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
 import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
+import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import {
@@ -19,6 +22,7 @@ import {
   otherRowCount,
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
+import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
@@ -120,6 +124,20 @@ const tasks = {
     { table, version }: { readonly table: string; readonly version: number },
     access: NodeAccess,
   ) => versionDetails(await sessionOf(access), unhex(table)!, version),
+  split: async (
+    { table, number }: { readonly table: string; readonly number: number },
+    access: NodeAccess,
+  ) => transitionSplit(await sessionOf(access), unhex(table)!, number),
+  /** It opens no session, because a network with early rules has jobs but no tables. */
+  lanes: async (job: string, access: NodeAccess) => {
+    const node = clientOf(access);
+    const trust = parseTrust(access.trust ?? (await node.trust()));
+    const { signal } = new AbortController();
+    return verifiedSplit(
+      job,
+      await provedLanes({ node, trust, suite: portableSuite, signal }, job),
+    );
+  },
 };
 
 export type TableTasks = typeof tasks;

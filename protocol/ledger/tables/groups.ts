@@ -121,6 +121,7 @@ export function orderGroup(
     earners: [],
   });
   const slowItemMs = timeFor(ledger, chosen, job.slowItemMs);
+  cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
 }
 

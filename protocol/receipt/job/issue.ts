@@ -19,10 +19,12 @@ import { proveKey } from '../../merkle/proof.ts';
 import { receiptValueBytesMax } from '../../params.ts';
 import { featuresOf, versionAt } from '../../versions.ts';
 import { ReceiptError } from '../error.ts';
+import type { RecordEvidence } from '../finality.ts';
 import type { Handover } from '../handover.ts';
 import { type History, historyProofs, itemPath, type PathStep } from '../inclusion.ts';
 import { finalVotes } from '../votes.ts';
 import { neededHeights } from './heights.ts';
+import type { LaneProof } from './lane-proof.ts';
 import { omitsProgram } from './named-program.ts';
 import {
   type LoggedStatement,
@@ -80,7 +82,40 @@ export type LanePiece = {
  * @see spec/protocol/receipt.md V10, V11
  */
 export function issueReceipt(pieces: ReceiptPieces): Receipt {
-  const { genesis, final, certificate, map, handovers = [] } = pieces;
+  const job = provedJob(pieces);
+  const { signed, path } = orderedJob(pieces, job.record.includedHeight);
+  const lanes = laneEvidence(pieces, job.record);
+  const evidence = recordEvidence(pieces, job, signed);
+  const isOmitted = omitsProgram(signed.job);
+  const program = isOmitted ? new Uint8Array(0) : pieces.program;
+  if (!isOmitted && !sameBytes(blobCid(program), signed.job.program))
+    missing('the program of the job');
+  mark('V11');
+  return { magic: receiptMagic, ...evidence, jobPath: path, lanes, program };
+}
+
+/** What a node has in its own blocks. */
+export type ChainPieces = Omit<ReceiptPieces, 'lanes' | 'program'>;
+
+/** @throws {@link ReceiptError} as {@link issueReceipt} does. */
+export function issueLaneProof(
+  pieces: ChainPieces,
+  signed: SignedJob,
+  task: LaneProof['task'],
+): LaneProof {
+  const job = provedJob(pieces);
+  return {
+    handovers: [],
+    ...recordEvidence(pieces, job, signed),
+    logs: laneLogs(pieces, job.record),
+    task,
+  };
+}
+
+type ProvedJob = FinalRecord & { readonly end: ProvedEnd };
+
+function provedJob(pieces: ChainPieces): ProvedJob {
+  const { genesis, final, certificate, map } = pieces;
   assert(sameBytes(mapRoot(map), final.stateRoot), 'the state is that of the final header');
   assert(
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
@@ -91,31 +126,20 @@ export function issueReceipt(pieces: ReceiptPieces): Receipt {
     ? (pieces.ended ?? missing('the record of the job'))
     : null;
   const { bytes: record, value: job } = endedJob(own?.record ?? mapGet(map, key), final.height);
-  const { signed, path } = orderedJob(pieces, job.record.includedHeight);
-  const lanes = laneEvidence(pieces, job.record);
-  const { genesisProof, headers } = provedHeaders(
-    pieces,
-    neededHeights({ ...job, anchorHeight: signed.job.anchorHeight }),
-  );
-  const isOmitted = omitsProgram(signed.job);
-  const program = isOmitted ? new Uint8Array(0) : pieces.program;
-  if (!isOmitted && !sameBytes(blobCid(program), signed.job.program))
-    missing('the program of the job');
-  mark('V11');
+  return { ...job, end: { record, proof: own?.proof ?? proveKey(map, key) } };
+}
+
+function recordEvidence(pieces: ChainPieces, job: ProvedJob, signed: SignedJob): RecordEvidence {
+  const { genesis, final, certificate, handovers = [] } = pieces;
   return {
-    magic: receiptMagic,
     version: versionAt(final, genesis),
     genesis: genesisCodec.encode(genesis),
     final,
     votes: finalVotes(certificate),
-    genesisProof,
-    headers,
+    ...provedHeaders(pieces, neededHeights({ ...job, anchorHeight: signed.job.anchorHeight })),
     job: signed,
-    jobPath: path,
-    record,
-    recordProof: own?.proof ?? proveKey(map, key),
-    lanes,
-    program,
+    record: job.end.record,
+    recordProof: job.end.proof,
     ...(handovers.length === 0 ? {} : { handovers }),
   };
 }
@@ -149,12 +173,20 @@ function orderedJob(
 }
 
 /** Blocks contain only valid items, so every statement about a lane is an entry of the lane's log. */
-function laneEvidence(pieces: ReceiptPieces, record: JobRecord): readonly ReceiptLane[] {
+function laneLogs(pieces: ChainPieces, record: JobRecord): readonly LoggedStatement[][] {
   const logs: LoggedStatement[][] = record.lanes.map(() => []);
   for (const height of pieces.statementHeights)
     for (const { signed } of statementsIn(bodyAt(pieces, height)))
       if (sameBytes(signed.statement.job, pieces.jobId))
         logs[signed.statement.lane]?.push({ height, signed });
+  for (const [lane, { logRoot }] of record.lanes.entries())
+    if (!sameBytes(listRoot(logEntries(logs[lane]!)), logRoot))
+      missing(`the whole log of lane ${lane}`);
+  return logs;
+}
+
+function laneEvidence(pieces: ReceiptPieces, record: JobRecord): readonly ReceiptLane[] {
+  const logs = laneLogs(pieces, record);
   const bytes = valueBytes(pieces.lanes);
   if (bytes > receiptValueBytesMax) {
     mark('V10');
@@ -164,10 +196,8 @@ function laneEvidence(pieces: ReceiptPieces, record: JobRecord): readonly Receip
       valueBytesMax: receiptValueBytesMax,
     });
   }
-  return record.lanes.map(({ claim, logRoot }, lane) => {
+  return record.lanes.map(({ claim }, lane) => {
     assert(claim !== null, 'a lane of an ended job has an accepted claim');
-    if (!sameBytes(listRoot(logEntries(logs[lane]!)), logRoot))
-      return missing(`the whole log of lane ${lane}`);
     const piece = pieces.lanes[lane];
     if (piece === undefined || !sameBytes(laneRoot(piece.leaves), claim.laneRoot))
       return missing(`the leaves of lane ${lane}`);
@@ -179,12 +209,12 @@ function laneEvidence(pieces: ReceiptPieces, record: JobRecord): readonly Receip
   });
 }
 
-function bodyAt(pieces: ReceiptPieces, height: number): readonly Uint8Array[] {
+function bodyAt(pieces: ChainPieces, height: number): readonly Uint8Array[] {
   return pieces.body(height) ?? missing(`the block of height ${height}`);
 }
 
 function provedHeaders(
-  { final, history, header: headerAt }: ReceiptPieces,
+  { final, history, header: headerAt }: ChainPieces,
   needed: readonly number[],
 ): {
   readonly genesisProof: readonly Digest[];

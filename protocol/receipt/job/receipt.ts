@@ -55,42 +55,42 @@ const logLengthMax = 65_536;
 
 const provedHeaderShape = struct({ header: headerShape, proof: listProofShape });
 const loggedShape = struct({ height: uint(heightMax), signed: signedStatementShape });
+export const laneLogShape = list(loggedShape, logLengthMax);
 const laneShape = struct({
-  log: list(loggedShape, logLengthMax),
+  log: laneLogShape,
   /** Leaves under the accepted laneRoot, and the lane's value; null if a leaf records a failure. */
   leaves: list(laneLeafShape, subtaskCountMax + 1, 1),
   value: nullable(bytesUpTo(valueBytesMax)),
 });
 
-const bodyShape = extended(
-  {
-    magic: text(receiptMagic.length),
-    version: uint(2 ** 32),
-    /** The encoded genesis. Its digest identifies the network, and its seats are the seat set. */
-    genesis: bytesUpTo(genesisCodec.bytesMax),
-    /** A header with the Final votes of a quorum. */
-    final: headerShape,
-    votes: finalVotesShape,
-    /** Proof of header 0, which is derived from the genesis, under the final header's history root. */
-    genesisProof: listProofShape,
-    /**
-     * Every header that the receipt needs, in ascending order, without header 0 and the final one.
-     */
-    headers: list(provedHeaderShape, headerCountMax),
-    job: signedJobShape,
-    jobPath: pathShape,
-    /** The encoded record, and its proof under the final header's state root. */
-    record: bytesUpTo(recordCodec.bytesMax),
-    recordProof: mapProofShape,
-    lanes: list(laneShape, seatCountMax, 1),
-    /** Empty if it is too large (`named-program.ts`). */
-    program: bytesUpTo(programBytesMax),
-  },
-  {
-    /** Every seat change from the genesis up to the final header; absent if there was none. */
-    handovers: list(handoverShape, handoverCountMax, 1),
-  },
-);
+export const receiptFields = {
+  magic: text(receiptMagic.length),
+  version: uint(2 ** 32),
+  /** The encoded genesis. Its digest identifies the network, and its seats are the seat set. */
+  genesis: bytesUpTo(genesisCodec.bytesMax),
+  /** A header with the Final votes of a quorum. */
+  final: headerShape,
+  votes: finalVotesShape,
+  /** Proof of header 0, which is derived from the genesis, under the final header's history root. */
+  genesisProof: listProofShape,
+  /**
+   * Every header that the receipt needs, in ascending order, without header 0 and the final one.
+   */
+  headers: list(provedHeaderShape, headerCountMax),
+  job: signedJobShape,
+  jobPath: pathShape,
+  /** The encoded record, and its proof under the final header's state root. */
+  record: bytesUpTo(recordCodec.bytesMax),
+  recordProof: mapProofShape,
+  lanes: list(laneShape, seatCountMax, 1),
+  /** Empty if it is too large (`named-program.ts`). */
+  program: bytesUpTo(programBytesMax),
+};
+
+const bodyShape = extended(receiptFields, {
+  /** Every seat change from the genesis up to the final header; absent if there was none. */
+  handovers: list(handoverShape, handoverCountMax, 1),
+});
 
 /** A receipt: everything that is needed to check a job offline. */
 export type Receipt = ShapeOf<typeof bodyShape>;

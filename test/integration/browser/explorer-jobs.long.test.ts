@@ -377,22 +377,20 @@ describe('the page', () => {
     complaints.splice(0);
   });
 
-  browse('draws a hundred thousand subtasks', async () => {
-    const job = largeJob(100_000);
+  browse('draws the most parts that a job can have', async () => {
+    const job = largeJob(65_536);
+    const lanes = new Array(32).fill({
+      result: null,
+      drawn: [{ validator: 1, status: 'working' }],
+    });
+    const json = { state: 'running', parts: job.subtasks, table: null, lanes };
     const page = await openPage(`/jobs/${job.id}`, 0, async (one) => {
       await one.route(`**/v1/jobs/${job.id}`, (route) => route.fulfill({ json: job }));
+      await one.route('**/lanes', (route) => route.fulfill({ json }));
       await one.route('**/events', () => {});
     });
-    await page.locator('canvas[aria-label^="100000 subtasks: 35000 accepted"]').waitFor();
-    const colours = () =>
-      page.evaluate(`{
-      const canvas = document.querySelector('canvas');
-      const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
-      new Set(new Uint32Array(data.buffer)).size;
-    }`);
-    // Three colors: accepted, executing, and the empty area after the last subtask.
-    await expect.poll(colours, timeLimit).toBe(3);
-    expect(await page.locator('.lane-list li').count()).toBe(12);
+    await page.getByRole('button', { name: 'Show all 32 lanes' }).click();
+    await expect.poll(() => page.getByText('2,048 parts').count(), timeLimit).toBe(32);
     await page.close();
   });
 });

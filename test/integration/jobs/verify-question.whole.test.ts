@@ -42,12 +42,11 @@ describe.each([
 ])('%s', (_, start) => {
   const verify = (line = '') => runWith(start, `a.receipt --trust dev ${line}`.trim());
 
-  test('prints a warning, the question, the result and its assurance, with figures only under -v', () => {
+  test('prints the question, the result, a warning and the assurance, with figures only under -v', () => {
     const { code, out, err } = verify();
     expect([code, err]).toEqual([0, '']);
     expect(out.trimEnd().split('\n')).toEqual(
       [
-        /^Anyone could have made this file/,
         /^program +an unknown program that calls itself "mean 2\.0\.0"/,
         /^ +content id bafy/,
         /^parameters +"\\u\{202e\}VERIFIED"$/,
@@ -58,6 +57,7 @@ describe.each([
         /^ +not a validator's key/,
         /^result +\d+ bytes/,
         /^ +\| "?13\.25/,
+        /^Anyone could have made this file/,
         /^Computed independently by 2 of the 4 validators, chosen at random, with identical results\. The result is correct unless both colluded\.$/,
         /^VERIFIED job/,
       ].map((line) => expect.stringMatching(line)),

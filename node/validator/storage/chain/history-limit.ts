@@ -15,6 +15,7 @@ import type { Bucket, Store, StoreChange } from '../../../base/interfaces.ts';
 import { obsoleteHistory } from './history.ts';
 import { readEnded, submissionOf } from './jobs.ts';
 import { keyAfterPrefix, pages, readBlock, readUint64 } from './records.ts';
+import { tableJobKeys } from './table-jobs.ts';
 
 /** The answer may be in a part of the history that this node does not have. */
 export class HistoryError extends ProtocolError<{
@@ -167,5 +168,6 @@ async function jobRows(store: Store, id: Uint8Array): Promise<readonly StoredRow
   for (const bucket of ['log', 'statement'] as const)
     for (const [key] of await store.range(bucket, { from: id, to: keyAfterPrefix(id) }))
       rows.push([bucket, key]);
+  for (const key of await tableJobKeys(store, id)) rows.push(['tableJob', key]);
   return rows;
 }

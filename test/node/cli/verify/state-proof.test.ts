@@ -116,9 +116,9 @@ describe('verify', () => {
     const { header, map } = world.tip;
     const tokens = new StateCursor(map).tokens(devAccount(0).publicKey);
     expect(lines).toEqual([
-      expect.stringMatching(/^Anyone could have made this file/),
       `entry       account/${hex(devAccount(0).publicKey)} held ${tokens} tokens`,
       `at          height ${header.height}, 2023-11-14 22:13:25 UTC; it may have changed since`,
+      expect.stringMatching(/^Anyone could have made this file/),
       'The validators signed this state. It is correct if fewer than a third of them collude.',
       `VERIFIED account/${hex(devAccount(0).publicKey)}`,
     ]);

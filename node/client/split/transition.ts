@@ -1,0 +1,107 @@
+/**
+ * Finds out how a table's transition was split among validators, for people to read.
+ *
+ * A bulk batch is a sequence of jobs: a *split* sorts its messages into parts, a *run* computes the parts
+ * on several lanes, and a *merge* combines their results. Each further round adds a run and a merge. A
+ * *group* of small writes is one job on one lane.
+ *
+ * The node lists the jobs, and `job.ts` verifies the lanes of each. A job belongs to the transition if its
+ * proved task names the table, and if it was ordered while the transition ran, because a table runs one
+ * transition at a time. The transition's receipt says how many jobs there must be. `shapes.ts` has the result.
+ */
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import { cidView } from '../../api-schema/table-views.ts';
+import { confidenceSentences } from '../../verifier/confidence.ts';
+import { ApiError } from '../http/error.ts';
+import { call } from '../http/json-request.ts';
+import { transportOf } from '../http/transport.ts';
+import { stateProofIn } from '../tables/read/many-rows.ts';
+import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
+import type { ReadSession } from '../tables/session.ts';
+import { provedLanes, verifiedSplit } from './job.ts';
+import { hasLaneProof, type JobSplit, reportedSplit, type TransitionSplit } from './shapes.ts';
+
+const caveats = {
+  pruned: 'This node has pruned the blocks that show who computed it, or has never had them.',
+  earlierRelease: 'This node runs an earlier release, which does not record who computed it.',
+  incomplete:
+    'This node does not list all of its jobs. It may have run an earlier release at the time.',
+  unproved: 'This node has not proved all of its jobs.',
+  failed: 'The transition failed, so its receipt does not show whether it had further jobs.',
+} as const;
+
+/** @throws TableError if a proof is invalid, or about something else */
+export async function transitionSplit(
+  session: ReadSession,
+  table: Uint8Array,
+  number: number,
+): Promise<TransitionSplit> {
+  const { record, receipt } = await provedRecord(session, table, number);
+  const { jobs, caveat } = await jobsOf(session, table, record).catch((error: unknown) => {
+    const code = error instanceof ApiError && error.code;
+    if (code === 'HISTORY_NOT_KEPT') return { jobs: [], caveat: caveats.pruned };
+    if (code === 'API_NOT_FOUND') return { jobs: [], caveat: caveats.earlierRelease };
+    throw error;
+  });
+  const { lossExponent, adversary, root, outcome } = record;
+  const history = stateProofCodec.decode(stateProofIn(receipt));
+  const terms = { lossExponent, adversary, rules: history.version, subject: 'the root' };
+  return {
+    rootBefore: cidView(root),
+    jobs,
+    rootAfter: outcome.kind === 'done' ? cidView(outcome.root) : null,
+    guarantee: confidenceSentences({ kind: 'state', terms }, history).join(' '),
+    verified: caveat === null,
+    caveat,
+  };
+}
+
+async function jobsOf(
+  session: ReadSession,
+  table: Uint8Array,
+  record: TransitionRecord,
+): Promise<Pick<TransitionSplit, 'jobs' | 'caveat'>> {
+  const { node, signal } = session;
+  const transport = transportOf(node);
+  const query = { sinceMs: record.timeMs, beforeHeight: record.endedHeight };
+  const listed = await call(
+    transport,
+    routes.tableJobs,
+    { params: { address: hex(table) }, query },
+    { signal },
+  );
+  const jobs: JobSplit[] = [];
+  let previousHeight = 0;
+  for (const id of listed.data) {
+    const view = await call(transport, routes.jobLanes, { params: { id } }, { signal });
+    if (!hasLaneProof(view)) {
+      jobs.push(reportedSplit(id, view));
+      continue;
+    }
+    const proved = await provedLanes(session, id);
+    const height = proved.record.includedHeight;
+    const isOfTable = proved.task !== null && sameBytes(proved.task.table, table);
+    const isDuring = proved.orderedMs >= record.timeMs && height < record.endedHeight;
+    if (!isOfTable || !isDuring) throw wrongAnswer('a job of another transition');
+    if (height <= previousHeight) throw wrongAnswer('jobs that are repeated or out of order');
+    previousHeight = height;
+    jobs.push(verifiedSplit(id, proved));
+  }
+  return { jobs, caveat: caveatOf(record, jobs, listed.historyStart) };
+}
+
+function caveatOf(
+  { outcome, round, endedHeight }: TransitionRecord,
+  jobs: readonly JobSplit[],
+  historyStart: number,
+): string | null {
+  if (jobs.length === 0 && endedHeight < historyStart) return caveats.pruned;
+  if (outcome.kind === 'failed') return caveats.failed;
+  const jobCount = jobs[0]?.step === 'group' ? 1 : 1 + 2 * round;
+  const mayBePruned = jobs.length > 0 && historyStart > 1;
+  if (jobs.length !== jobCount) return mayBePruned ? caveats.pruned : caveats.incomplete;
+  return jobs.every(({ verified }) => verified) ? null : caveats.unproved;
+}

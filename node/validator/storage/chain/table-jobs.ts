@@ -1,0 +1,91 @@
+/** The index of the jobs that the ledger has ordered for tables, from the blocks that this node applied. */
+import { concatBytes } from '../../../../protocol/bytes.ts';
+import { codec } from '../../../../protocol/codec/codec.ts';
+import { type ShapeOf, struct, uint } from '../../../../protocol/codec/schema.ts';
+import { uint64 } from '../../../../protocol/crypto/hash.ts';
+import type { ChainState } from '../../../../protocol/ledger/chain.ts';
+import type { LedgerEvent } from '../../../../protocol/ledger/events.ts';
+import { StateCursor } from '../../../../protocol/ledger/state.ts';
+import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { taskCodec, taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
+import { addressShape } from '../../../../protocol/machine/value.ts';
+import { mapGet } from '../../../../protocol/merkle/map.ts';
+import { proveKey } from '../../../../protocol/merkle/proof.ts';
+import { digestBytes, timeMsMax } from '../../../../protocol/params.ts';
+import { taskProofShape } from '../../../../protocol/receipt/job/lane-proof.ts';
+import { countShape } from '../../../../protocol/table/round-formats.ts';
+import { transitionJobCountMax } from '../../../api-schema/lane-views.ts';
+import type { Store, StoreChange } from '../../../base/interfaces.ts';
+import { keyAfterPrefix, readUint64 } from './records.ts';
+
+const tableJobShape = struct({
+  table: addressShape,
+  /** The version that the transition makes if it succeeds. */
+  version: countShape,
+  orderedMs: uint(timeMsMax),
+  /** The task leaves the state when its job ends, so it is proved when the job is ordered. */
+  proved: taskProofShape,
+});
+export type TableJob = ShapeOf<typeof tableJobShape>;
+const tableJobCodec = codec('table job', taskCodec.bytesMax + 16_384, tableJobShape);
+
+const jobKey = (id: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(0), id);
+const tableKey = (table: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(1), table);
+/** Holds the height of the block that ordered the job. */
+const listKey = ({ table, orderedMs }: TableJob, id: Uint8Array): Uint8Array =>
+  concatBytes(tableKey(table), uint64(orderedMs), id);
+
+/** The rows for one final block. */
+export function tableJobChanges(
+  { header, map }: ChainState,
+  events: readonly LedgerEvent[],
+): readonly StoreChange[] {
+  return events.flatMap((event): StoreChange[] => {
+    if (event.kind !== 'batch-job' && event.kind !== 'group-job') return [];
+    const { table, job: id } = event;
+    const key = taskKeys.task(id);
+    const task = mapGet(map, key);
+    // The ledger drops a task at once if ordering it has hit a bug.
+    if (task === null) return [];
+    const job = {
+      table,
+      version: tableStore(new StateCursor(map)).head(table).get()!.version + 1,
+      orderedMs: header.timeMs,
+      proved: { task, proof: proveKey(map, key) },
+    };
+    return [
+      { bucket: 'tableJob', key: jobKey(id), value: tableJobCodec.encode(job) },
+      { bucket: 'tableJob', key: listKey(job, id), value: uint64(header.height) },
+    ];
+  });
+}
+
+export async function readTableJob(store: Store, id: Uint8Array): Promise<TableJob | null> {
+  const bytes = await store.get('tableJob', jobKey(id));
+  return bytes && tableJobCodec.decode(bytes);
+}
+
+/** From the time at which a transition began, up to the block that ended it. */
+export type TransitionSpan = { readonly sinceMs: number; readonly beforeHeight: number };
+
+/** A table runs one transition at a time, so these are the jobs of one transition, in order. */
+export async function listTableJobs(
+  store: Store,
+  table: Uint8Array,
+  { sinceMs, beforeHeight }: TransitionSpan,
+): Promise<readonly Uint8Array[]> {
+  const rows = await store.range('tableJob', {
+    from: concatBytes(tableKey(table), uint64(sinceMs)),
+    to: keyAfterPrefix(tableKey(table)),
+    limit: transitionJobCountMax,
+  });
+  return rows
+    .filter(([, height]) => readUint64(height) < beforeHeight)
+    .map(([key]) => key.slice(-digestBytes));
+}
+
+/** The keys to delete together with a job. */
+export async function tableJobKeys(store: Store, id: Uint8Array): Promise<readonly Uint8Array[]> {
+  const job = await readTableJob(store, id);
+  return job === null ? [] : [jobKey(id), listKey(job, id)];
+}

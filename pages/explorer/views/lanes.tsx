@@ -1,0 +1,108 @@
+/** Draws the lanes of one job: their parts, their validators, and what each of those did. */
+import { useState } from 'preact/hooks';
+import type { DrawnStatus } from '../../../node/api-schema/lane-views.ts';
+import {
+  type DrawnValidator,
+  type JobSplit,
+  partName,
+  type SplitLane,
+  shortResult,
+} from '../../../node/client/split/shapes.ts';
+import { howMany } from '../../../node/client/tables/text.ts';
+import { laneSubtasks } from '../../../protocol/job/split.ts';
+import { nameText, useAccountName } from '../parts.tsx';
+
+/** Further lanes are shown on request, and further parts of a lane are only counted. */
+const shownLaneCount = 16;
+const shownPartCount = 32;
+
+/** In the order in which a lane lists them. */
+const statusTexts: Readonly<Record<DrawnStatus, string>> = {
+  agreed: '✓ signed',
+  answered: 'answered',
+  working: 'working',
+  dissenting: '✗ outvoted, signed',
+  equivocating: '✗ signed conflicting messages',
+  unproven: '✗ gave no proof of computing it',
+  unopened: 'did not show its work',
+  silent: 'silent',
+  abstaining: 'declined',
+};
+
+export function Lanes({ job: { lanes, parts, step, state } }: { readonly job: JobSplit }) {
+  const [limit, setLimit] = useState(shownLaneCount);
+  if (lanes.length === 0)
+    return (
+      <p class="hint">
+        {state === 'ordered' ? 'Validators are being drawn.' : 'The job ended without a result.'}
+      </p>
+    );
+  const isDivided = step === 'run' || step === null;
+  return (
+    <>
+      <ul class={lanes.length > 1 ? 'lanes several' : 'lanes'}>
+        {lanes.slice(0, limit).map((lane, number) => (
+          <li key={number} class={lane.result === null ? 'lane' : 'lane accepted'}>
+            {isDivided && <Parts lane={number} parts={laneSubtasks(parts, lanes.length, number)} />}
+            <Signers lane={lane} />
+          </li>
+        ))}
+      </ul>
+      {lanes.length > limit && (
+        <button type="button" onClick={() => setLimit(lanes.length)}>
+          Show all {howMany(lanes.length, 'lane')}
+        </button>
+      )}
+    </>
+  );
+}
+
+function Parts({ lane, parts }: { readonly lane: number; readonly parts: readonly number[] }) {
+  return (
+    <div class="lane-parts">
+      <strong>Lane {lane}</strong> <span class="hint">{howMany(parts.length, 'part')}</span>
+      <div class="chips" aria-hidden="true">
+        {parts.slice(0, shownPartCount).map((part) => (
+          <span key={part} class="part">
+            {partName(part)}
+          </span>
+        ))}
+        {parts.length > shownPartCount && '…'}
+      </div>
+    </div>
+  );
+}
+
+/** One line for the validators that did the same. */
+function Signers({ lane: { drawn, result } }: { readonly lane: SplitLane }) {
+  const resultText = ({ status, signed }: DrawnValidator): string => {
+    if (status === 'agreed') return result === null ? 'a failure' : shortResult(result);
+    if (status === 'dissenting') return signed ? shortResult(signed) : 'another result';
+    return '';
+  };
+  return Object.entries(statusTexts).flatMap(([status, text]) => {
+    const matching = drawn.filter((one) => one.status === status);
+    const distinct = new Map(matching.map((one) => [one.validator, one]));
+    return [...Map.groupBy(distinct.values(), resultText)].map(([hash, validators]) => (
+      <div key={status + hash} class="chips">
+        {validators.map((one) => (
+          <Validator key={one.validator} of={one} />
+        ))}
+        <span class="hint">
+          {text} <code>{hash}</code>
+        </span>
+      </div>
+    ));
+  });
+}
+
+function Validator({ of: { validator, status, key } }: { readonly of: DrawnValidator }) {
+  const name = useAccountName(key);
+  return (
+    <span class={`seat ${status}`} title={key}>
+      <span class="unseen">validator </span>
+      {validator}
+      {name !== undefined && <bdi> {nameText(name)}</bdi>}
+    </span>
+  );
+}
