@@ -13,7 +13,6 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Page } from 'playwright-core';
 import { buildExample } from '../node/authoring/load-program.ts';
 import { createClient, openTables } from '../node/client/index.ts';
 import { links } from '../pages/explorer/links.ts';
@@ -27,7 +26,8 @@ const size = { width: 1200, height: 840 };
 /** Starts a development network. @returns The address of its first node, and how to stop it */
 async function startNetwork() {
   const words = ['--no-warnings', 'node/anwansi.mjs', 'dev', '--api-port', '0', '--json'];
-  const child = spawn(process.execPath, words, {
+  const withLiar = ['--nodes', '6', '--faulty', '1', '--fault', 'wrong-result'];
+  const child = spawn(process.execPath, [...words, ...withLiar], {
     cwd: root,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -48,23 +48,20 @@ const temporary = await mkdtemp(join(tmpdir(), 'anwansi-screenshots-'));
 const network = await startNetwork();
 const browser = await startChromium(chromiumPath);
 try {
-  const shoot = async (page: Page, name: string): Promise<void> => {
-    await page.evaluate('scrollTo(0, 0)');
-    await page.screenshot({ path: join(folder, name) });
-  };
   const tables = await openTables({ node: createClient({ url: network.api }) });
-  const balances = { ama: 50_000, jonas: 12_000, mei: 31_500, sam: 800 };
-  const rows = Object.entries(balances).map(([key, cents]) => ({ key, value: { cents } }));
+  const rows = Array.from({ length: 12_000 }, (_, at) => ({
+    key: `acct-${at}`,
+    value: { cents: 10_000 },
+  }));
   const { address } = await tables.create('bank', { program: await buildExample('bank'), rows });
-  const pay = (key: string, to: string, cents: number) => ({ key, message: { to, cents } });
-  const { version } = await tables.apply('bank', {
-    messages: [pay('ama', 'jonas', 2_500), pay('sam', 'mei', 9_000)],
-  });
+  const messages = rows.map(({ key }) => ({ key, message: { kind: 'interest' } }));
+  const { version } = await tables.apply('bank', { messages });
   const page = await browser.context.newPage();
   await page.setViewportSize({ ...size, height: 1_040 });
   await page.goto(`${network.api}/${links.version(address, version)}`);
-  await page.getByLabel('List of changed rows').waitFor(longTimeout);
-  await shoot(page, 'explorer.png');
+  const split = page.getByLabel('Who computed it');
+  await split.locator('.checked').waitFor(longTimeout);
+  await split.screenshot({ path: join(folder, 'explorer.png') });
 
   await page.goto(`${network.api}/#/run`);
   await page.fill(
@@ -85,7 +82,8 @@ try {
   await audit.click('#trust-dev');
   await audit.setInputFiles('#file', receipt);
   await audit.locator('.verdict').waitFor(longTimeout);
-  await shoot(audit, 'audit.png');
+  await audit.evaluate('scrollTo(0, 0)');
+  await audit.screenshot({ path: join(folder, 'audit.png') });
 } finally {
   await browser.close();
   await network.stop();

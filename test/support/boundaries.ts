@@ -73,7 +73,7 @@ export const boundaries = {
       ...within('node/cli/frame/', 'command-name error options output write-files', '.ts'),
       ...within(
         'node/cli/verify/',
-        'print-report read-proof read-requirements verify-files',
+        'explain-lines print-report read-proof read-requirements verify-files',
         '.ts',
       ),
     ],

@@ -3,9 +3,7 @@
 // Method: Chromium opens a node of a closed network of four processes. The lies are replaced responses.
 // `SCREENSHOTS=FOLDER` saves a picture of each page. explorer-jobs.long.test.ts covers jobs.
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import axe from 'axe-core';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
@@ -16,12 +14,11 @@ import { portableKeys } from '../../../protocol/index.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { budgets } from '../../support/budgets.ts';
 import { founders, newConsortium } from '../../support/nodes/consortium.ts';
+import { cutLists, expectAccessible, violations } from '../../support/pages/accessibility.ts';
 import { until } from '../../support/until.ts';
 
 const slow = { timeout: 100_000 };
 const oddKey = '../%2F~#?<img src=x>\u202e\n';
-const cutLists = `[...document.querySelectorAll('.listing')]
-  .filter((list) => list.scrollWidth > list.clientWidth).map((list) => list.ariaLabel)`;
 
 // It needs Debian's chromium.
 describe.skipIf(chromiumPath === null)('on a closed network', () => {
@@ -130,6 +127,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
 
     await search('invoice-4711');
     await shows(/transfer\/invoice-4711.*Verified.*2500\s+EUR\s+issuer\s+ama.*settled/s);
+    await shows(/chain of the proof.*matches the table's root.*signed by validators/s);
     await page.reload();
     await page.getByRole('button', { name: 'Get a statement' }).press('Enter');
     const download = page.waitForEvent('download');
@@ -141,7 +139,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     await page.getByRole('link', { name: 'Open the statement in the audit page' }).click();
     await shows(/CANNOT TELL/);
     await page.setInputFiles('#trust-file', path('trust.json'));
-    await shows(/VERIFIED.*invoice-4711.*2 of 3 owners/s);
+    await shows(/VERIFIED.*invoice-4711.*2 of 3 owners.*matches the statement's root/s);
     expect(page.url()).toBe(`${url}/audit`);
     await page.goBack();
     expect(page.url()).toBe(row);
@@ -279,35 +277,11 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       run: '#/run',
       search: links.search('payments'),
     };
-    const violations = async () => {
-      const { violations: all } = (await page.evaluate('axe.run()')) as axe.AxeResults;
-      return all
-        .filter(({ impact }) => impact === 'serious' || impact === 'critical')
-        .map(({ id, nodes }) => `${id}: ${nodes[0]!.html}`);
-    };
-    await page.evaluate(axe.source);
     for (const [name, hash] of Object.entries(pages)) {
       await open(hash);
       await page.locator('main h1').waitFor();
       await expect.poll(() => page.locator('.waiting').count(), slow).toBe(0);
-      for (const [colorScheme, width] of [
-        ['light', 1_280],
-        ['dark', 390],
-      ] as const) {
-        await page.setViewportSize({ width, height: 800 });
-        await page.emulateMedia({ colorScheme });
-        const { SCREENSHOTS } = process.env;
-        if (SCREENSHOTS)
-          await page.screenshot({
-            path: join(SCREENSHOTS, `${name}-${colorScheme}.png`),
-            fullPage: true,
-          });
-        expect.soft(await violations(), name).toEqual([]);
-        expect
-          .soft(await page.evaluate('document.documentElement.scrollWidth - innerWidth'), name)
-          .toBe(0);
-        if (width === 390) expect.soft(await page.evaluate(cutLists), name).toEqual([]);
-      }
+      await expectAccessible(page, name);
     }
     const { height: lineHeight } = (await page.locator('nav > a').first().boundingBox())!;
     expect((await page.locator('nav').boundingBox())!.height).toBe(lineHeight);
@@ -317,7 +291,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     await page.evaluate("document.querySelector('.listing table').style.width = '200%'");
     expect(await page.evaluate(cutLists), 'the twin').toHaveLength(1);
     await page.evaluate("document.querySelector('main').append(document.createElement('button'))");
-    expect(await violations(), 'the twin').toHaveLength(1);
+    expect(await violations(page), 'the twin').toHaveLength(1);
     await page.reload();
   });
 
