@@ -135,6 +135,24 @@ export type Finality = {
 
 /** @see spec/protocol/receipt.md V16, V17 */
 export function checkFinality(
+  signed: Pick<Receipt, 'final' | 'votes' | 'handovers'>,
+  network: Network,
+  trust: Trust | null,
+  nowMs: number | undefined,
+  trace?: ProofTrace,
+): CheckOutcome<Finality> {
+  const votes: ProofTrace = [];
+  const outcome = checkFinalHeader(signed, network, trust, nowMs, trace && votes);
+  const changes = signed.handovers?.length ?? 0;
+  const isTrusted = network.known && outcome.status === 'ok';
+  trace?.push(
+    { name: 'trust', network: network.id, changes, holds: isTrusted, hashes: [] },
+    ...votes,
+  );
+  return outcome;
+}
+
+function checkFinalHeader(
   { final, votes, handovers = [] }: Pick<Receipt, 'final' | 'votes' | 'handovers'>,
   network: Network,
   trust: Trust | null,
@@ -150,11 +168,9 @@ export function checkFinality(
     mark('V16');
     return fails('AUDIT_FINAL_HEADER', `the final block header ${mismatch}`);
   }
-  const { id, known } = network;
-  trace?.push({ name: 'trust', network: id, changes: handovers.length, holds: known, hashes: [] });
   const link = { name: 'signatures', height: final.height, seats: last.seats } as const;
   const wrong = traceSignatures(trace, link, network.suite, (suite) =>
-    finalVotesFault(final, votes, last.seats, { id, suite }),
+    finalVotesFault(final, votes, last.seats, { id: network.id, suite }),
   );
   if (wrong !== null) {
     mark('V16');

@@ -6,11 +6,9 @@
  * receipts offline. This file prints what they recorded.
  */
 
-import type { TransitionSplit } from '../../client/split/shapes.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { startProgress } from '../frame/output.ts';
 import { developmentCaveat } from '../job/print-summary.ts';
-import { splitLines } from '../table/split-lines.ts';
 import type { DemoResults } from './jobs.ts';
 import type { DemoTransition } from './transition.ts';
 
@@ -28,6 +26,7 @@ export const demo = defineCommand({
     const { embeddedConnection, startNetwork } = await import('../job/embedded-network.ts');
     const { primesBelow, runJobs } = await import('./jobs.ts');
     const { runTransition } = await import('./transition.ts');
+    const { splitLines } = await import('../table/split-lines.ts');
     const { output } = context;
     output.note(
       `Starting ${seatCount} validators on libp2p gossipsub. Validator ${liar} lies about every result.`,
@@ -49,7 +48,10 @@ export const demo = defineCommand({
       runTransition(connection, context),
       runJobs(connection, withoutProgress(context)),
     ]);
-    const lines = [...transitionLines(transition, split), ...jobLines(results, primesBelow)];
+    const lines = [
+      ...transitionLines(transition, splitLines(split)),
+      ...jobLines(results, primesBelow),
+    ];
     output.result({ primes: results.primes, words: results.words, transition }, lines.join('\n'));
     output.note(developmentCaveat);
   },
@@ -59,7 +61,7 @@ function withoutProgress(context: Context): Context {
   return { ...context, output: { ...context.output, progress: () => startProgress(null, false) } };
 }
 
-function transitionLines(transition: DemoTransition, split: TransitionSplit): readonly string[] {
+function transitionLines(transition: DemoTransition, split: readonly string[]): readonly string[] {
   const { lanes, row, tampered } = transition;
   const accounts = transition.accounts.toLocaleString('en');
   const partCount = lanes.flatMap(({ parts }) => parts).length;
@@ -68,7 +70,7 @@ function transitionLines(transition: DemoTransition, split: TransitionSplit): re
     'share no row, so their results merge in any order. Each line below is a lane:',
     'validators are drawn at random until two of them sign the same result.',
     '',
-    ...splitLines(split),
+    ...split,
     `             With one liar, that meets the requested error probability, ${transition.loss}.`,
     `offline      Merkle proof of ${row.key} = ${JSON.stringify(row.value)}: ${row.verdict.toUpperCase()}`,
     `             the same proof with one byte changed: ${tampered.verdict.toUpperCase()} (${tampered.code})`,

@@ -110,7 +110,7 @@ export async function showSplit(
     return { split };
   } catch (error) {
     output.warn(
-      `the validators that computed it are not shown: ${plainText(`${Object(error).message}`, 300)}`,
+      `the lanes of this transition are not shown: ${plainText(`${Object(error).message}`, 300)}`,
     );
     return { split: null };
   }

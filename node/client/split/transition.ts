@@ -25,11 +25,12 @@ import { provedLanes, verifiedSplit } from './job.ts';
 import { hasLaneProof, type JobSplit, reportedSplit, type TransitionSplit } from './shapes.ts';
 
 const caveats = {
-  pruned: 'This node has pruned the blocks that show who computed it, or has never had them.',
-  earlierRelease: 'This node runs an earlier release, which does not record who computed it.',
+  pruned: 'This node lacks the blocks of this transition. It has pruned them, or it joined later.',
+  earlierRelease:
+    'This node runs an earlier release, which does not record the jobs of transitions.',
   incomplete:
-    'This node does not list all of its jobs. It may have run an earlier release at the time.',
-  unproved: 'This node has not proved all of its jobs.',
+    'This node does not list all jobs of this transition. It may have run an earlier release at the time.',
+  unproved: 'This node has not proved all jobs of this transition.',
   failed: 'The transition failed, so its receipt does not show whether it had further jobs.',
 } as const;
 

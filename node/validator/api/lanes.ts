@@ -7,7 +7,7 @@ import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { hidesClaims, type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
-import { type TableTask, taskCodec } from '../../../protocol/ledger/tasks/store.ts';
+import { tableTaskOf } from '../../../protocol/ledger/tasks/store.ts';
 import { type DrawnStatus, type JobLanesView, stepOfTask } from '../../api-schema/lane-views.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cborType } from '../../api-schema/schemas.ts';
@@ -41,7 +41,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
         table: indexed && {
           address: hex(indexed.table),
           version: indexed.version,
-          step: stepOfTask(taskCodec.decode(indexed.proved.task) as TableTask),
+          step: stepOfTask(tableTaskOf(indexed.proved.task)!),
         },
         lanes: Array.from({ length: laneCount }, (_, lane) =>
           hidesClaims(record) ? laneView(job, lane) : legacyLaneView(job, lane),
@@ -71,15 +71,15 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
   ];
 }
 
-type RunningJob = {
+type JobInState = {
   readonly cursor: StateCursor;
   readonly id: Uint8Array;
   readonly record: JobRecord;
   readonly parameters: NetworkParameters;
 };
-type LaneView = JobLanesView['lanes'][number];
+type ReportedLane = JobLanesView['lanes'][number];
 
-function laneView({ cursor, id, record, parameters }: RunningJob, number: number): LaneView {
+function laneView({ cursor, id, record, parameters }: JobInState, number: number): ReportedLane {
   const lane = cursor.hidden(id, number)!;
   const verdicts = slotVerdicts(lane, rulesOfLane(id, record, parameters, number));
   const result = acceptedClaim(lane)?.valueCid ?? null;
@@ -97,7 +97,7 @@ function laneView({ cursor, id, record, parameters }: RunningJob, number: number
   };
 }
 
-function legacyLaneView({ cursor, id }: RunningJob, number: number): LaneView {
+function legacyLaneView({ cursor, id }: JobInState, number: number): ReportedLane {
   const { slots, claims, accepted } = cursor.lane(id, number)!;
   const result = accepted === null ? null : claims[accepted]!.valueCid;
   return {

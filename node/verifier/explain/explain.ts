@@ -6,7 +6,7 @@
  * page and the explorer all display the result.
  *
  * An audit works down from the signatures, and stops at the first link that fails. The chain of a refuted
- * file therefore lacks the links below that one.
+ * file therefore begins with that link.
  */
 import { unreachable } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
@@ -40,7 +40,7 @@ export type ProofLink = {
   /** What the link starts from. It is safe to print on one line. */
   readonly text: string;
   readonly steps: readonly HashStep[];
-  /** The check's hashes beside that path, such as those of the further rows of a range. */
+  /** The hashes beside the path of a row: those of keys, and of the further rows of a range. */
   readonly otherHashes: readonly HashCall[];
   /** What the last step must equal; null for a link that ends in signatures or in the trust file. */
   readonly expected: Uint8Array | null;
@@ -60,10 +60,11 @@ export function explainProof(
   trace: ProofTrace,
   findings: readonly ReportFinding[],
 ): ProofExplanation {
+  const isVerified = findings.every(({ status }) => status === 'ok');
   const chains: ProofLink[][] = [];
   for (const link of trace) {
     if (link.name === 'trust') chains.push([]);
-    chains.at(-1)!.push(explainLink(link));
+    chains.at(-1)!.push(explainLink(link, isVerified));
   }
   const refuting = findings.find(({ status }) => status === 'failed');
   const broken = chains.flat().find(({ status }) => status === 'failed');
@@ -76,7 +77,7 @@ export function explainProof(
   };
 }
 
-function explainLink(link: TracedLink): ProofLink {
+function explainLink(link: TracedLink, isVerified: boolean): ProofLink {
   const { name, holds, hashes, signatures = [] } = link;
   const { text, steps = [], target } = describeLink(link);
   // A content id ends with its digest.
@@ -85,9 +86,10 @@ function explainLink(link: TracedLink): ProofLink {
   return {
     name,
     status: holds ? 'ok' : name === 'trust' ? 'unknown' : 'failed',
-    text,
+    // Like the report, the text withholds a row that is not proved.
+    text: name === 'row' && !isVerified ? 'the rows and siblings in the file' : text,
     steps,
-    otherHashes: hashes.filter(({ hash }) => !onPath.has(hash)),
+    otherHashes: name === 'row' ? hashes.filter(({ hash }) => !onPath.has(hash)) : [],
     expected,
     signatures,
     conclusion:
@@ -160,7 +162,7 @@ function describeLink(link: TracedLink): LinkDescription {
       };
     case 'trust': {
       const since = link.changes === 0 ? '' : ` after ${counted(link.changes, 'signed change')}`;
-      const trust = link.holds ? 'which you trust' : 'which you have NOT said that you trust';
+      const trust = link.holds ? 'whom you trust' : 'according to the file alone';
       return { text: `the validators of network ${short(link.network)}${since}, ${trust}` };
     }
     default:
@@ -174,9 +176,7 @@ function witnessText(hashes: readonly HashCall[]): string {
   const [first, ...others] = hashes.filter(isRowHash);
   if (first === undefined) return 'no row: only the branches around the place where it would be';
   const line = oneLine(cutText(new TextDecoder().decode(first.input.subarray(1)), shownLengthMax));
-  return others.length === 0
-    ? line
-    : `${line}, and ${counted(others.length, 'more row')} in its siblings`;
+  return others.length === 0 ? line : `${line}, the first of ${others.length + 1} rows`;
 }
 
 const entryTexts = new Map([

@@ -101,6 +101,8 @@ async function linkedJobs(
     ...request,
     name: files[at]!.name,
     copies: { input },
+    // These audits are repeated, so only the first job is explained.
+    trace: undefined,
   });
   const step = async (at: number, input?: InputSource): Promise<JobEvidence> => {
     const job = await resultEvidence(files[at]!.bytes, requestOf(at, input));

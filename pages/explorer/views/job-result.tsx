@@ -1,6 +1,6 @@
 /** The result of a job: a guess while it runs, and the audit of its receipt when it has ended. */
 import { useEffect, useMemo } from 'preact/hooks';
-import type { JobView } from '../../../node/client/http/http.ts';
+import { ApiError, type JobView } from '../../../node/client/http/http.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { reportView } from '../../audit/report.ts';
 import { valueView } from '../../audit/result.ts';
@@ -16,6 +16,11 @@ export type JobFiles = { readonly receipt: Uint8Array | null; readonly tableProo
 /** A guess changes often, so a larger one is not shown. */
 const guessBytesMax = 16 * 1024;
 
+function nullIfOfLedger(error: unknown): null {
+  if (error instanceof ApiError && error.code === 'RECEIPT_OF_MACHINE') return null;
+  throw error;
+}
+
 export function Result({
   job: { id, program },
   files,
@@ -25,7 +30,8 @@ export function Result({
 }) {
   const name = `${(program?.name ?? 'job').replaceAll(/[^\p{L}\p{N}.-]+/gu, '-')}-${id.slice(0, 8)}.receipt`;
   const audited = useLoad(id, async (signal) => {
-    const receipt = files?.receipt ?? (await node.receipt(id, { signal }));
+    const receipt = files?.receipt ?? (await node.receipt(id, { signal }).catch(nullIfOfLedger));
+    if (receipt === null) return null;
     const report = await perform('jobs.js', 'audit', receipt, { signal });
     // A valid receipt of any other job, or any other proof, would verify too.
     const found = report.kind === 'receipt' && report.audit.jobId && hex(report.audit.jobId);
@@ -36,8 +42,15 @@ export function Result({
       sections: reportView(report, name, 'compare your copy on the audit page').sections,
     };
   });
+  const { data } = audited;
+  if (data === null)
+    return (
+      <p class="hint">
+        According to the node, no account submitted this job, so it has no receipt of its own.
+      </p>
+    );
   return (
-    <Loaded from={audited} wait="Verifying the receipt …">
+    <Loaded from={{ ...audited, data }} wait="Verifying the receipt …">
       {({ receipt, sections }) => (
         <>
           <p class="actions">

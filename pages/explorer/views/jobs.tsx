@@ -10,7 +10,7 @@ import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
 import { Account, Card, Facts, Grid, Id, Page, Pager, Time } from '../parts.tsx';
 import { Guess, type JobFiles, Result } from './job-result.tsx';
-import { JobLanes, useJobSplit } from './split.tsx';
+import { JobLanes } from './split.tsx';
 
 const steps = ['Order', 'Draw', 'Execute', 'Reveal', 'Settle'] as const;
 
@@ -138,26 +138,9 @@ export function Job({
           }}
         />
       </Card>
-      {job.includedHeight !== null && <OrderedJob job={job} files={hasReceipt ? files : null} />}
+      {job.includedHeight !== null && <JobLanes id={id} />}
+      {hasReceipt && files !== null && <Result job={job} files={files} />}
     </div>
-  );
-}
-
-/** The job of a table has no receipt or result of its own. */
-function OrderedJob({
-  job,
-  files,
-}: {
-  readonly job: JobView;
-  readonly files: JobFiles | null | undefined;
-}) {
-  const split = useJobSplit(job.id);
-  const mayHaveReceipt = split.data?.table === null || split.error !== undefined;
-  return (
-    <>
-      <JobLanes split={split} />
-      {mayHaveReceipt && files !== null && <Result job={job} files={files} />}
-    </>
   );
 }
 

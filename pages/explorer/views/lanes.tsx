@@ -21,7 +21,7 @@ const statusTexts: Readonly<Record<DrawnStatus, string>> = {
   agreed: '✓ signed',
   answered: 'answered',
   working: 'working',
-  dissenting: '✗ outvoted, signed',
+  dissenting: '✗ outvoted',
   equivocating: '✗ signed conflicting messages',
   unproven: '✗ gave no proof of computing it',
   unopened: 'did not show its work',
@@ -73,23 +73,19 @@ function Parts({ lane, parts }: { readonly lane: number; readonly parts: readonl
   );
 }
 
-/** One line for the validators that did the same. */
+/** One line for the validators that did the same, and signed the same result. */
 function Signers({ lane: { drawn, result } }: { readonly lane: SplitLane }) {
-  const resultText = ({ status, signed }: DrawnValidator): string => {
-    if (status === 'agreed') return result === null ? 'a failure' : shortResult(result);
-    if (status === 'dissenting') return signed ? shortResult(signed) : 'another result';
-    return '';
-  };
+  const accepted = result === null ? 'a failure' : shortResult(result);
   return Object.entries(statusTexts).flatMap(([status, text]) => {
     const matching = drawn.filter((one) => one.status === status);
     const distinct = new Map(matching.map((one) => [one.validator, one]));
-    return [...Map.groupBy(distinct.values(), resultText)].map(([hash, validators]) => (
+    return [...Map.groupBy(distinct.values(), ({ signed }) => signed)].map(([hash, validators]) => (
       <div key={status + hash} class="chips">
         {validators.map((one) => (
           <Validator key={one.validator} of={one} />
         ))}
-        <span class="hint">
-          {text} <code>{hash}</code>
+        <span class="hint" title={hash ? `The hash that was signed: ${hash}` : undefined}>
+          {text} {status === 'agreed' && <code>{accepted}</code>}
         </span>
       </div>
     ));

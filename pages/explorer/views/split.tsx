@@ -5,6 +5,7 @@ import type { TransitionStep } from '../../../node/api-schema/lane-views.ts';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import type { TableView } from '../../../node/api-schema/table-views.ts';
 import { call } from '../../../node/client/http/json-request.ts';
+import { retryWhileDown } from '../../../node/client/http/retry.ts';
 import {
   groupText,
   hasLaneProof,
@@ -119,7 +120,10 @@ export function VersionSplit({
 }
 
 async function loadJob(id: string, signal: AbortSignal) {
-  const view = await call(transport, routes.jobLanes, { params: { id } }, { signal });
+  const view = await retryWhileDown(
+    () => call(transport, routes.jobLanes, { params: { id } }, { signal }),
+    { signal },
+  );
   const job = hasLaneProof(view)
     ? await perform('tables.js', 'lanes', id, { signal })
     : reportedSplit(id, view);
@@ -130,7 +134,10 @@ async function loadJob(id: string, signal: AbortSignal) {
 export function RunningSplit({ table: { address, root, run } }: { readonly table: TableView }) {
   const ended = useRef(new Map<string, JobSplit>()).current;
   const jobs = useLoad(address, async (signal) => {
-    const { data } = await call(transport, routes.tableJobs, { params: { address } }, { signal });
+    const { data } = await retryWhileDown(
+      () => call(transport, routes.tableJobs, { params: { address } }, { signal }),
+      { signal },
+    );
     const all: JobSplit[] = [];
     for (const id of data) {
       const job = ended.get(id) ?? (await loadJob(id, signal)).job;
@@ -160,14 +167,10 @@ export function RunningSplit({ table: { address, root, run } }: { readonly table
 }
 
 /** Follows the lanes of a job that a final block has ordered. */
-export function useJobSplit(id: string) {
+export function JobLanes({ id }: { readonly id: string }) {
   const split = useLoad(id, (signal) => loadJob(id, signal));
   const state = split.data?.job.state;
   useRepeat(split, state === 'ordered' || state === 'running');
-  return split;
-}
-
-export function JobLanes({ split }: { readonly split: ReturnType<typeof useJobSplit> }) {
   return (
     <Card
       title="Lanes"

@@ -10,7 +10,7 @@ import { bytesUpTo, list, nullable, type ShapeOf, struct } from '../../codec/sch
 import type { CryptoSuite } from '../../crypto/suite.ts';
 import type { Seat } from '../../ledger/genesis.ts';
 import type { JobRecord } from '../../ledger/job-record.ts';
-import { type TableTask, taskCodec, taskKeys } from '../../ledger/tasks/store.ts';
+import { type TableTask, tableTaskOf, taskBytesMax, taskKeys } from '../../ledger/tasks/store.ts';
 import { mapProofShape, verifyMapProof } from '../../merkle/proof.ts';
 import { seatCountMax } from '../../params.ts';
 import {
@@ -32,7 +32,7 @@ import {
 } from './receipt.ts';
 
 /** An encoded task, and its proof under the state root of the block that ordered its job. */
-export const taskProofShape = struct({ task: bytesUpTo(taskCodec.bytesMax), proof: mapProofShape });
+export const taskProofShape = struct({ task: bytesUpTo(taskBytesMax), proof: mapProofShape });
 
 const {
   magic: _magic,
@@ -113,12 +113,11 @@ export function checkLaneProof(
     if (lane.value === null) return { ...lane, value: null };
     lanes.push({ ...lane.value, log });
   }
-  const task = proof.task && tryDecode(taskCodec, proof.task.task);
   return holds('every lane follows from its signed messages', {
     record,
     orderedMs: ordering.timeMs,
     seats: network.seats,
     lanes,
-    task: task && 'table' in task ? task : null,
+    task: proof.task && tableTaskOf(proof.task.task),
   });
 }

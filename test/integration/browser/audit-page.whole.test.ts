@@ -170,7 +170,9 @@ describe('the page', () => {
     expect(await report(page, 'failed.receipt')).toMatch(/^VERIFIED: failed\nThe job failed: trap/);
     const bytes = flipped(readFileSync(released('primes.receipt')), 8 * 5_411);
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
-    expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
+    expect(refuted).toMatch(
+      /^REFUTED\nDo not rely on this file: .*\n.*\.\nThe chain of the proof\n.*\nThe first link that fails/,
+    );
     expect(refuted).not.toContain('78498');
     await page.close();
   });
@@ -189,9 +191,10 @@ describe('the page', () => {
     const { y, height } = (await page.locator('.number').boundingBox())!;
     expect(y + height).toBeLessThan(844);
     const technical = /\b(seat|lane|wave|beacon|quorum|loss)s?\b|\w{40}/i;
-    expect(await page.innerText('main')).not.toMatch(technical);
+    const lead = async () => (await page.innerText('main')).split('The chain of the proof')[0];
+    expect(await lead()).not.toMatch(technical);
     await page.click('text=Technical details');
-    expect(await page.innerText('main')).toMatch(technical);
+    expect(await lead()).toMatch(technical);
     await page.close();
   });
 
@@ -208,7 +211,7 @@ describe('the page', () => {
       );
     expect(await verdictOf(page)).not.toMatch(/\w{40}/);
     await page.click('text=Technical details');
-    expect(await verdictOf(page)).toMatch(/\nOwner: \w{64}\nVersion: \d, root \w{59}/);
+    expect(await verdictOf(page)).toMatch(/\nVersion: \d, root \w{59}\n.*Owner: \w{64}\n/s);
     expect(await report(page, file(honest.done))).toMatch(/^VERIFIED\n.*\nAfter\nversion 2, /s);
     expect(await report(page, file(honest.failed))).toMatch(
       /^VERIFIED: failed\n.*TABLE_STEP_THREW/s,

@@ -74,7 +74,7 @@ beforeAll(async () => {
     for (const job of event.ended) ended.set(hex(job.id), job);
   });
   const get = (_: unknown, name: keyof AnwansiNode) => lies[name] ?? real[name];
-  ({ url } = await network.serve({ node: new Proxy(real, { get }) }));
+  ({ url } = await network.serve({ node: new Proxy<AnwansiNode>(real, { get }) }));
   const tables = await openTables({ node: createClient({ url }) });
   const rows = Array.from({ length: 2_400 }, (_, at) => ({ key: `a${at}`, value: { cents: 100 } }));
   const program = await buildExample('bank');

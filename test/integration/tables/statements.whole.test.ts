@@ -161,7 +161,7 @@ test('statements are small, and say what they show', async () => {
     });
   }
   expect((await command('verify a.statement --trust dev --program bank')).out).toMatch(
-    /neither shared nor sealed.*the same as.*may have changed since/s,
+    /may have changed since.*neither shared nor sealed.*the same as/s,
   );
 });
 

@@ -69,6 +69,7 @@ import { listBlobCodec, manifestCodec } from '../../../protocol/merkle/blob.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
 import { type Handover, handoverCodec } from '../../../protocol/receipt/handover.ts';
+import { laneProofCodec } from '../../../protocol/receipt/job/lane-proof.ts';
 import { type Receipt, receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { type StateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
@@ -436,6 +437,11 @@ export const wireTypes: readonly WireType[] = [
   wireType(genesisCodec, genesis),
   wireType(recordCodec, record),
   wireType(receiptCodec, receipt),
+  wireType(laneProofCodec, (d) => {
+    const { magic: _, jobPath: __, lanes, program, ...shared } = receipt(d);
+    const task = d.maybe(() => ({ task: program, proof: shared.recordProof }));
+    return { ...shared, handovers: [], logs: lanes.map(({ log }) => log), task };
+  }),
   wireType(stateProofCodec, stateProof),
   wireType(ballotCodec, (d) =>
     d.flag()

@@ -7,7 +7,7 @@ import type { ChainState } from '../../../../protocol/ledger/chain.ts';
 import type { LedgerEvent } from '../../../../protocol/ledger/events.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { taskCodec, taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
+import { taskBytesMax, taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
 import { addressShape } from '../../../../protocol/machine/value.ts';
 import { mapGet } from '../../../../protocol/merkle/map.ts';
 import { proveKey } from '../../../../protocol/merkle/proof.ts';
@@ -27,7 +27,7 @@ const tableJobShape = struct({
   proved: taskProofShape,
 });
 export type TableJob = ShapeOf<typeof tableJobShape>;
-const tableJobCodec = codec('table job', taskCodec.bytesMax + 16_384, tableJobShape);
+const tableJobCodec = codec('table job', taskBytesMax + 16_384, tableJobShape);
 
 const jobKey = (id: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(0), id);
 const tableKey = (table: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(1), table);

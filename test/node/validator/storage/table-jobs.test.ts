@@ -9,7 +9,7 @@ import {
   readTableJob,
   tableJobChanges,
 } from '../../../../node/validator/storage/chain/table-jobs.ts';
-import { type TableTask, taskCodec } from '../../../../protocol/ledger/tasks/store.ts';
+import { tableTaskOf } from '../../../../protocol/ledger/tasks/store.ts';
 import { openMemoryStore } from '../../../support/storage/memory-store.ts';
 import { trieScene } from '../../../support/tables/trie-scene.ts';
 
@@ -35,7 +35,7 @@ test('each transition has its steps in order, until it is pruned', async () => {
     const steps = [];
     for (const id of ids) {
       const job = (await readTableJob(store, id))!;
-      const task = taskCodec.decode(job.proved.task) as TableTask;
+      const task = tableTaskOf(job.proved.task)!;
       expect(job.version).toBe(version + 1);
       steps.push(stepOfTask(task));
       await store.batch(
