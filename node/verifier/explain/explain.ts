@@ -136,7 +136,10 @@ function describeLink(link: TracedLink): LinkDescription {
         target: "the statement's root",
       };
     case 'statement':
-      return { text: 'the statement, which names that root, the table and the version' };
+      return {
+        text: 'the statement, which names that root, the table and the version',
+        steps: labeled(hashes.at(-1), 'statement'),
+      };
     case 'lane':
       return {
         text: `the result of lane ${link.lane}, signed by ${validatorsText(link.agreed)}`,
@@ -158,7 +161,7 @@ function describeLink(link: TracedLink): LinkDescription {
     case 'signatures':
       return {
         text: `the header of block ${link.height}, with its state root and history root`,
-        steps: labeled(hashes[0], 'header'),
+        steps: [...labeled(hashes[0], 'header'), ...labeled(hashes[1], 'vote for it')],
       };
     case 'trust': {
       const since = link.changes === 0 ? '' : ` after ${counted(link.changes, 'signed change')}`;

@@ -120,8 +120,8 @@ function checkSignatures(
   // Otherwise former validators could date a row after their time, without forging a header.
   if (!sameBytes(claim.seatSet, digest) || claim.untilMs > final.timeMs)
     return fails('AUDIT_ROW_STATEMENT', 'the statement does not belong to the block in the file');
-  const message = claimMessage(id, claim);
   const fault = traceSignatures(trace, { name: 'statement', seats }, suite, (observed) => {
+    const message = claimMessage(id, claim);
     const isValid = signatures.every(
       ({ seat, signature }, at) =>
         seat > (signatures[at - 1]?.seat ?? -1) &&

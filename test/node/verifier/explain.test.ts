@@ -81,9 +81,10 @@ describe.each([
         expect(hex(input)).toMatch(new RegExp(`${order.join('.*')}$`));
       }
       if (expected !== null) expect(hex(steps.at(-1)!.hash)).toBe(hex(expected));
-      if (name !== 'signatures') continue;
+      if (name !== 'signatures' && name !== 'statement') continue;
       expect(signatures).toHaveLength(3);
-      for (const { message } of signatures) expect(hex(message)).toContain(hex(steps[0]!.hash));
+      for (const { message } of signatures) expect(hex(message)).toContain(hex(steps.at(-1)!.hash));
+      if (name === 'signatures') expect(hex(steps[1]!.input)).toContain(hex(steps[0]!.hash));
     }
   });
 
