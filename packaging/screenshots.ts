@@ -5,50 +5,35 @@
  *
  * It needs Chromium. The network is a new one, and ends with the script.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { buildExample } from '../node/authoring/load-program.ts';
 import { createClient, openTables } from '../node/client/index.ts';
 import { links } from '../pages/explorer/links.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
+import { startTestNetwork } from '../test/support/nodes/test-network.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = resolve(process.argv[2] ?? join(root, 'docs/images'));
 const longTimeout = { timeout: 180_000 };
 const size = { width: 1200, height: 840 };
 
-/** Starts a development network. @returns The address of its first node, and how to stop it */
-async function startNetwork() {
-  const words = ['--no-warnings', 'node/anwansi.mjs', 'dev', '--api-port', '0', '--json'];
-  const withLiar = ['--nodes', '6', '--faulty', '1', '--fault', 'wrong-result'];
-  const child = spawn(process.execPath, [...words, ...withLiar], {
-    cwd: root,
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  const stop = async (): Promise<void> => {
-    const ended = once(child, 'exit');
-    if (child.exitCode === null && child.kill('SIGINT')) await ended;
-  };
-  for await (const line of createInterface({ input: child.stdout })) {
-    const { event, api } = JSON.parse(line) as { event?: string; api?: string };
-    if (event === 'ready' && api !== undefined) return { api, stop };
-  }
-  throw new Error('the network did not start');
-}
-
 if (chromiumPath === null) throw new Error('Chromium is missing: apt-get install chromium');
 mkdirSync(folder, { recursive: true });
 const temporary = await mkdtemp(join(tmpdir(), 'anwansi-screenshots-'));
-const network = await startNetwork();
+// Six seats make three lanes of two, so the dishonest one is always drawn.
+const network = await startTestNetwork({
+  seats: 6,
+  faulty: 1,
+  fault: 'wrong-result',
+  parameters: { commitWindowMs: 30_000, revealWindowMs: 30_000 },
+});
 const browser = await startChromium(chromiumPath);
 try {
-  const tables = await openTables({ node: createClient({ url: network.api }) });
+  const tables = await openTables({ node: createClient({ url: network.url }) });
   const rows = Array.from({ length: 12_000 }, (_, at) => ({
     key: `acct-${at}`,
     value: { cents: 10_000 },
@@ -58,12 +43,12 @@ try {
   const { version } = await tables.apply('bank', { messages });
   const page = await browser.context.newPage();
   await page.setViewportSize({ ...size, height: 1_040 });
-  await page.goto(`${network.api}/${links.version(address, version)}`);
+  await page.goto(`${network.url}/${links.version(address, version)}`);
   const split = page.getByLabel('Who computed it');
   await split.locator('.checked').waitFor(longTimeout);
   await split.screenshot({ path: join(folder, 'explorer.png') });
 
-  await page.goto(`${network.api}/#/run`);
+  await page.goto(`${network.url}/#/run`);
   await page.fill(
     '#query',
     "select strftime('%Y', date) as year, max(temp_max) as hottest from weather group by 1",
@@ -78,7 +63,7 @@ try {
   await (await saved).saveAs(receipt);
   const audit = await browser.context.newPage();
   await audit.setViewportSize(size);
-  await audit.goto(`${network.api}/audit`);
+  await audit.goto(`${network.url}/audit`);
   await audit.click('#trust-dev');
   await audit.setInputFiles('#file', receipt);
   await audit.locator('.verdict').waitFor(longTimeout);

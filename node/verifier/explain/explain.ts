@@ -40,7 +40,7 @@ export type ProofLink = {
   /** What the link starts from. It is safe to print on one line. */
   readonly text: string;
   readonly steps: readonly HashStep[];
-  /** The hashes beside the path of a row: those of keys, and of the further rows of a range. */
+  /** The hashes beside that path, such as those of a range's further rows, or of each validator's vote. */
   readonly otherHashes: readonly HashCall[];
   /** What the last step must equal; null for a link that ends in signatures or in the trust file. */
   readonly expected: Uint8Array | null;
@@ -89,7 +89,8 @@ function explainLink(link: TracedLink, isVerified: boolean): ProofLink {
     // Like the report, the text withholds a row that is not proved.
     text: name === 'row' && !isVerified ? 'the rows and siblings in the file' : text,
     steps,
-    otherHashes: name === 'row' ? hashes.filter(({ hash }) => !onPath.has(hash)) : [],
+    // The blocks of a lane's result can have hundreds of megabytes.
+    otherHashes: name === 'lane' ? [] : hashes.filter(({ hash }) => !onPath.has(hash)),
     expected,
     signatures,
     conclusion:
@@ -161,7 +162,7 @@ function describeLink(link: TracedLink): LinkDescription {
     case 'signatures':
       return {
         text: `the header of block ${link.height}, with its state root and history root`,
-        steps: [...labeled(hashes[0], 'header'), ...labeled(hashes[1], 'vote for it')],
+        steps: labeled(hashes[0], 'header'),
       };
     case 'trust': {
       const since = link.changes === 0 ? '' : ` after ${counted(link.changes, 'signed change')}`;

@@ -18,12 +18,12 @@ const shownPartCount = 32;
 
 /** In the order in which a lane lists them. */
 const statusTexts: Readonly<Record<DrawnStatus, string>> = {
-  agreed: '✓ signed',
+  agreed: 'signed',
   answered: 'answered',
   working: 'working',
-  dissenting: '✗ outvoted',
-  equivocating: '✗ signed conflicting messages',
-  unproven: '✗ gave no proof of computing it',
+  dissenting: 'outvoted',
+  equivocating: 'signed conflicting messages',
+  unproven: 'gave no proof of computing it',
   unopened: 'did not show its work',
   silent: 'silent',
   abstaining: 'declined',

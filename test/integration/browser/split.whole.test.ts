@@ -247,7 +247,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     ] as const) {
       await open(links.version(address, 2), told);
       await shows(text);
-      expect(await card().innerText()).not.toMatch(/Verified|✓/);
+      expect(await card().innerText()).not.toMatch(/Verified|signed …/);
     }
   });
 

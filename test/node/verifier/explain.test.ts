@@ -70,7 +70,7 @@ describe.each([
     expect(links.map(({ name }) => name).join(' ')).toMatch(
       new RegExp(`^${names} signatures trust$`),
     );
-    for (const { status, steps, expected, signatures, name } of links) {
+    for (const { status, steps, expected, signatures, otherHashes, name } of links) {
       expect(status).toBe('ok');
       for (const [at, { input, hash, sibling }] of steps.entries()) {
         expect(createHash('sha256').update(input).digest('hex')).toBe(hex(hash));
@@ -83,8 +83,13 @@ describe.each([
       if (expected !== null) expect(hex(steps.at(-1)!.hash)).toBe(hex(expected));
       if (name !== 'signatures' && name !== 'statement') continue;
       expect(signatures).toHaveLength(3);
-      for (const { message } of signatures) expect(hex(message)).toContain(hex(steps.at(-1)!.hash));
-      if (name === 'signatures') expect(hex(steps[1]!.input)).toContain(hex(steps[0]!.hash));
+      for (const [at, { message }] of signatures.entries()) {
+        const signed = name === 'statement' ? steps[0]! : otherHashes[at]!;
+        expect(hex(message)).toContain(hex(signed.hash));
+        expect(hex(signed.input)).toContain(
+          hex(name === 'statement' ? links[0]!.expected! : steps[0]!.hash),
+        );
+      }
     }
   });
 

@@ -78,22 +78,20 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
  * four.
  */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const ofNodes = ['order outcomes', 'trie queries'];
-  const six = [...trieTypes, ...sixTypes, sixStatementType].filter(
-    ({ name }) => !ofNodes.includes(name),
-  );
-  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six].map(
-    ({ name, codec, value }) => {
-      const kinds = new Map<string, Json>();
-      for (let index = 0; index < 64 && kinds.size < 4; index++) {
-        const json = JSON.stringify(plain(kindly(value(index))), hexPaths);
-        const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
-        const bytes = plain(codec.encode(value(index)));
-        if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });
-      }
-      return [name, [...kinds.values()]] as const;
-    },
-  );
+  const ofNodes = ['order outcomes', 'trie queries', 'lane proof'];
+  const six = [...trieTypes, ...sixTypes, sixStatementType];
+  const all = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six];
+  const published = all.filter(({ name }) => !ofNodes.includes(name));
+  const samples = published.map(({ name, codec, value }) => {
+    const kinds = new Map<string, Json>();
+    for (let index = 0; index < 64 && kinds.size < 4; index++) {
+      const json = JSON.stringify(plain(kindly(value(index))), hexPaths);
+      const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
+      const bytes = plain(codec.encode(value(index)));
+      if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });
+    }
+    return [name, [...kinds.values()]] as const;
+  });
   return Object.fromEntries(samples);
 }
 
