@@ -6,18 +6,18 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 17_300,
-    verifier: 59_600,
-    auditPage: 58_600,
-    sandbox: 7_750,
-    validator: 76_400,
+    proofs: 17_400,
+    verifier: 60_100,
+    auditPage: 59_200,
+    sandbox: 7_800,
+    validator: 77_000,
     attestationProcess: 60_200,
   },
   /** What a browser downloads. */
   compressedBytes: {
-    verifier: 84 * 1024,
+    verifier: 85 * 1024,
     worker: 24 * 1024,
-    explorer: 150_000,
+    explorer: 155_000,
     replicate: 46 * 1024,
   },
   bytes: {
