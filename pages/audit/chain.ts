@@ -56,7 +56,7 @@ function linkView({ name, status, text, steps, conclusion }: ProofLink): HTMLEle
     'li',
     { className: status },
     element('strong', {}, titles[name]),
-    ' ',
+    ': ',
     element('bdi', {}, visible(text)),
     steps.length === 0 ? null : element('ol', { className: 'path' }, ...steps.map(stepView)),
     conclusion === '' ? null : element('p', { className: 'conclusion' }, conclusion),

@@ -5,6 +5,7 @@ import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
+import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
@@ -43,7 +44,7 @@ export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
 /** What verified reads need. It has no account. */
 export type ReadSession = Pick<
   TableSession,
-  'node' | 'ask' | 'network' | 'trust' | 'suite' | 'signal'
+  'node' | 'ask' | 'network' | 'trust' | 'suite' | 'signal' | 'trace'
 >;
 
 export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
@@ -54,6 +55,8 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly account: Uint8Array;
   readonly trust: Trust;
   readonly suite: CryptoSuite;
+  /** Receives the links of the proofs of rows and records that the session verifies. */
+  readonly trace?: ProofTrace;
   readonly signal: AbortSignal;
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;

@@ -166,7 +166,7 @@ function describeLink(link: TracedLink): LinkDescription {
       };
     case 'trust': {
       const since = link.changes === 0 ? '' : ` after ${counted(link.changes, 'signed change')}`;
-      const trust = link.holds ? 'whom you trust' : 'according to the file alone';
+      const trust = link.holds ? 'as the trust file requires' : 'according to the file alone';
       return { text: `the validators of network ${short(link.network)}${since}, ${trust}` };
     }
     default:

@@ -23,7 +23,8 @@ function innerStep(call: HashCall, [left, right]: Children, below: Uint8Array): 
   const [side, hash] = sameBytes(left, below)
     ? (['right', right] as const)
     : (['left', left] as const);
-  return { ...call, label: `${side} sibling`, sibling: { side, hash } };
+  const label = `${side} sibling${sameBytes(hash, zeroDigest) ? ' (empty)' : ''}`;
+  return { ...call, label, sibling: { side, hash } };
 }
 
 function innerSteps(calls: readonly HashCall[], leaf: Uint8Array): readonly HashStep[] {

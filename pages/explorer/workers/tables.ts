@@ -15,12 +15,7 @@ import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
-import {
-  auditRowsProof,
-  isRowsProof,
-  otherRowCount,
-} from '../../../protocol/receipt/table/rows-proof.ts';
+import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
@@ -86,22 +81,21 @@ const tasks = {
     };
   },
   row: async ({ table, key, at }: RowName, access: NodeAccess) => {
-    const session = await sessionOf(access);
-    const tables = tableAccountOf(session);
+    const trace: ProofTrace = [];
+    const tables = tableAccountOf({ ...(await sessionOf(access)), trace });
     const read = await (at === undefined
       ? tables.get(table, key)
       : tables.getMany(table, [key], { at }));
     const value = 'rows' in read ? read.rows[0]!.value : read.value;
     const { version, proof, staleWarning } = read;
-    const trace: ProofTrace = [];
-    const audit = isRowsProof(proof) ? auditRowsProof : auditTableProof;
-    const { findings } = audit(proof, session.trust, { suite: session.suite, trace });
+    // Finding an earlier version takes further proofs. That of the row is verified last.
+    const links = trace.slice(trace.findLastIndex(({ name }) => name === 'trust'));
     return {
       value,
       version,
       proof,
       staleWarning,
-      explanation: explainProof(trace, findings),
+      explanation: explainProof(links, []),
       otherCount: otherRowCount(proof, Number(value !== null)),
     };
   },

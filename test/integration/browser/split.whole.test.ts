@@ -20,6 +20,7 @@ import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { cidDigest, parseCid } from '../../../protocol/merkle/cid.ts';
 import { type LaneProof, laneProofCodec } from '../../../protocol/receipt/job/lane-proof.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { runWords } from '../../support/cli/command-line.ts';
@@ -232,6 +233,12 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     await expect(createClient({ url }).receipt(honest.jobs[1]!.job)).rejects.toThrow(
       `table ${address}`,
     );
+  });
+
+  test('a row of an earlier version has the chain to that version’s root', async () => {
+    await open(links.row(address, 'a1', 1));
+    const root = hex(cidDigest(parseCid(honest.rootBefore)!)).slice(0, 12);
+    expect(await page.locator('.chain').innerText()).toContain(`matches the table's root, ${root}`);
   });
 
   test('a group is one lane', async () => {

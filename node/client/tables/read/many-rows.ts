@@ -92,12 +92,16 @@ export async function freshStates(
 
 /** Makes a proof, and returns only what its audit shows. */
 export async function proveRows<Value>(
-  { trust, suite }: Pick<TableSession, 'trust' | 'suite'>,
+  { trust, suite, trace }: Pick<TableSession, 'trust' | 'suite' | 'trace'>,
   { table, version, proofOf, states: [state, later] }: ProvableVersion<VersionRows>,
   keys: readonly string[],
 ): Promise<ManyRows<Value> & { readonly proved: ProvedRows }> {
   const proof = await proofOf({ state: state!, later: later ?? null, keys, tableVersion: version });
-  const { proved, code, findings } = auditRowsProof(proof, trust, { suite, nowMs: Date.now() });
+  const { proved, code, findings } = auditRowsProof(proof, trust, {
+    suite,
+    trace,
+    nowMs: Date.now(),
+  });
   if (proved === null)
     throw new TableError(code!, findings.find((one) => one.code === code)!.because);
   if (hex(proved.table) !== hex(table)) throw wrongAnswer('a proof of another table');

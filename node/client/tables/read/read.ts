@@ -67,11 +67,12 @@ export function audited(session: ReadSession, table: Uint8Array, bytes: Uint8Arr
 }
 
 export function auditedProof(
-  { trust, suite, network }: ReadSession,
+  { trust, suite, network, trace }: ReadSession,
   bytes: Uint8Array,
 ): AuditedProof {
   const { proved, code, findings, state } = auditTableProof(bytes, trust, {
     suite,
+    trace,
     nowMs: Date.now(),
   });
   if (proved === null)
