@@ -118,6 +118,8 @@ async function build() {
       dereference: true,
       filter: isNeededAtRunTime,
     });
+  // Programs are bundled from these sources, so that a clone and a package build the same bytes.
+  cpSync(at('node/definition'), at('dist/definition-sources'), { recursive: true });
   const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   // A file resolves `#job-host` by the nearest package.json, which is this one.
   const inner = JSON.stringify({ version, type: 'module', imports }).replaceAll('.ts"', '.js"');

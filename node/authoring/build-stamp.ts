@@ -1,4 +1,5 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
+
 import { createHash } from 'node:crypto';
 import { createReadStream, globSync, readFileSync } from 'node:fs';
 import { readFile, rename, rm, stat } from 'node:fs/promises';
@@ -7,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { AuthoringError } from '../program/error.ts';
 import { exportsTransact } from '../sandbox/executor/program.ts';
+import { definitionSources } from './javascript/definition-module.ts';
 import type { ImportHashes } from './javascript/imports.ts';
 import { isJavaScript } from './languages/languages.ts';
 import type { Project } from './project.ts';
@@ -29,9 +31,14 @@ export type SourceHashes = {
 
 /** Tells a runtime from its drafts before its release. */
 function runtimeHash({ recipe }: Project): string {
-  const cwd = join(runtimesFolder, recipe.runtime === 2 ? 'javascript-2' : 'transactions');
-  const files = globSync('**/*.{js,wasm}', { cwd }).sort();
-  return sha256(Buffer.concat(files.map((file) => readFileSync(join(cwd, file)))));
+  const contentsOf = (cwd: string, pattern: string): Buffer[] =>
+    globSync(pattern, { cwd })
+      .sort()
+      .map((file) => readFileSync(join(cwd, file)));
+  const isSecond = recipe.runtime === 2;
+  const folder = join(runtimesFolder, isSecond ? 'javascript-2' : 'transactions');
+  const library = isSecond ? contentsOf(fileURLToPath(definitionSources), '*.ts') : [];
+  return sha256(Buffer.concat([...contentsOf(folder, '**/*.{js,wasm}'), ...library]));
 }
 
 const runtimesFolder = fileURLToPath(new URL('../../programs/runtime/', import.meta.url));

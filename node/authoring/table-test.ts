@@ -5,10 +5,7 @@ import { basename } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
-import { runGroup } from '../../protocol/table/group.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
-import { largeOrderLimits } from '../../protocol/table/limits.ts';
-import type { GroupLog } from '../../protocol/table/order-formats.ts';
 import {
   emptyTableList,
   type PageLimits,
@@ -27,7 +24,7 @@ import {
   valueText,
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
-import { type MessageOutcome, parseOutcome } from '../../protocol/table/transact/outcomes.ts';
+import type { MessageOutcome } from '../../protocol/table/transact/outcomes.ts';
 import { isTrieRoot } from '../../protocol/table/trie/node.ts';
 import { openTrie } from '../../protocol/table/trie/patch.ts';
 import { grains, spanQuery, TrieView } from '../../protocol/table/trie/view.ts';
@@ -44,6 +41,7 @@ import {
 } from '../program/local-table.ts';
 import { LocalTries } from '../program/local-tries.ts';
 import type { SandboxedProgram } from '../program/program.ts';
+import { runLoneTransaction } from './lone-transaction.ts';
 import type { Case } from './project.ts';
 import {
   readBatches,
@@ -151,52 +149,14 @@ async function orderLine({ messages, request, createdMs }: TestBatch): Promise<s
   return canonicalText([key, message]);
 }
 
-/** Runs one message as a group of one order, on a network without prices. */
 async function runTransaction(
   host: TestHost,
   root: Uint8Array,
   batch: TestBatch,
 ): Promise<BatchEnd> {
-  const { writer, fuel, timeMs, owners, createdMs, request } = batch;
+  const { request } = batch;
   const text = await orderLine(batch);
-  const log: GroupLog = {
-    terms: {
-      table: zeroAddress,
-      root,
-      version: 0,
-      timeMs,
-      rate: 0n,
-      price: 0n,
-      room: largeOrderLimits.rowBytes * 2,
-      format: 2,
-      patch: null,
-      owners,
-      createdMs,
-    },
-    orders: [
-      {
-        writer,
-        tag: 0n,
-        lines: bytesOfLines([text]),
-        fuel,
-        rounds: 1,
-        // A group does not compare the program.
-        program: emptyTableList.cid,
-        expected: null,
-        budget: 0n,
-        fuelMax: largeOrderLimits.fuel,
-        entry: 'transact',
-      },
-    ],
-  };
-  let ran: (MessageNote & { readonly outcome: MessageOutcome }) | undefined;
-  const group = await driveTable(runGroup(log), {
-    ...host,
-    onTransactions: ({ result, notes }) => {
-      if (result.end === 'done') ran = { ...notes[0]!, outcome: parseOutcome(result.outcomes[0]!) };
-    },
-  });
-  const { failure, fuel: orderFuel } = group.results[0]!;
+  const { failure, orderFuel, ran, ...group } = await runLoneTransaction(host, root, text, batch);
   const key = textAt(text);
   const end = { root: group.root, refusals: [], messages: 0 };
   if (failure !== null) return { ...end, failure: { ...failure, key } };

@@ -8,6 +8,7 @@
  * - `engines/` turns each of those requests into a job, and `preflight/` checks it before it is paid for.
  * - `data-sets/` stores inputs for later jobs, and `attest/` collects signatures for smart contracts.
  * - `tables/` creates tables, applies batches and reads rows with proofs.
+ * - `typed/` is the client of a table that runs a definition, with one method for each operation.
  * - `requests/` lets end users sign requests to a table with their own keys, and verify the outcomes.
  * - `feed/` follows a table, and verifies each version by running it again.
  * - `machines/` creates machines and sends them messages.
@@ -23,6 +24,7 @@ export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
 export type { SignedOutcome } from '../../protocol/receipt/table/signed-outcome.ts';
+export { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 export type { Freshness } from '../api-schema/freshness.ts';
 export { SqlError } from '../base/sql-error.ts';
 export { PythonError } from '../engines/python/error.ts';
@@ -147,4 +149,8 @@ export type { AppliedPiece, TransactionReply } from './tables/write/result.ts';
 export type { WriteDeadline } from './tables/write/write-deadline.ts';
 export type { WriteError } from './tables/write/write-error.ts';
 export type { TableWriter, WriteOutcome } from './tables/writer/writer.ts';
+export type { OperationOutcome } from './typed/calls.ts';
+export { type OpenTableOptions, openTable } from './typed/client.ts';
+export type { RefusalOf, TableClient } from './typed/client-types.ts';
+export { RefusalError } from './typed/errors.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

@@ -16,6 +16,18 @@ export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table' || exportsTransact(program);
 }
 
+/** Holds the version of the keys and messages in docs/reference/definition-format.md. */
+const definitionSection = 'anwansi.definition';
+
+export function packDefinitionMark(program: Uint8Array): Uint8Array {
+  return withSection(program, definitionSection, '1');
+}
+
+/** Whether the program says that it was built from a table's definition. */
+export function isDefinitionProgram(program: Uint8Array): boolean {
+  return exportsTransact(program) && sectionText(program, definitionSection) === '1';
+}
+
 /** The custom section with the sources of a Python program. */
 export const pythonSection = 'anwansi.python-sources';
 

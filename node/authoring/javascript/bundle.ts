@@ -1,4 +1,5 @@
 /** Bundles the author's files into one script, and records the source line of each part. */
+
 import { existsSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
@@ -10,6 +11,7 @@ import {
   type RuntimeVersion,
   sourceless,
 } from '../languages/compiler.ts';
+import { definitionScript } from './definition-module.ts';
 import { portablePaths, shownPath } from './portable-paths.ts';
 import { providedModules } from './provided-modules.ts';
 
@@ -66,11 +68,29 @@ function portableBundle({ folder, start, bytesByFile }: Bundle): Promise<Bundle>
   });
 }
 
+export function isDefinition({ files }: Bundle): boolean {
+  return files.includes('anwansi:table/define.ts');
+}
+
+function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Promise<Bundle> {
+  const { exports, runtime, folder } = plain;
+  const flaw = [
+    (!isTable || runtime === 1) &&
+      'a definition needs "table": true and "runtime": 2 in program.json',
+    !exports.includes('default') && 'write "export default defineTable(data, {…})"',
+    (exports.includes('transact') || exports.includes('step')) &&
+      'a definition cannot also export transact or step, because they would bypass its rules',
+  ].find(Boolean);
+  if (flaw) throw buildFailed(`the build of ${entry}`, flaw);
+  return rebundle({ ...plain, start: startOf(definitionScript(entry), folder) });
+}
+
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
 export async function bundle(recipe: ProgramSources): Promise<Bundle> {
   const { entry, isTable = false, runtime = 1 } = recipe;
   const first = await plainBundle(recipe);
   const plain = runtime === 1 ? first : await portableBundle(first);
+  if (isDefinition(plain)) return definitionBundle(plain, recipe);
   if (isTable && !plain.exports.includes('step') && !plain.exports.includes('transact'))
     throw buildFailed(
       `the build of ${entry}`,

@@ -30,12 +30,14 @@
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
  */
+
 import { writeFile } from 'node:fs/promises';
 import { isTableForm } from '../../../protocol/input/form.ts';
 import { packSource } from '../../../protocol/wasm/source.ts';
+import { packDefinitionMark } from '../../program/kind.ts';
 import { packOutput } from '../../program/output.ts';
 import type { Compiler } from '../languages/compiler.ts';
-import { bundle } from './bundle.ts';
+import { bundle, isDefinition } from './bundle.ts';
 import { scriptModule } from './module.ts';
 
 export const javaScript: Compiler = {
@@ -50,6 +52,7 @@ export const javaScript: Compiler = {
     const read = makesFiles ? { ...recipe, input: { kind: 'files' } as const } : recipe;
     const linked = await scriptModule(bundled, read, options);
     const module = makesFiles ? packOutput(linked, 'files') : linked;
-    await writeFile(target, packSource(module, bundled.code));
+    const marked = isDefinition(bundled) ? packDefinitionMark(module) : module;
+    await writeFile(target, packSource(marked, bundled.code));
   },
 };

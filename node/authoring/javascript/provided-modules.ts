@@ -1,8 +1,10 @@
 /** Resolves the `anwansi:` modules, which come with Anwansi. Their paths stay out of the program. */
+
 import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import type { Plugin } from 'esbuild';
 import type { RuntimeVersion } from '../languages/compiler.ts';
+import { definitionModules, loadDefinitionFile } from './definition-module.ts';
 
 export const cryptoModule = 'anwansi:crypto';
 
@@ -21,10 +23,14 @@ export function providedModules(runtime: RuntimeVersion): Plugin {
         const isFirst = runtime === 1 || asked.namespace === namespace;
         return provided(isFirst ? name : `javascript-2/modules/${name}.js`);
       });
+      bundler.onResolve({ filter: /^anwansi(\/table|:definition)$/ }, ({ path }) =>
+        provided(definitionModules[path]!),
+      );
       bundler.onResolve({ filter: /^\./, namespace }, ({ path, importer }) =>
         provided(posix.join(importer, '..', path)),
       );
       bundler.onLoad({ filter: /./, namespace }, async ({ path }) => {
+        if (path.startsWith('table/')) return loadDefinitionFile(path);
         const file = path.endsWith('.js') ? path : `signatures/${path}.js`;
         return { contents: await readFile(new URL(file, runtimes), 'utf8') };
       });

@@ -78,6 +78,27 @@ export type RequestTable = {
 /** Long enough for a prompt and a busy back end, and short enough to wait for a proof of expiry. */
 const lifetimeMsDefault = 5 * 60_000;
 
+type SigningBasis = { readonly scope: RequestScope; readonly timeMs: number };
+type TimedContent = {
+  readonly key: string;
+  readonly body: unknown;
+  readonly lifetimeMs: number | undefined;
+};
+
+/** @param current - Reads the table and the chain's time with a proof. */
+export async function signWithLifetime(
+  signer: RequestSigner,
+  { key, body, lifetimeMs = lifetimeMsDefault }: TimedContent,
+  current: () => Promise<SigningBasis>,
+): Promise<SignedRequest> {
+  if (!Number.isInteger(lifetimeMs) || lifetimeMs < 1 || lifetimeMs > requestLifetimeMsMax)
+    throw new TableError('USAGE', `lifetimeMs must be from 1 to ${requestLifetimeMsMax}`);
+  const { scope, timeMs } = await current();
+  const deadlineMs = timeMs + lifetimeMs;
+  // The body may fit into a message while the whole request does not.
+  return parseRequest(await signRequest(signer, scope, { key, body, deadlineMs }));
+}
+
 /**
  * Opens a table for a user who signs requests, and reads rows with proofs.
  * @throws TableError TABLE_UNKNOWN, TABLE_NEEDS_FORMAT_2, TABLE_NO_SEPARATOR
@@ -97,7 +118,7 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
   const ask = tableEndpoints(node, { signal });
   const session: ReadSession = { node, ask, trust, network, signal, suite: portableSuite };
   const table = namedTable({ network }, options.table);
-  const current = async (): Promise<{ readonly scope: RequestScope; readonly timeMs: number }> => {
+  const current = async (): Promise<SigningBasis> => {
     const { head, blockTimeMs } = await provedRow(session, table, '-');
     return { scope: { table: hex(table), createdMs: creationOf(head) }, timeMs: blockTimeMs };
   };
@@ -106,13 +127,7 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
     address: hex(table),
     sign: async (signer, key, body, given = {}) => {
       checkOptions('sign', given, { lifetimeMs: true });
-      const { lifetimeMs = lifetimeMsDefault } = given;
-      if (!Number.isInteger(lifetimeMs) || lifetimeMs < 1 || lifetimeMs > requestLifetimeMsMax)
-        throw new TableError('USAGE', `lifetimeMs must be from 1 to ${requestLifetimeMsMax}`);
-      const { scope, timeMs } = await current();
-      const deadlineMs = timeMs + lifetimeMs;
-      // The body may fit into a message while the whole request does not.
-      return parseRequest(await signRequest(signer, scope, { key, body, deadlineMs }));
+      return signWithLifetime(signer, { key, body, lifetimeMs: given.lifetimeMs }, current);
     },
     outcome: (request, given = {}) => awaitOutcome(session, table, request, given),
     get: (key) => latestRow(session, table, key),

@@ -58,7 +58,7 @@ function render(text) {
   const start = text.indexOf('\n');
   const { table, writer, timeMs, round } = parse(text.slice(0, start));
   const from = { writer, key: null };
-  const context = { table, key: '', from, timeMs, round, send, refuse };
+  const context = { table, key: '', from, timeMs, round, isEach: false, send, refuse };
   // One list for all lines: `key, row` and `from, message`, with 1 before a message and 0 before a row.
   const joined = text
     .slice(start + 2)
@@ -78,6 +78,8 @@ function render(text) {
       isLast = given[at + 2] !== 1;
       context.key = key;
       from.key = round === 1 ? null : given[at];
+      // The lines of a batch count from 1.
+      context.isEach = given[at] === 0;
       const length = answer.length;
       try {
         saved = runStep(row, given[at + 1], context) ?? saved;

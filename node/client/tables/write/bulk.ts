@@ -1,4 +1,5 @@
 /** Uploads a bulk batch, chooses its fuel and budget, and waits for its proved outcome. */
+
 import { hex } from '../../../../protocol/bytes.ts';
 import { machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import { bulkFault, controlOf, isOwner } from '../../../../protocol/ledger/tables/owners.ts';
@@ -10,6 +11,7 @@ import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
 import { roundCountMax } from '../../../../protocol/table/round-formats.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { warnOfEdit } from '../admin/definitions.ts';
 import { checkApproved, checkUndecided } from '../admin/owners.ts';
 import { forecastOf, type SampledWork, type TransitionForecast } from '../local/sample.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
@@ -31,6 +33,7 @@ export async function sendBulk(
 ): Promise<BatchAttempt | TableError> {
   const { isEdit = false, onProgress, keep, fate } = options;
   const terms = await termsOf(session, { table, head, batch, each }, options);
+  if (isEdit) await warnOfEdit(session, head);
   if (batch !== null)
     await session.node.putBlob(batch.bytes, { signal: session.signal, ifLacking: true });
   const tag = freshNonce();

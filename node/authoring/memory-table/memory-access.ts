@@ -1,0 +1,146 @@
+/** Gives a typed client its access to a table in memory, which runs the validators' own rules. */
+import { hex } from '../../../protocol/bytes.ts';
+import { readSignedReply, requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
+import { messageFuelMax, roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { runTransition } from '../../../protocol/table/table.ts';
+import { TrieView } from '../../../protocol/table/trie/view.ts';
+import { transactionFuel } from '../../base/defaults.ts';
+import type { RequestOutcome } from '../../client/requests/outcome.ts';
+import { markerKeptMs, markerKeyOf, type SignedRequest } from '../../client/requests/request.ts';
+import { refusalsIn } from '../../client/tables/read/read.ts';
+import { checkedRequest } from '../../client/tables/write/request.ts';
+import { failureError } from '../../client/tables/write/result.ts';
+import type { OpenedVersion, SentBatch, SentCall, TableAccess } from '../../client/typed/access.ts';
+import { beforeWrite } from '../../client/typed/calls.ts';
+import { readRows } from '../../client/typed/reads.ts';
+import { separator } from '../../definition/keys.ts';
+import { driveTable, TableBlobs, type TableSandbox } from '../../program/local-table.ts';
+import { LocalTries } from '../../program/local-tries.ts';
+import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { runLoneTransaction } from '../lone-transaction.ts';
+import { zeroAddress } from '../table-test-file.ts';
+
+/** What all clients of one table in memory share. */
+export type MemoryState = {
+  readonly clock: { timeMs: number };
+  readonly createdMs: number;
+  readonly owner: Uint8Array;
+  sandbox: TableSandbox;
+  view: TrieView;
+  version: number;
+  /** The last write. Each begins when the one before it has ended. */
+  queue: Promise<unknown>;
+};
+
+export function emptyState(owner: Uint8Array, sandbox: TableSandbox, timeMs: number): MemoryState {
+  const view = new TrieView(separator, null);
+  const queue = Promise.resolve();
+  return { clock: { timeMs }, createdMs: timeMs, owner, sandbox, view, version: 0, queue };
+}
+
+function hostOf({ view, sandbox }: MemoryState) {
+  const tries = new LocalTries();
+  tries.add(view);
+  return { blobs: new TableBlobs(), tries, sandbox };
+}
+
+/** Returns the new version. */
+function commit(state: MemoryState, { top }: TrieView): number {
+  state.view = new TrieView(separator, top);
+  return ++state.version;
+}
+
+function latestVersion({ view, version, clock, createdMs, sandbox }: MemoryState): OpenedVersion {
+  return {
+    version,
+    timeMs: clock.timeMs,
+    scope: { table: hex(zeroAddress), createdMs },
+    rowCount: view.top?.rows ?? 0,
+    open: async () => view,
+    withProgram: (use) => use(sandbox),
+  };
+}
+
+async function sendLine(state: MemoryState, writer: Uint8Array, line: string): Promise<SentCall> {
+  const { view, clock, createdMs, owner } = state;
+  const host = hostOf(state);
+  const terms = { writer, fuel: transactionFuel, timeMs: clock.timeMs, owners: [owner], createdMs };
+  const { root, failure, ran } = await runLoneTransaction(host, view.root, line, terms);
+  if (failure !== null) throw failureError(failure, null, () => 'the order has failed');
+  const { outcome, source } = ran!;
+  const common = {
+    version: commit(state, host.tries.get(root)!),
+    cause: outcome.cause,
+    source,
+    prove: () => Promise.reject(new TableError('USAGE', 'a table in memory has no proofs')),
+  };
+  if (outcome.cause !== null) return { ...common, reply: null, refusal: outcome.reason };
+  return { ...common, reply: outcome.reply, refusal: null, ...requestField(line, outcome.reply) };
+}
+
+async function applyToRows(
+  state: MemoryState,
+  writer: Uint8Array,
+  ...[batch, options]: Parameters<TableAccess['apply']>
+): Promise<SentBatch> {
+  const host = hostOf(state);
+  const work = runTransition({
+    table: zeroAddress,
+    root: state.view.root,
+    writer,
+    timeMs: state.clock.timeMs,
+    each: checkedRequest(batch, options),
+    batch: batch && { cid: host.blobs.put(batch.bytes), bytes: batch.bytes.length },
+    isEdit: false,
+    fuel: options.fuel ?? messageFuelMax,
+    rounds: roundCountMax,
+  });
+  const end = await driveTable(work, host);
+  if ('failure' in end) throw failureError(end.failure, batch, (at) => `the batch has failed${at}`);
+  if (end.patch) await driveTable(host.tries.applyPatch(end.patch), host);
+  return {
+    version: commit(state, host.tries.get(end.root)!),
+    refused: end.refused,
+    refusals: end.refusals === null ? [] : refusalsIn(host.blobs.get(end.refusals)!, batch?.lineOf),
+    applied: null,
+  };
+}
+
+/** Does not wait, because time passes only when the test says so. */
+async function outcomeIn(opened: OpenedVersion, request: SignedRequest): Promise<RequestOutcome> {
+  const markerKey = markerKeyOf(opened.scope, request);
+  const [marker] = await readRows(opened, [markerKey]);
+  const found = { markerKey, version: opened.version, proof: new Uint8Array() };
+  const used = readSignedReply(marker);
+  if (used?.status === 'done') return { ...found, status: 'done', reply: Object(marker).reply };
+  if (used !== null) return { ...found, status: used.status, reason: used.reason };
+  const lateMs = opened.timeMs - request.message.signed.deadlineMs;
+  const reason = 'the request has no marker';
+  if (lateMs <= 0) return { status: 'unknown', cause: 'timeout', reason };
+  if (lateMs > markerKeptMs) return { status: 'unknown', cause: 'too-old', reason };
+  return { ...found, status: 'expired', reason };
+}
+
+export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAccess {
+  const inTurn = <T>(write: () => Promise<T>): Promise<T> => {
+    const result = state.queue.then(() => beforeWrite(write));
+    state.queue = result.catch(() => undefined);
+    return result;
+  };
+  return {
+    address: hex(zeroAddress),
+    writer: hex(writer),
+    latest: async ({ minVersion = 0 }) => {
+      if (state.version >= minVersion) return latestVersion(state);
+      throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
+    },
+    send: ({ key, message }) =>
+      inTurn(() =>
+        sendLine(state, writer, `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`),
+      ),
+    apply: (batch, options) => inTurn(() => applyToRows(state, writer, batch, options)),
+    outcome: (request) => inTurn(() => outcomeIn(latestVersion(state), request)),
+    close: () => inTurn(async () => undefined),
+  };
+}

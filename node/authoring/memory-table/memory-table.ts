@@ -1,0 +1,105 @@
+/**
+ * Entry point of `anwansi/table/test`: a table in memory with the interface of a typed client.
+ *
+ * Only two parts differ from a network. `memory-access.ts` replaces the node and the validators, and runs
+ * their rules for tables on a trie in memory. `source-sandbox.ts` replaces the built program, unless the test
+ * asks for that.
+ */
+import { resolve } from 'node:path';
+import { hash } from '../../../protocol/crypto/hash.ts';
+import type { Executor } from '../../base/interfaces.ts';
+import { type RequestSigner, signerId } from '../../client/requests/request.ts';
+import { typedClient } from '../../client/typed/client.ts';
+import type { TableClient } from '../../client/typed/client-types.ts';
+import { checkFields, demand } from '../../definition/checks.ts';
+import type { TableDefinition } from '../../definition/types.ts';
+import { isDefinitionProgram } from '../../program/kind.ts';
+import type { TableSandbox } from '../../program/local-table.ts';
+import { threadExecutor } from '../../sandbox/executor/thread.ts';
+import { loadProgram } from '../load-program.ts';
+import { testSigner } from '../test-signers.ts';
+import { emptyState, memoryAccess } from './memory-access.ts';
+import { sourceExecutor } from './source-sandbox.ts';
+
+/** The options of {@link memoryTable}. */
+export type MemoryTableOptions = {
+  /**
+   * A built program to run in place of the source: its folder, its file or its bytes. Null runs the source.
+   * Default: the environment variable ANWANSI_TEST_PROGRAM.
+   */
+  readonly program?: string | Uint8Array | null | undefined;
+  /** The chain's time at the start. Default: the present. */
+  readonly timeMs?: number | undefined;
+};
+
+/** A client of a table in memory. */
+export type MemoryTable<T extends TableDefinition> = TableClient<T> & TestControls<T>;
+
+type TestControls<T extends TableDefinition> = {
+  /** A client of the same table for another writer. The table belongs to the writer named `owner`. */
+  readonly $as: (name: string) => MemoryTable<T>;
+  /** An end user, whose key depends only on the name. */
+  readonly $signer: (name: string) => RequestSigner & { readonly id: string };
+  /** The chain's time, which moves only when you set it. */
+  readonly $clock: { timeMs: number };
+  /** Replaces the program with the source of a definition, and returns a client for it. */
+  readonly $install: <Next extends TableDefinition>(definition: Next) => Promise<MemoryTable<Next>>;
+  /** The fuel of the last transaction or query. It is 0 unless a built program runs. */
+  readonly $fuel: () => bigint;
+};
+
+async function openSandbox(
+  definition: TableDefinition,
+  program: string | Uint8Array | null,
+): Promise<TableSandbox> {
+  const { signal } = new AbortController();
+  if (!program) return { executor: await sourceExecutor(definition), programPath: '', signal };
+  const bytes = typeof program === 'string' ? (await loadProgram(program, resolve)).bytes : program;
+  demand(isDefinitionProgram(bytes), 'the program was not built from a definition');
+  const executor = threadExecutor();
+  return { executor, programPath: await executor.files.write(bytes), signal };
+}
+
+const accountOf = (name: string): Uint8Array => hash('dev', `writer ${name}`);
+
+/** Creates an empty table for a test, and returns the client of its owner. */
+export async function memoryTable<T extends TableDefinition>(
+  definition: T,
+  options: MemoryTableOptions = {},
+): Promise<MemoryTable<T>> {
+  checkFields('memoryTable', options, ['program', 'timeMs']);
+  const { program = process.env.ANWANSI_TEST_PROGRAM ?? null, timeMs = Date.now() } = options;
+  let fuel = 0n;
+  const metered = ({ executor, ...sandbox }: TableSandbox): TableSandbox => {
+    const transact: Executor['transact'] = async (...given) => {
+      const outcome = await executor.transact!(...given);
+      if (outcome.kind === 'transacted') fuel = outcome.notes[0]?.fuel ?? 0n;
+      return outcome;
+    };
+    return { ...sandbox, executor: { ...executor, transact } };
+  };
+  const state = emptyState(
+    accountOf('owner'),
+    metered(await openSandbox(definition, program)),
+    timeMs,
+  );
+  const clientOf = <Own extends TableDefinition>(own: Own, writer: string): MemoryTable<Own> =>
+    Object.assign(
+      typedClient(own, memoryAccess(state, accountOf(writer))),
+      controlsOf(own, writer),
+    );
+  const controlsOf = <Own extends TableDefinition>(
+    own: Own,
+    writer: string,
+  ): TestControls<Own> => ({
+    $as: (name) => clientOf(own, name),
+    $signer: (name) => ({ ...testSigner(name), id: signerId(testSigner(name)) }),
+    $clock: state.clock,
+    $install: async (next) => {
+      state.sandbox = metered(await openSandbox(next, null));
+      return clientOf(next, writer);
+    },
+    $fuel: () => fuel,
+  });
+  return clientOf(definition, 'owner');
+}

@@ -1,0 +1,58 @@
+/** What a typed client needs from a table, whether that is on a network or in memory. */
+import type { TableSandbox } from '../../program/local-table.ts';
+import type { TableBatch, TableMessage } from '../../verifier/tables/batch.ts';
+import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
+import type { RequestScope, SignedRequest } from '../requests/request.ts';
+import type { TrieOpener } from '../tables/read/version-reader.ts';
+import type { TransitionOptions } from '../tables/write/request.ts';
+import type { AppliedBatch } from '../tables/write/result.ts';
+import type { WriteDeadline } from '../tables/write/write-deadline.ts';
+import type { WriteOutcome } from '../tables/writer/writer.ts';
+
+/** How recent the version of a read must be. */
+export type RecencyOptions = {
+  /** The greatest age of the proving block, by this computer's clock. */
+  readonly maxAgeMs?: number | undefined;
+  readonly minVersion?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** A proved version, and a chain time at which it was the latest. */
+export type ReadPoint = { readonly version: number; readonly timeMs: number };
+
+export type OpenedVersion = ReadPoint & {
+  readonly scope: RequestScope;
+  readonly rowCount: number;
+  /** Everything that it shows is checked against the version's root. */
+  readonly open: TrieOpener;
+  /** Lends a sandbox with the program that is installed at this version. */
+  readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
+};
+
+export type SentCall = Omit<WriteOutcome, 'line' | 'receipt'> & {
+  readonly prove: () => Promise<Uint8Array>;
+};
+
+/** The options of a bulk operation, an import or the building of indexes, for each of their batches. */
+export type BulkCallOptions = WriteDeadline &
+  Pick<TransitionOptions, 'fuel' | 'budget' | 'tickets' | 'onProgress'>;
+export type SentBatch = Pick<AppliedBatch, 'version' | 'refused' | 'refusals'> & {
+  /** Null for a table in memory. */
+  readonly applied: AppliedBatch | null;
+};
+
+export type TableAccess = {
+  /** Both in hexadecimal. */
+  readonly address: string;
+  readonly writer: string;
+  /** Never returns an earlier version than any call of this object has returned before. */
+  readonly latest: (recency: RecencyOptions) => Promise<OpenedVersion>;
+  readonly send: (line: TableMessage, deadline: WriteDeadline) => Promise<SentCall>;
+  /** Sends lines, or a message for each row, to `step`. */
+  readonly apply: (
+    batch: TableBatch | null,
+    options: BulkCallOptions & { readonly each?: unknown },
+  ) => Promise<SentBatch>;
+  readonly outcome: (request: SignedRequest, options: OutcomeOptions) => Promise<RequestOutcome>;
+  readonly close: () => Promise<void>;
+};

@@ -1,0 +1,170 @@
+/** Sends the batches of bulk operations, imports and the building of indexes. */
+import { checkFields, demand } from '../../definition/checks.ts';
+import { idOfKey, rowKey, sliceCount } from '../../definition/keys.ts';
+import type { DefinitionOutline, PreparedBulk } from '../../definition/program.ts';
+import { readRefusal } from '../../definition/refusals.ts';
+import { batchesOf, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
+import { quoted, TableError } from '../../verifier/tables/error.ts';
+import type { AppliedBatch } from '../tables/write/result.ts';
+import { asWriteError } from '../tables/write/write-error.ts';
+import type { BulkCallOptions, SentBatch, TableAccess } from './access.ts';
+import { beforeWrite } from './calls.ts';
+import { askProgram } from './reads.ts';
+
+/** `line` is for refusals. Default: the row's position, from 1. */
+export type ImportedRow<Value = unknown> = {
+  readonly id: string;
+  readonly value: Value;
+  readonly line?: number | undefined;
+};
+export type RefusedImport = ReturnType<typeof readRefusal> & {
+  readonly id: string;
+  readonly line: number | null;
+};
+
+declare module '../../verifier/tables/error.ts' {
+  interface TableErrorDetail {
+    /** Set for TABLE_ROWS_REFUSED. `rows` lists the first of the refused rows. */
+    readonly import?: {
+      readonly imported: number;
+      readonly refused: number;
+      readonly rows: readonly RefusedImport[];
+    };
+  }
+}
+
+/** `batches` has the receipt and the cost of each batch, and is empty for a table in memory. */
+export type BulkOutcome = { readonly version: number; readonly batches: readonly AppliedBatch[] };
+
+const optionNames = ['fuel', 'budget', 'tickets', 'onProgress', 'timeoutMs', 'signal'];
+/** A line's entry in one index is less than eight times as long as the line, and a round has 64 MiB. */
+const importBytesPerIndex = 8 * 1024 * 1024;
+const listedRefusalsMax = 10_000;
+/** About half of what fits into a round with short keys. */
+const entriesPerBatch = 500_000;
+/** The fuel for each row is first estimated from a sample, which can miss the collection. */
+const laterFuels = [2n ** 20n, 2n ** 23n, 2n ** 26n];
+
+function hasFailedWith(error: unknown, code: string): boolean {
+  return error instanceof TableError && error.code === code && !Reflect.get(error, 'mayBeApplied');
+}
+
+async function applyToEach(
+  access: TableAccess,
+  each: unknown,
+  options: BulkCallOptions,
+): Promise<SentBatch> {
+  const fuels = options.fuel === undefined ? [undefined, ...laterFuels] : [options.fuel];
+  for (;;) {
+    try {
+      return await access.apply(null, { ...options, each, fuel: fuels.shift() });
+    } catch (error) {
+      if (fuels.length === 0 || !hasFailedWith(error, 'STEP_OUT_OF_FUEL')) throw error;
+    }
+  }
+}
+
+function bulkOutcomeOf(sent: readonly SentBatch[], before: number): BulkOutcome {
+  const batches = sent.flatMap(({ applied }) => applied ?? []);
+  return { version: sent.at(-1)?.version ?? before, batches };
+}
+
+/** Asks the installed program, before anything is paid. */
+function askFirst<T>(access: TableAccess, line: TableMessage, options: BulkCallOptions) {
+  return beforeWrite(() => {
+    checkFields('a bulk call', options, optionNames);
+    return askProgram<T>(access, line, { signal: options.signal });
+  });
+}
+
+export async function describeTable(
+  access: TableAccess,
+  options: BulkCallOptions = {},
+): Promise<DefinitionOutline> {
+  const line = { key: '$describe', message: null };
+  return (await askFirst<DefinitionOutline>(access, line, options)).value;
+}
+
+export async function runBulkOperation(
+  access: TableAccess,
+  name: string,
+  input: unknown = null,
+  options: BulkCallOptions = {},
+): Promise<BulkOutcome> {
+  const line = { key: name, message: { prepare: input } };
+  const { value, version } = await askFirst<PreparedBulk>(access, line, options);
+  const each = { bulk: name, settings: value.settings, input };
+  return bulkOutcomeOf([await applyToEach(access, each, options)], version);
+}
+
+/** @throws TableError TABLE_ROWS_REFUSED, after the other rows have been imported */
+export async function importRows(
+  access: TableAccess,
+  name: string,
+  rows: Streamed<ImportedRow>,
+  options: BulkCallOptions = {},
+): Promise<BulkOutcome & { readonly imported: number }> {
+  const prepared = await askFirst<PreparedBulk>(
+    access,
+    { key: name, message: { prepare: null } },
+    options,
+  );
+  const { collection, settings } = prepared.value;
+  const indexCount = (await describeTable(access, options)).indexes[collection]?.length || 1;
+  async function* lines(): AsyncGenerator<TableMessage> {
+    for await (const { id, value: input, line } of rows) {
+      const message = { bulk: name, settings, input };
+      yield { key: rowKey(collection, id), message, ...(line !== undefined && { line }) };
+    }
+  }
+  const sent: SentBatch[] = [];
+  const totals = { imported: 0, refused: 0, rows: [] as RefusedImport[] };
+  try {
+    for await (const batch of batchesOf(lines(), importBytesPerIndex / indexCount)) {
+      const one = await access.apply(batch, options);
+      totals.imported += batch.count - one.refused;
+      totals.refused += one.refused;
+      if (totals.refused === 0) sent.push(one);
+      const inOrder = (one.refusals ?? []).toSorted((a, b) => a.line! - b.line!);
+      for (const { key, line, reason } of inOrder.slice(0, listedRefusalsMax - totals.rows.length))
+        totals.rows.push({ id: idOfKey(collection, key) ?? '', line, ...readRefusal(reason) });
+    }
+  } catch (error) {
+    throw asWriteError(error, totals.imported > 0);
+  }
+  const { imported, refused } = totals;
+  if (refused === 0) return { ...bulkOutcomeOf(sent, prepared.version), imported };
+  const [first] = totals.rows;
+  const example =
+    first && `; line ${first.line}, ${quoted(first.id)}: ${first.refusal}: ${first.reason}`;
+  const message = `${name} refused ${refused} of ${imported + refused} rows, and imported ${imported}${example ?? ''}`;
+  const error = new TableError('TABLE_ROWS_REFUSED', message, { import: totals });
+  throw Object.assign(error, { mayBeApplied: imported > 0 });
+}
+
+/** Builds all indexes of a collection, in as many batches as their entries need. It is safe to repeat. */
+export async function buildIndexes(
+  access: TableAccess,
+  input: { readonly collection: string },
+  options: BulkCallOptions = {},
+): Promise<BulkOutcome> {
+  const { indexes } = await describeTable(access, options);
+  const collection = input?.collection;
+  const names = Object.keys(indexes);
+  demand(names.includes(collection), `reindex needs { collection }, one of: ${names.join(', ')}`);
+  const { rowCount, version } = await access.latest({ signal: options.signal });
+  const entryCountMax = Math.max(1, rowCount * indexes[collection]!.length);
+  let width = Math.ceil(sliceCount / Math.ceil(entryCountMax / entriesPerBatch));
+  const sent: SentBatch[] = [];
+  for (let from = 0; from < sliceCount; ) {
+    const to = Math.min(sliceCount, from + width);
+    try {
+      sent.push(await applyToEach(access, { reindex: collection, from, to }, options));
+      from = to;
+    } catch (error) {
+      if (width === 1 || !hasFailedWith(error, 'TABLE_TOO_LARGE')) throw error;
+      width = Math.ceil(width / 2);
+    }
+  }
+  return bulkOutcomeOf(sent, version);
+}

@@ -1,0 +1,125 @@
+/** Sends transactions and signed calls, and gives both the same kind of outcome. */
+import { checkFields, demand } from '../../definition/checks.ts';
+import type { CallReply } from '../../definition/ids.ts';
+import { readRefusal } from '../../definition/refusals.ts';
+import type { TableMessage } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import { parseRequest } from '../requests/parse.ts';
+import type { RequestSigner, SignedRequest } from '../requests/request.ts';
+import { signWithLifetime } from '../requests/requests.ts';
+import type { WriteDeadline } from '../tables/write/write-deadline.ts';
+import { asWriteError } from '../tables/write/write-error.ts';
+import type { TableAccess } from './access.ts';
+import { callFailed, RefusalError } from './errors.ts';
+
+/** Choose `id` and `createdMs` once, and repeat both in every retry. */
+export type OnceOptions = WriteDeadline &
+  (
+    | { readonly id: string; readonly createdMs: number }
+    | { readonly id?: undefined; readonly createdMs?: undefined }
+  );
+
+export type SigningOptions = {
+  readonly signer: RequestSigner;
+  /** In chain time, and at most 24 hours. Default: 5 minutes. */
+  readonly lifetimeMs?: number | undefined;
+};
+
+/** The verified outcome of a transaction or a signed call. */
+export type OperationOutcome<Reply = unknown, Refusal = string> = {
+  readonly version: number;
+  /** Whether this is the outcome of an earlier attempt with the same id or request. */
+  readonly repeated: boolean;
+  /** Returns a file for `anwansi verify`. Call it soon after the write. */
+  readonly prove: () => Promise<Uint8Array>;
+} & (
+  | { readonly ok: true; readonly reply: Reply }
+  | {
+      readonly ok: false;
+      readonly refusal: Refusal;
+      readonly reason: string;
+      /** False if another attempt with the same id or request can have an effect. */
+      readonly isFinal: boolean;
+    }
+);
+
+/** Marks the errors of work that comes before a write. */
+export async function beforeWrite<T>(work: () => Promise<T> | T, mayBeApplied = false): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw asWriteError(error, mayBeApplied);
+  }
+}
+
+/** @param isRepeatable - Whether other attempts can exist, about which this one proves nothing. */
+async function send(
+  access: TableAccess,
+  line: TableMessage,
+  deadline: WriteDeadline,
+  isRepeatable: boolean,
+): Promise<OperationOutcome> {
+  const sent = await access.send(line, deadline).catch((error: unknown) => {
+    throw isRepeatable ? asWriteError(error, true) : error;
+  });
+  const { version, prove, request, cause } = sent;
+  const text = sent.refusal ?? request?.reason ?? null;
+  const repeated = (sent.reply as CallReply | null)?.repeated === true;
+  if (text === null)
+    return { ok: true, reply: (sent.reply as CallReply).reply, version, repeated, prove };
+  const isFinal = !isRepeatable || request !== undefined;
+  if ((request?.status ?? cause) !== 'refused')
+    throw asWriteError(callFailed(line.key, text, sent.source), !isFinal);
+  const { refusal, reason } = readRefusal(text);
+  // A caller would take an ordinary refusal to mean that nothing has happened.
+  if (refusal === 'may-have-run')
+    throw asWriteError(
+      new TableError('TABLE_FATE_UNKNOWN', `${line.key} may have run: ${reason}`),
+      true,
+    );
+  return { ok: false, refusal, reason, isFinal, version, repeated, prove };
+}
+
+export async function attemptTransaction(
+  access: TableAccess,
+  name: string,
+  input: unknown = null,
+  options: OnceOptions = {},
+): Promise<OperationOutcome> {
+  const { id, createdMs, ...deadline } = options;
+  await beforeWrite(() => {
+    checkFields(name, options, ['id', 'createdMs', 'timeoutMs', 'signal']);
+    demand(
+      (id === undefined) === (createdMs === undefined),
+      'give both id and createdMs, or neither',
+    );
+  }, id !== undefined);
+  const message = id === undefined ? { input } : { input, id, createdMs };
+  return send(access, { key: name, message }, deadline, id !== undefined);
+}
+
+export async function signCall(
+  access: TableAccess,
+  name: string,
+  input: unknown = null,
+  options: Partial<SigningOptions> = {},
+): Promise<SignedRequest> {
+  checkFields(name, options, ['signer', 'lifetimeMs']);
+  const { signer, lifetimeMs } = options;
+  demand(signer !== undefined, `${name} needs { signer } as its second argument`);
+  return signWithLifetime(signer, { key: name, body: input, lifetimeMs }, () => access.latest({}));
+}
+
+export async function submitRequest(
+  access: TableAccess,
+  request: unknown,
+  deadline: WriteDeadline = {},
+): Promise<OperationOutcome> {
+  return send(access, await beforeWrite(() => parseRequest(request)), deadline, true);
+}
+
+/** @throws RefusalError */
+export function replyOrThrow(name: string, outcome: OperationOutcome): unknown {
+  if (outcome.ok) return outcome.reply;
+  throw new RefusalError(name, outcome);
+}

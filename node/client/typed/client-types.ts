@@ -1,0 +1,116 @@
+/** Derives the type of a client from the type of a definition. */
+import type { BuiltInRefusal } from '../../definition/refusals.ts';
+import type {
+  CollectionDeclaration,
+  CollectionsOf,
+  IndexPage,
+  ListArguments,
+  OwnRefusal,
+  SchemaOutput,
+  StreamsOf,
+  TableDefinition,
+  TableOperation,
+} from '../../definition/types.ts';
+import type { Streamed } from '../../verifier/tables/batch.ts';
+import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
+import type { SignedRequest } from '../requests/request.ts';
+import type { WriteDeadline } from '../tables/write/write-deadline.ts';
+import type { BulkCallOptions, ReadPoint, RecencyOptions } from './access.ts';
+import type { BulkOutcome, ImportedRow } from './bulk-calls.ts';
+import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';
+import type { StreamEvent, StreamOptions, StreamPage } from './events.ts';
+import type { ProvedValue } from './reads.ts';
+
+/** The codes with which a table can refuse a call. */
+export type RefusalOf<T extends TableDefinition> =
+  | OwnRefusal<T>
+  | Exclude<BuiltInRefusal, 'may-have-run'>;
+
+/** JSON has null in place of undefined, both for an input and for a reply. */
+// biome-ignore lint/suspicious/noConfusingVoidType: it matches the result of a function without `return`
+type SentReply<Reply> = Reply extends void ? null : Reply;
+type SentInput<Input> = [Input] extends [undefined]
+  ? null | undefined
+  : null extends Input
+    ? Input
+    : Exclude<Input, undefined>;
+type CallArguments<Input, Options> = undefined extends Input
+  ? [input?: Input, options?: Options]
+  : [input: Input, options?: Options];
+
+type RefusableCall<Arguments extends unknown[], Reply, Refusal> = {
+  /** Rejects with a `RefusalError` if the call is refused. */
+  (...given: Arguments): Promise<Reply>;
+  /** Returns a refusal instead of rejecting. */
+  readonly attempt: (...given: Arguments) => Promise<OperationOutcome<Reply, Refusal>>;
+};
+
+type MethodsByKind<Input, Reply, Refusal> = {
+  transaction: RefusableCall<CallArguments<Input, OnceOptions>, Reply, Refusal>;
+  signed: RefusableCall<[input: Input, options: SigningOptions & WriteDeadline], Reply, Refusal> & {
+    /** Makes a request for `$submit`. It needs no account. */
+    readonly sign: (input: Input, options: SigningOptions) => Promise<SignedRequest>;
+    /** Waits until a proof shows what became of a request. */
+    readonly outcome: (
+      request: SignedRequest,
+      options?: OutcomeOptions,
+    ) => Promise<RequestOutcome<Reply>>;
+  };
+  query: (...given: CallArguments<Input, RecencyOptions>) => Promise<ProvedValue<Reply>>;
+  bulk: (...given: CallArguments<Input, BulkCallOptions>) => Promise<BulkOutcome>;
+  import: (
+    rows: Streamed<ImportedRow<Input>>,
+    options?: BulkCallOptions,
+  ) => Promise<BulkOutcome & { readonly imported: number }>;
+};
+
+type OperationMethod<O extends TableOperation, Refusal> = MethodsByKind<
+  SentInput<NonNullable<O['types']>['input']>,
+  SentReply<NonNullable<O['types']>['reply']>,
+  Refusal
+>[O['kind']];
+
+type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['schema']>> = {
+  /** `value` is null if there is no such row. */
+  readonly get: (id: string, options?: RecencyOptions) => Promise<ProvedValue<Row | null>>;
+  readonly list: <Name extends keyof C['indexes'] & string>(
+    index: Name,
+    ...options: ListArguments<C['indexes'][Name], RecencyOptions>
+  ) => Promise<IndexPage<Row> & ReadPoint>;
+  /** The row's key in the table. */
+  readonly key: (id: string) => string;
+};
+
+type StreamClient<Value> = {
+  readonly read: (options?: StreamOptions) => Promise<StreamPage<Value>>;
+  /** Yields each event, and waits for more. */
+  readonly follow: (options?: StreamOptions) => AsyncIterable<StreamEvent<Value> & ReadPoint>;
+};
+
+/** A table with one method for each operation of its definition. Everything that it returns is verified. */
+export type TableClient<T extends TableDefinition> = {
+  readonly [Name in keyof T['operations']]: OperationMethod<T['operations'][Name], RefusalOf<T>>;
+} & {
+  readonly $rows: {
+    readonly [Name in keyof CollectionsOf<T>]: CollectionClient<CollectionsOf<T>[Name]>;
+  };
+  readonly $events: {
+    readonly [Name in keyof StreamsOf<T>]: StreamClient<SchemaOutput<StreamsOf<T>[Name]>>;
+  };
+  /** Relays a signed request from anyone, and rejects any other message. */
+  readonly $submit: (
+    request: unknown,
+    options?: WriteDeadline,
+  ) => Promise<OperationOutcome<unknown, RefusalOf<T>>>;
+  /** Builds all indexes of a collection. It is safe to repeat. */
+  readonly $reindex: (
+    input: { readonly collection: keyof CollectionsOf<T> },
+    options?: BulkCallOptions,
+  ) => Promise<BulkOutcome>;
+  /** The table's address, in hexadecimal. */
+  readonly $address: string;
+  /** The public key that this client writes with, in hexadecimal. */
+  readonly $writer: string;
+  /** Resolves when all transactions have their outcome. */
+  readonly $close: () => Promise<void>;
+};

@@ -1,0 +1,30 @@
+/** The errors of a call that was refused, or whose operation has failed. */
+import { refusalText } from '../../definition/refusals.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+
+/** The table's program has refused a call. */
+export class RefusalError extends TableError {
+  /** One of the definition's codes, or a built-in one. */
+  readonly refusal: string;
+  readonly reason: string;
+  /** True if another attempt with the same id or request can have an effect. */
+  readonly mayBeApplied: boolean;
+
+  constructor(
+    operation: string,
+    { refusal, reason, isFinal = true }: { refusal: string; reason: string; isFinal?: boolean },
+  ) {
+    super(
+      'TABLE_CALL_REFUSED',
+      `${operation} was refused with ${refusalText(refusal, reason || undefined)}`,
+    );
+    this.refusal = refusal;
+    this.reason = reason;
+    this.mayBeApplied = !isFinal;
+  }
+}
+
+export function callFailed(operation: string, reason: string, source: string | null): TableError {
+  const place = source ? `, ${source}` : '';
+  return new TableError('TABLE_CALL_FAILED', `${operation} has failed: ${reason}${place}`);
+}

@@ -1,0 +1,155 @@
+/** Reads rows and pages of one version, and runs queries on it. */
+import { assert } from '../../../protocol/assert.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { messageFuelMax } from '../../../protocol/table/round-formats.ts';
+import { quoted } from '../../../protocol/table/row.ts';
+import { type StoredRange, transactLimits } from '../../../protocol/table/transact/message.ts';
+import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';
+import type { SequenceTask } from '../../../protocol/table/transact/sequence.ts';
+import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
+import { triePathOf } from '../../../protocol/table/trie/path.ts';
+import { pathQuery, type TrieQuery } from '../../../protocol/table/trie/view.ts';
+import type { HostRows } from '../../base/interfaces.ts';
+import { checkFields, demand } from '../../definition/checks.ts';
+import type { CallReply } from '../../definition/ids.ts';
+import { separator } from '../../definition/keys.ts';
+import type { KeyedValue, ReadingRows, RowRead } from '../../definition/list.ts';
+import { readRefusal } from '../../definition/refusals.ts';
+import type { TableSandbox } from '../../program/local-table.ts';
+import { checkedKey, checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
+import { callFailed, RefusalError } from './errors.ts';
+
+/** A value that was read from, or computed on, one proved version. */
+export type ProvedValue<Value> = ReadPoint & { readonly value: Value };
+
+export function openRecent(
+  access: TableAccess,
+  recency: RecencyOptions = {},
+): Promise<OpenedVersion> {
+  checkFields('a read', recency, ['maxAgeMs', 'minVersion', 'signal']);
+  const { maxAgeMs = 0, minVersion = 0 } = recency;
+  demand(maxAgeMs >= 0 && minVersion >= 0, 'maxAgeMs and minVersion must be numbers from 0');
+  return access.latest(recency);
+}
+
+function trieQueryOf(read: RowRead): TrieQuery {
+  checkedKey(typeof read === 'string' ? read : read.from, null);
+  if (typeof read === 'string') return pathQuery(triePathOf(read, separator));
+  return rangeQuery({ ...read, isAfter: false }, separator);
+}
+
+/** The stored lines for each read. A key has one line or none. */
+async function fetchLines({ open }: OpenedVersion, reads: readonly RowRead[]): Promise<string[][]> {
+  if (reads.length === 0) return [];
+  const queries = reads.map(trieQueryOf);
+  const view = await open(queries);
+  return reads.map((read, at) => {
+    if (typeof read !== 'string') return view.pieces(queries[at]!).map(({ line }) => line!);
+    const { row } = view.find(view.pathOf(read));
+    return row === null ? [] : [row.line!];
+  });
+}
+
+function keyedValueOf(line: string): KeyedValue {
+  const [key, value] = parseJson(line) as [string, unknown];
+  return { key, value };
+}
+
+export async function readRows(
+  version: OpenedVersion,
+  reads: readonly RowRead[],
+): Promise<unknown[]> {
+  return (await fetchLines(version, reads)).map((lines, at) => {
+    const rows = lines.map(keyedValueOf);
+    return typeof reads[at] === 'string' ? (rows[0]?.value ?? null) : rows;
+  });
+}
+
+export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T>): Promise<T> {
+  let next = work.next();
+  while (!next.done) next = work.next(await readRows(version, next.value));
+  return next.value;
+}
+
+/** Rows for a program that pretend that whatever has not been fetched does not exist. */
+function lazyRows(version: OpenedVersion) {
+  const fetched = new Map<string, readonly string[]>();
+  const missing = new Map<string, RowRead>();
+  const linesOf = (read: RowRead): readonly string[] => {
+    const name = JSON.stringify(read);
+    if (!fetched.has(name)) missing.set(name, read);
+    return fetched.get(name) ?? [];
+  };
+  const range = (read: RowRead): StoredRange => ({ lines: linesOf(read), depth: 0 });
+  const rows: HostRows = {
+    rows: ([key]) => {
+      const [line] = linesOf(key!);
+      return [[line === undefined ? 'null' : valueOfLine(line, quoted(key!)), 0]];
+    },
+    range,
+    rangeInSlices: async (read) => range(read),
+    write: () => undefined,
+    load: async () => false,
+  };
+  /** Returns false if nothing was missing. */
+  const fetchMissing = async (): Promise<boolean> => {
+    const answers = await fetchLines(version, [...missing.values()]);
+    for (const [at, name] of [...missing.keys()].entries()) fetched.set(name, answers[at]!);
+    missing.clear();
+    return answers.length > 0;
+  };
+  return { rows, fetchMissing };
+}
+
+function taskOf(
+  { scope: { table, createdMs }, timeMs }: OpenedVersion,
+  writer: string,
+  { key, message }: TableMessage,
+): SequenceTask {
+  const context = { table, writer, owners: [], createdMs, timeMs, separator };
+  return {
+    context: JSON.stringify(context).slice(1, -1),
+    separator,
+    lines: [`[${checkedKey(key, null)},1,${checkedValue(message, key, null)}]`],
+    fuel: messageFuelMax,
+    limit: largeOrderLimits.fuel,
+    spare: { fuel: 0n, bytes: 0 },
+  };
+}
+
+/**
+ * Runs a message that only reads, on this computer. Each run shows which rows to fetch, so a list takes a few
+ * requests instead of one for each row. Only a run that has missed no row counts.
+ */
+export async function askProgram<Value>(
+  access: TableAccess,
+  line: TableMessage,
+  recency?: RecencyOptions,
+): Promise<ProvedValue<Value>> {
+  const opened = await openRecent(access, recency);
+  const task = taskOf(opened, access.writer, line);
+  const { rows, fetchMissing } = lazyRows(opened);
+  const ask = async ({ executor, programPath, signal }: TableSandbox): Promise<unknown> => {
+    assert(executor.transact !== undefined, "a client's sandbox runs transactions");
+    for (let runs = 0; runs <= transactLimits.keys; runs++) {
+      const ran = await executor.transact({ programPath, task, rows, explains: true }, signal);
+      signal.throwIfAborted();
+      if (ran.kind === 'local')
+        throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
+      if (await fetchMissing()) continue;
+      if (ran.result.end !== 'done') break;
+      const outcome = parseOutcome(ran.result.outcomes[0]!);
+      if (outcome.cause === null) return (outcome.reply as CallReply).reply;
+      if (outcome.cause === 'refused')
+        throw new RefusalError(line.key, readRefusal(outcome.reason));
+      throw callFailed(line.key, outcome.reason, ran.notes[0]!.source);
+    }
+    throw callFailed(line.key, 'it reads too many rows', null);
+  };
+  const value = (await opened.withProgram(ask)) as Value;
+  return { value, version: opened.version, timeMs: opened.timeMs };
+}

@@ -1,0 +1,190 @@
+/**
+ * The `step` of a definition: bulk operations, imports, and the building of indexes.
+ *
+ * A writer's messages arrive in round 1, and an author's code sees only rows of its collection there. All
+ * messages of round 2 come from this file, and go to an index entry, an index state or the settings.
+ *
+ * A step cannot read the settings, so a writer's message *claims* their value. The claim is sent to the real
+ * row, whose refusal in round 2 fails the whole batch.
+ */
+import { hasOnly, isRecord, parserOf, type ValueParser } from './checks.ts';
+import {
+  type CollectionRules,
+  collectionRules,
+  type IndexState,
+  moveEntries,
+  type SliceRange,
+} from './indexes.ts';
+import { idOfKey, indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
+import { type Refuser, refusalText } from './refusals.ts';
+import { settingsParser } from './rows.ts';
+import type { TableDefinition, TableOperation } from './types.ts';
+
+/** The context that the runtime gives to `step`. It is one object for all messages of a call. */
+type PlainStepContext = {
+  readonly key: string;
+  readonly from: { readonly writer: string };
+  readonly timeMs: number;
+  readonly round: number;
+  readonly isEach: boolean;
+  readonly send: (key: string, message: unknown) => void;
+  readonly refuse: (reason: string) => never;
+};
+export type PlainStep = (row: unknown, message: unknown, context: PlainStepContext) => unknown;
+
+type BulkOperation = TableOperation & { readonly parse: ValueParser };
+/** What the equal messages of a call have in common, once they are checked. */
+type CheckedClaim = { readonly text: string; readonly settings: unknown; readonly input: unknown };
+
+type StepState = {
+  readonly collections: ReadonlyMap<unknown, CollectionRules>;
+  readonly operations: ReadonlyMap<unknown, BulkOperation>;
+  readonly parseSettings: ValueParser;
+  readonly refuse: Refuser;
+  context: PlainStepContext;
+  /** The claims that this call has sent, by `claimName`. */
+  sent: Map<string, CheckedClaim>;
+  hasSentSlices: boolean;
+  /** A refusal of a bulk operation, which an author's `catch` must not undo. */
+  failure: Error | null;
+};
+
+const removal = {};
+const remove = (): object => removal;
+const bulkFields = ['bulk', 'settings', 'input'];
+const reindexFields = ['reindex', 'from', 'to'];
+
+export function checkAllowed({ allow }: TableOperation, caller: object, refuse: Refuser): void {
+  if (allow!(caller) !== true) refuse('not-allowed', 'this writer may not run the operation');
+}
+
+const sortedText = (row: unknown): string =>
+  JSON.stringify(row, (_, part) =>
+    isRecord(part)
+      ? Object.fromEntries(
+          Object.keys(part)
+            .sort()
+            .map((name) => [name, part[name]]),
+        )
+      : part,
+  );
+
+function checkedClaim(
+  { context, parseSettings, refuse }: StepState,
+  operation: BulkOperation,
+  { settings: copy = null, input = null }: Record<string, unknown>,
+): CheckedClaim {
+  const text = JSON.stringify(copy);
+  const settings = parseSettings(copy);
+  checkAllowed(operation, { writer: context.from.writer, settings }, refuse);
+  return { text, settings, input: context.isEach ? operation.parse(input) : null };
+}
+
+function changeRow(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
+  const { refuse } = state;
+  const { key, from, timeMs, isEach, send } = state.context;
+  const operation = state.operations.get(message.bulk);
+  // Lines could choose the rows of a bulk operation, or visit one twice.
+  if (operation?.kind !== (isEach ? 'bulk' : 'import'))
+    return refuse('unknown-operation', 'expected a bulk operation for each row, or an import');
+  const name = operation.collection!;
+  const id = idOfKey(name, key);
+  if (id === null) return isEach ? row : refuse('invalid-input', `expected an id of ${name}`);
+  const claimName = isEach ? '' : JSON.stringify([message.bulk, message.settings]);
+  const sent = state.sent.get(claimName);
+  const claim = sent ?? checkedClaim(state, operation, message);
+
+  const rules = state.collections.get(name)!;
+  const before = rules.storedEntries(id, row);
+  const context = {
+    id,
+    row,
+    settings: claim.settings,
+    writer: from.writer,
+    timeMs,
+    refuse,
+    remove,
+  };
+  const result = isEach ? operation.run!(context, claim.input) : message.input;
+  if (state.failure !== null) throw state.failure;
+  const changed = result === removal ? null : rules.parse(result);
+  if (!isEach && row !== null && sortedText(row) !== sortedText(changed)) refuse('row-exists', key);
+  moveEntries(id, before, rules.entriesFor(id, changed), send);
+  if (sent === undefined) {
+    send(settingsKey, claim.text);
+    send(indexStatePrefix + name, null);
+    // A refusal drops what its message has sent, so this comes after everything that can refuse.
+    state.sent.set(claimName, claim);
+  }
+  return changed;
+}
+
+const isSliceBound = (bound: unknown): bound is number =>
+  Number.isInteger(bound) && (bound as number) >= 0 && (bound as number) <= sliceCount;
+
+/** All entries of the slices delete themselves, and their rows send the right ones again. */
+function reindex(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
+  const { key, isEach, send } = state.context;
+  const { reindex: name, from, to } = message;
+  const rules = state.collections.get(name);
+  // Only a message that reaches every row can complete an index.
+  if (!isEach || rules === undefined || !isSliceBound(from) || !isSliceBound(to))
+    return state.refuse('invalid-input', 'expected a collection and its slices, for each row');
+  const isInSlices = (id: string): boolean => {
+    const slice = to - from === sliceCount ? 0 : sliceOf(id);
+    return slice >= from && slice < to;
+  };
+  if (key === indexStatePrefix + name) return rules.nextState(row as IndexState, { from, to });
+  if (key.startsWith(`${name}.`)) return typeof row === 'string' && !isInSlices(row) ? row : null;
+  const id = idOfKey(name as string, key);
+  if (id === null) return row;
+  if (isInSlices(id)) moveEntries(id, [], rules.entriesFor(id, row), send);
+  // If all rows came from an edit, there is no state that round 1 could reach.
+  if (!state.hasSentSlices) send(indexStatePrefix + name, { from, to });
+  state.hasSentSlices = true;
+  return row;
+}
+
+function deliver({ context, collections }: StepState, row: unknown, message: unknown): unknown {
+  const { key, refuse } = context;
+  if (key === settingsKey)
+    return JSON.stringify(row) === message ? row : refuse('the table has other settings');
+  if (!key.startsWith(indexStatePrefix)) return message;
+  const { nextState } = collections.get(key.slice(indexStatePrefix.length))!;
+  const stored = row as IndexState | null;
+  return message === null ? nextState(stored) : nextState(stored ?? {}, message as SliceRange);
+}
+
+export function stepOf({ data, operations }: TableDefinition): PlainStep {
+  /** A line is refused alone. A message for each row is atomic, so its refusal fails the batch. */
+  const refuse: Refuser = (code, text) => {
+    if (!state.context.isEach) return state.context.refuse(refusalText(code, text));
+    state.failure ??= new Error(`refused with ${refusalText(code, text)}`);
+    throw state.failure;
+  };
+  const state: StepState = {
+    collections: new Map(
+      Object.entries(data.rows).map(([name, one]) => [name, collectionRules(name, one, refuse)]),
+    ),
+    operations: new Map(
+      Object.entries(operations).map(([name, one]) => [
+        name,
+        { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse) },
+      ]),
+    ),
+    parseSettings: settingsParser(data, refuse),
+    refuse,
+    context: null as never,
+    sent: new Map(),
+    hasSentSlices: false,
+    failure: null,
+  };
+  return (row, message, context) => {
+    if (context !== state.context)
+      Object.assign(state, { context, sent: new Map(), hasSentSlices: false, failure: null });
+    if (context.round > 1) return deliver(state, row, message);
+    if (hasOnly(message, bulkFields)) return changeRow(state, row, message);
+    if (hasOnly(message, reindexFields)) return reindex(state, row, message);
+    return refuse('invalid-input', 'expected { bulk, settings, input } or { reindex, from, to }');
+  };
+}

@@ -1,0 +1,172 @@
+/**
+ * A *definition* describes a table's data and operations in one module, which a program, a client and a test
+ * can all import. The functions here only check a definition and collect it as plain data.
+ *
+ * - `program.ts` turns a definition into `transact`, and `bulk.ts` into `step`.
+ * - `rows.ts` is the `db` of an operation. `indexes.ts`, `events.ts` and `ids.ts` keep the other rows.
+ * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
+ *
+ * The build bundles this folder into programs from its source, so it imports nothing else, and any change to
+ * its code changes their ids. docs/reference/definition-format.md describes the keys and messages.
+ */
+import { checkFields, checkSchema, demand } from './checks.ts';
+import { idLifetimeMsMin } from './ids.ts';
+import { builtInRefusals } from './refusals.ts';
+import type {
+  BulkCaller,
+  BulkContext,
+  CollectionDeclaration,
+  CollectionsOf,
+  DataDeclaration,
+  DefinitionOptions,
+  IndexFunctions,
+  OperationKind,
+  QueryContext,
+  RowRemoval,
+  SchemaInput,
+  SchemaOutput,
+  SignedContext,
+  StandardSchema,
+  TableDefinition,
+  TableOperation,
+  TransactionContext,
+  WithData,
+} from './types.ts';
+
+type OptionalSchema = StandardSchema | undefined;
+
+type CallBuilder<Kind, Context> = <Reply, S extends OptionalSchema = undefined>(declared: {
+  readonly input?: S;
+  readonly run: (context: Context, input: SchemaOutput<S>) => Reply;
+}) => TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
+
+/** What `defineData` returns: functions that declare operations on that data. */
+export type OperationBuilders<T extends WithData> = {
+  readonly data: T['data'];
+  /** Reads and writes any rows atomically. */
+  readonly transaction: CallBuilder<'transaction', TransactionContext<T>>;
+  /** A transaction that an end user must sign. */
+  readonly signed: CallBuilder<'signed', SignedContext<T>>;
+  /** Runs on the caller's computer, on proved rows. */
+  readonly query: CallBuilder<'query', QueryContext<T>>;
+  /** Changes every row of a collection, split among validators. */
+  readonly bulk: <
+    Name extends keyof CollectionsOf<T>,
+    S extends OptionalSchema = undefined,
+  >(declared: {
+    readonly over: Name;
+    readonly allow: (caller: BulkCaller<T>) => boolean;
+    readonly input?: S;
+    readonly run: (
+      context: BulkContext<T, SchemaOutput<CollectionsOf<T>[Name]['schema']>>,
+      input: SchemaOutput<S>,
+    ) => SchemaInput<CollectionsOf<T>[Name]['schema']> | RowRemoval;
+  }) => TableOperation<'bulk', NoInfer<SchemaInput<S>>>;
+  /** Adds many rows to a collection, split among validators. */
+  readonly import: <Name extends keyof CollectionsOf<T>>(declared: {
+    readonly into: Name;
+    readonly allow: (caller: BulkCaller<T>) => boolean;
+  }) => TableOperation<'import', SchemaInput<CollectionsOf<T>[Name]['schema']>>;
+};
+
+function checkNames(what: string, named: object, reserved: readonly string[] = []): void {
+  for (const name of Object.keys(named)) {
+    const isValid = /^[A-Za-z][A-Za-z\d]{0,31}$/.test(name);
+    demand(isValid, `the ${what} "${name}" needs a name of up to 32 letters and digits`);
+    const isReserved = reserved.includes(name) || name in Object.prototype;
+    demand(!isReserved, `the ${what} "${name}" has a reserved name`);
+  }
+}
+
+/** Declares rows of one type, and their indexes. */
+export function collection<
+  S extends StandardSchema,
+  Indexes extends Record<string, IndexFunctions<SchemaOutput<S>>> = Record<never, never>,
+>(
+  schema: S,
+  indexes?: Indexes & Record<string, IndexFunctions<SchemaOutput<S>>>,
+): CollectionDeclaration<S, NoInfer<Indexes>> {
+  return { schema, indexes: indexes ?? ({} as Indexes) };
+}
+
+function checkData(data: DataDeclaration): void {
+  checkFields('defineData', data, ['rows', 'settings', 'events', 'refusals']);
+  const { rows, settings, events = {}, refusals = [] } = data;
+  checkNames('collection', rows, ['settings']);
+  for (const [name, { schema, indexes }] of Object.entries(rows)) {
+    demand(indexes !== undefined, `declare ${name} as collection(schema, indexes)`);
+    checkSchema(name, schema);
+    checkNames('index', indexes);
+    for (const [index, functions] of Object.entries(indexes)) {
+      checkFields(`the index ${index}`, functions, ['group', 'sort']);
+      for (const one of Object.values(functions))
+        demand(typeof one === 'function', `the index ${index} takes functions of a row`);
+    }
+  }
+  if (settings !== undefined) checkSchema('settings', settings);
+  checkNames('stream', events);
+  for (const [name, stream] of Object.entries(events)) {
+    checkFields(`the stream ${name}`, stream, ['schema', 'lifetimeMs']);
+    checkSchema(name, stream.schema);
+    demand(stream.lifetimeMs > 0, `the stream ${name} needs a positive lifetimeMs`);
+  }
+  for (const code of refusals) {
+    demand(/^[\w-]{1,64}$/.test(code), `the refusal "${code}" must be letters, digits, - or _`);
+    demand(!builtInRefusals.some((one) => one === code), `the refusal "${code}" is built in`);
+  }
+}
+
+const fieldsByKind: Readonly<Record<OperationKind, readonly string[]>> = {
+  transaction: ['input', 'run'],
+  signed: ['input', 'run'],
+  query: ['input', 'run'],
+  bulk: ['over', 'allow', 'input', 'run'],
+  import: ['into', 'allow'],
+};
+
+function operationOf(data: DataDeclaration, kind: OperationKind, declared: object): TableOperation {
+  const fields = fieldsByKind[kind];
+  checkFields(`data.${kind}`, declared, fields);
+  const { over, into, ...rest } = declared as Record<string, unknown>;
+  for (const name of ['run', 'allow'].filter((one) => fields.includes(one)))
+    demand(typeof rest[name] === 'function', `data.${kind} needs the function ${name}`);
+  if ('input' in rest) checkSchema('input', rest.input);
+  if (!fields.includes('allow')) return { kind, ...rest };
+  const collection = `${over ?? into}`;
+  demand(Object.hasOwn(data.rows, collection), `there is no collection "${collection}"`);
+  return { kind, collection, ...rest };
+}
+
+/** Declares what a table stores. The result declares the operations on it. */
+export function defineData<const Data extends DataDeclaration>(
+  data: Data,
+): OperationBuilders<WithData<Data>> {
+  checkData(data);
+  const builders = Object.keys(fieldsByKind).map((kind) => [
+    kind,
+    (declared: object) => operationOf(data, kind as OperationKind, declared),
+  ]);
+  return { data, ...Object.fromEntries(builders) };
+}
+
+/** Names the operations of a table. Make the result the default export of `source/program.ts`. */
+export function defineTable<
+  Data extends DataDeclaration,
+  Operations extends Record<string, TableOperation>,
+>(
+  { data }: WithData<Data>,
+  operations: Operations,
+  options: DefinitionOptions<WithData<NoInfer<Data>>> = {},
+): TableDefinition<Data, Operations> {
+  demand(data !== undefined, 'defineTable takes the result of defineData, and then the operations');
+  // A client with `then` could not be awaited, and the command line has its own `reindex`.
+  checkNames('operation', operations, ['then', 'reindex']);
+  for (const [name, operation] of Object.entries(operations))
+    demand(operation?.kind in fieldsByKind, `declare ${name} with a call like data.transaction()`);
+  checkFields('defineTable', options, ['ids', 'passkeys']);
+  checkFields('ids', options.ids ?? {}, ['lifetimeMs', 'caller']);
+  checkFields('passkeys', options.passkeys ?? {}, ['relyingParty', 'origins']);
+  const lifetimeMs = options.ids?.lifetimeMs ?? idLifetimeMsMin;
+  demand(lifetimeMs >= idLifetimeMsMin, 'the lifetimeMs of ids must be at least an hour');
+  return { data, operations, options: options as DefinitionOptions<WithData> };
+}

@@ -1,0 +1,104 @@
+/**
+ * Computes the index entries of a row, and records which indexes are complete.
+ *
+ * Every write to a collection first updates the collection's *index state*, by dropping the indexes that this
+ * program does not maintain. An index in that row has therefore missed no write, under any program.
+ */
+import { parserOf } from './checks.ts';
+import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
+import type { Refuser } from './refusals.ts';
+import type { CollectionDeclaration, IndexFunctions } from './types.ts';
+
+export type IndexKind = 'group' | 'sort' | 'group and sort' | 'id';
+/** `built` counts the slices whose entries are right. */
+export type IndexState = Readonly<
+  Record<string, { readonly built: number; readonly by: IndexKind }>
+>;
+export type SliceRange = { readonly from: number; readonly to: number };
+/** One for each index. Null if the index leaves the row out. */
+export type EntryKeys = readonly (string | null)[];
+
+export function indexKindOf({ group, sort }: IndexFunctions<never>): IndexKind {
+  if (group === undefined) return sort === undefined ? 'id' : 'sort';
+  return sort === undefined ? 'group' : 'group and sort';
+}
+
+export function builtSlices(state: IndexState, index: string, kind: IndexKind): number {
+  return state[index]?.by === kind ? state[index].built : 0;
+}
+
+/** The rules of one collection, which transactions and bulk operations share. */
+export type CollectionRules = {
+  readonly hasIndexes: boolean;
+  readonly parse: (row: unknown) => unknown;
+  /** Refuses the call if a key cannot be stored. */
+  readonly entriesFor: (id: string, row: unknown) => EntryKeys;
+  /** Never fails, so that a row from before an index or from an edit can be replaced. */
+  readonly storedEntries: (id: string, row: unknown) => EntryKeys;
+  /** The state after a write, or after a batch that has built some slices. */
+  readonly nextState: (state: IndexState | null, built?: SliceRange) => IndexState;
+};
+
+export function collectionRules(
+  name: string,
+  { schema, indexes }: CollectionDeclaration,
+  refuse: Refuser,
+): CollectionRules {
+  const names = Object.keys(indexes).sort();
+  const parse = parserOf(schema, name, 'invalid-row', refuse);
+  const entryKey = (index: string, id: string, row: unknown): string | null => {
+    if (row === null) return null;
+    const { group: groupOf, sort: sortOf } = indexes[index] as IndexFunctions<unknown>;
+    const group = groupOf === undefined ? shardOf(id) : groupOf(row, id);
+    if (group == null) return null;
+    const prefix = groupPrefix(name, index, group);
+    if (sortOf === undefined) return prefix + id;
+    const value = sortOf(row, id);
+    return value == null ? null : `${prefix}${sortText(value)} ${id}`;
+  };
+  return {
+    hasIndexes: names.length > 0,
+    parse: (row) => parse(row) ?? refuse('invalid-row', `a row of ${name} cannot be null`),
+    entriesFor: (id, row) =>
+      names.map((index) => {
+        const key = entryKey(index, id, row);
+        if (key === null || isStorable(key)) return key;
+        return refuse(
+          'invalid-row',
+          `the key in ${index} exceeds 200 bytes, or splits a character`,
+        );
+      }),
+    storedEntries: (id, row) =>
+      names.map((index) => {
+        try {
+          const key = entryKey(index, id, row);
+          return key !== null && isStorable(key) ? key : null;
+        } catch {
+          return null;
+        }
+      }),
+    nextState: (state, { from, to } = { from: 0, to: 0 }) => {
+      const entries = names.map((index) => {
+        const by = indexKindOf(indexes[index]!);
+        // Without a state, the collection has never had a row.
+        const built = state === null ? sliceCount : builtSlices(state, index, by);
+        return [index, { built: built >= from ? Math.max(built, to) : built, by }];
+      });
+      return Object.fromEntries(entries);
+    },
+  };
+}
+
+/** @param write - Gets the row's id for a new entry, and null for one that must go. */
+export function moveEntries(
+  id: string,
+  before: EntryKeys,
+  after: EntryKeys,
+  write: (key: string, value: string | null) => void,
+): void {
+  for (let at = 0; at < after.length; at++) {
+    if (before[at] === after[at]) continue;
+    if (before[at]) write(before[at]!, null);
+    if (after[at]) write(after[at]!, id);
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * The keys of a definition's rows. Each begins with names from the definition and a colon, and a user's text
+ * comes only after that colon, so it cannot reach another kind of key.
+ */
+import { demand } from './checks.ts';
+import type { IndexGroup, IndexSortValue } from './types.ts';
+
+/** As in protocol/table/row.ts. */
+const keyBytesMax = 200;
+/** Enough for any safe integer. */
+const numberDigits = 16;
+/** The rows of a collection are divided into slices, so that an index can be built in several batches. */
+export const sliceCount = 256;
+/** The groups of an index that declares none. */
+export const shardNames = '0123456789abcdef';
+
+export const separator = '/';
+export const settingsKey = '_settings';
+export const indexStatePrefix = '_indexes:';
+
+/** Keeps a text within its own partition. */
+function escaped(text: string): string {
+  if (!text.includes('/') && !text.includes('%')) return text;
+  return text.replaceAll('%', '%25').replaceAll('/', '%2F');
+}
+
+/** `encodeURI` writes three characters for each byte outside ASCII. */
+export function fitsBytes(text: string, bytes: number): boolean {
+  if (3 * text.length <= bytes) return true;
+  const wide = text.match(/[\u0080-\uffff]+/g)?.join('') ?? '';
+  return text.length - wide.length + encodeURI(wide).length / 3 <= bytes;
+}
+
+export function isStorable(key: string): boolean {
+  return key.isWellFormed() && fitsBytes(key, keyBytesMax);
+}
+
+export function rowKey(collection: string, id: string): string {
+  demand(typeof id === 'string', 'the id of a row must be a string');
+  return collection + ':' + escaped(id);
+}
+
+/** Null unless `rowKey` gives this key for an id. */
+export function idOfKey(collection: string, key: string): string | null {
+  if (!key.startsWith(collection + ':')) return null;
+  const text = key.slice(collection.length + 1);
+  const id = text.includes('%') ? text.replaceAll('%2F', '/').replaceAll('%25', '%') : text;
+  return id !== '' && escaped(id) === text ? id : null;
+}
+
+/** FNV-1a. Two more rounds carry the last character into the highest byte. */
+export function sliceOf(id: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < id.length + 2; at++)
+    hash = Math.imul(hash ^ (id.charCodeAt(at) || 0), 0x01000193);
+  return hash >>> 24;
+}
+
+export function shardOf(id: string): string {
+  return shardNames[sliceOf(id) % shardNames.length]!;
+}
+
+export function groupPrefix(collection: string, index: string, group: IndexGroup): string {
+  const isGroup = typeof group === 'string' || typeof group === 'boolean' || Number.isFinite(group);
+  demand(isGroup, 'the group of an index must be a string, a number or a boolean');
+  return `${collection}.${index}:${escaped(`${group}`)}/`;
+}
+
+const padded = (number: number): string => `${number}`.padStart(numberDigits, '0');
+
+/** Sorts like the value. Its characters are all above the space, which can therefore end it. */
+export function sortText(value: IndexSortValue): string {
+  if (typeof value === 'string')
+    return value.replace(
+      /[^"-\uffff]/g,
+      (low) => `!${low.charCodeAt(0).toString(16).padStart(2, '0')}`,
+    );
+  demand(Number.isSafeInteger(value), 'a sort value must be a string or a whole number');
+  return value < 0 ? `-${padded(2 ** 53 + value)}` : padded(value);
+}
+
+export const streamKey = (stream: string): string => `_events:${stream}`;
+export const eventKey = (stream: string, number: number): string =>
+  `_events:${stream}/${padded(number)}`;
+export const callerKey = (caller: string): string => `_ids:${escaped(caller)}`;

@@ -1,0 +1,153 @@
+/** Turns a definition into the two entry points of a table's program. */
+import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
+import { demand, hasOnly, parserOf } from './checks.ts';
+import { emitterOf } from './events.ts';
+import { idLifetimeMsDefault, runOnce } from './ids.ts';
+import { settingsKey } from './keys.ts';
+import { type Refuser, refusalText } from './refusals.ts';
+import { databasesOf, type PlainRows, type RunningCall } from './rows.ts';
+import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
+
+/** The context that the runtime gives to `transact`. */
+type PlainContext = {
+  readonly key: string;
+  readonly table: string;
+  readonly from: { readonly writer: string };
+  readonly owners: readonly string[];
+  readonly timeMs: number;
+  readonly refuse: (reason: string) => never;
+};
+type PlainTransact = (message: unknown, rows: PlainRows, context: PlainContext) => unknown;
+export type PlainProgram = { readonly transact: PlainTransact; readonly step: PlainStep };
+
+/** The parts of `anwansi:requests` and `anwansi:crypto` that a definition needs. */
+export type ProvidedFunctions = {
+  readonly runSigned: (
+    ...given: [
+      ...Parameters<PlainTransact>,
+      handle: (request: { readonly body: unknown; readonly signer: string }) => unknown,
+      options: object,
+    ]
+  ) => never;
+  /** The SHA-256 of a text, in hexadecimal. */
+  readonly hashText: (text: string) => string;
+};
+
+/** The reply to `$describe`, for callers that do not have the definition. */
+export type DefinitionOutline = {
+  readonly operations: Readonly<Record<string, OperationKind>>;
+  readonly indexes: Readonly<Record<string, readonly string[]>>;
+};
+/** The reply to `prepare`: what the messages of a bulk operation or an import need. */
+export type PreparedBulk = { readonly collection: string; readonly settings: unknown };
+
+/** 128 bits. Only a caller's own messages are compared, so a collision could harm nobody else. */
+const digestLength = 32;
+
+const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
+  transaction: ['input', 'id', 'createdMs'],
+  signed: ['signed'],
+  query: ['query'],
+  bulk: ['prepare'],
+  import: ['prepare'],
+};
+
+function outlineOf({ data, operations }: TableDefinition): DefinitionOutline {
+  const kinds = Object.entries(operations).map(([name, { kind }]) => [name, kind]);
+  const indexes = Object.entries(data.rows).map(([name, one]) => [name, Object.keys(one.indexes)]);
+  return { operations: Object.fromEntries(kinds), indexes: Object.fromEntries(indexes) };
+}
+
+type MessageHandler = (message: Record<string, unknown>, context: PlainContext) => unknown;
+
+/** Returns the function that makes the handler of an operation. */
+function handlersFor(
+  call: RunningCall,
+  { data, options: { ids = {}, passkeys } }: TableDefinition,
+  { runSigned, hashText }: ProvidedFunctions,
+): (operation: TableOperation) => MessageHandler {
+  const { lifetimeMs = idLifetimeMsDefault } = ids;
+  const { reading, writing: db } = databasesOf(call, data);
+  const emit = emitterOf(call, data);
+  const refuse: Refuser = (code, text) => {
+    demand(data.refusals?.includes(code) === true, `add "${code}" to the declared refusals`);
+    return call.refuse(code, text);
+  };
+  const callerOf = ({ table, timeMs, from: { writer } }: PlainContext): string =>
+    ids.caller ? ids.caller({ db: reading as never, table, timeMs, refuse, writer }) : writer;
+
+  return (operation) => {
+    const parse = parserOf(operation.input, 'input', 'invalid-input', call.refuse);
+    const run = (context: object, input: unknown): unknown =>
+      operation.run!(context, parse(input ?? null)) ?? null;
+    switch (operation.kind) {
+      case 'transaction':
+        return (message, plain) => {
+          const { input, id, createdMs } = message;
+          const { table, timeMs } = plain;
+          const { writer } = plain.from;
+          const isOwner = plain.owners.includes(writer);
+          const context = { db, table, timeMs, refuse, emit, writer, isOwner };
+          if (id === undefined && createdMs === undefined) return { reply: run(context, input) };
+          const text = JSON.stringify([plain.key, id, createdMs, input]);
+          const digest = hashText(text).slice(0, digestLength);
+          const identified = { caller: callerOf(plain), id, createdMs, digest, lifetimeMs };
+          return runOnce(call, identified, () => run(context, input));
+        };
+      case 'signed':
+        return (message, plain) => {
+          const shared = { db, table: plain.table, timeMs: plain.timeMs, refuse, emit };
+          return runSigned(
+            message,
+            call.rows,
+            plain,
+            ({ body, signer }) => run({ ...shared, signer }, body),
+            { passkeys },
+          );
+        };
+      case 'query':
+        return ({ query }, { table, timeMs }) => ({
+          reply: run({ db: reading, table, timeMs, refuse }, query),
+        });
+      case 'bulk':
+      case 'import':
+        return ({ prepare }, { from: { writer } }): { reply: PreparedBulk } => {
+          checkAllowed(operation, { writer, settings: reading.settings.get() }, call.refuse);
+          parse(prepare ?? null);
+          const settings = call.rows.get(settingsKey);
+          return { reply: { collection: operation.collection!, settings } };
+        };
+    }
+  };
+}
+
+export function programOfDefinition(
+  definition: TableDefinition,
+  provided: ProvidedFunctions,
+): PlainProgram {
+  demand(definition?.operations !== undefined, 'expected the result of defineTable');
+  let running: PlainContext;
+  const refuse: Refuser = (code, text) => running.refuse(refusalText(code, text));
+  const call: RunningCall = { rows: null as never, timeMs: 0, written: [], refuse };
+  const handlerOf = handlersFor(call, definition, provided);
+  const operations = new Map(
+    Object.entries(definition.operations).map(([name, operation]) => [
+      name,
+      { kind: operation.kind, handle: handlerOf(operation) },
+    ]),
+  );
+  const transact: PlainTransact = (message, rows, context) => {
+    running = context;
+    call.rows = rows;
+    call.timeMs = context.timeMs;
+    call.written = [];
+    const { key } = context;
+    if (key === '$describe') return { reply: outlineOf(definition) };
+    const { kind, handle } = operations.get(key) ?? refuse('unknown-operation', key);
+    if (hasOnly(message, messageFields[kind])) return handle(message, context);
+    if (kind === 'signed') return refuse('invalid-request', `an end user must sign ${key}`);
+    const fields = messageFields[kind].join(', ');
+    return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);
+  };
+  return { transact, step: stepOf(definition) };
+}

@@ -1,0 +1,196 @@
+/** The types that an author of a definition sees. */
+
+type SchemaIssue = {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+};
+export type SchemaResult =
+  | { readonly value: unknown; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+/** A schema of any library that implements version 1 of Standard Schema. */
+export type StandardSchema<Input = unknown, Output = Input> = {
+  readonly '~standard': {
+    readonly version: 1;
+    readonly validate: (value: unknown) => SchemaResult | Promise<SchemaResult>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+};
+export type SchemaInput<S> = S extends StandardSchema<infer Input, unknown> ? Input : undefined;
+export type SchemaOutput<S> = S extends StandardSchema<unknown, infer Output> ? Output : undefined;
+
+export type IndexGroup = string | number | boolean;
+export type IndexSortValue = string | number;
+type RowFunction<Row, Result> = (row: Row, id: string) => Result | null | undefined;
+
+export type IndexFunctions<Row> = {
+  readonly group?: RowFunction<Row, IndexGroup>;
+  readonly sort?: RowFunction<Row, string> | RowFunction<Row, number>;
+};
+
+export type CollectionDeclaration<
+  S = StandardSchema,
+  Indexes = Readonly<Record<string, IndexFunctions<never>>>,
+> = { readonly schema: S; readonly indexes: Indexes };
+
+export type StreamDeclaration = { readonly schema: StandardSchema; readonly lifetimeMs: number };
+
+/** What a table stores, and how it can refuse a call. */
+export type DataDeclaration = {
+  readonly rows: Readonly<Record<string, CollectionDeclaration>>;
+  readonly settings?: StandardSchema;
+  readonly events?: Readonly<Record<string, StreamDeclaration>>;
+  readonly refusals?: readonly string[];
+};
+
+/** The result of `defineData` or of `defineTable`. */
+export type WithData<Data = DataDeclaration> = { readonly data: Data };
+
+export type CollectionsOf<T extends WithData> = T['data']['rows'];
+export type StreamsOf<T extends WithData> = T['data'] extends { readonly events: infer Streams }
+  ? { [Name in keyof Streams]: Streams[Name] extends { readonly schema: infer S } ? S : never }
+  : Record<never, never>;
+export type OwnRefusal<T extends WithData> = T['data'] extends {
+  readonly refusals: readonly (infer Code extends string)[];
+}
+  ? Code
+  : never;
+type SettingsSchema<T extends WithData> = T['data'] extends { readonly settings: infer S }
+  ? S
+  : undefined;
+
+type ResultOfIndex<F> = F extends (...given: never[]) => infer Result ? NonNullable<Result> : never;
+type PageBounds = {
+  /** The `next` of the previous page. */
+  readonly after?: string | null | undefined;
+  /** At most 500. Without a limit, the list is complete, or throws if it has more than 500 rows. */
+  readonly limit?: number | undefined;
+};
+type SortBounds<Value> = { readonly min?: Value | undefined; readonly max?: Value | undefined };
+type BoundsOfIndex<Index> = PageBounds &
+  (Index extends { readonly sort: infer F } ? SortBounds<ResultOfIndex<F>> : unknown);
+
+/** The options of a list, which are required only if its index has groups. */
+export type ListArguments<Index, More = unknown> = Index extends { readonly group: infer F }
+  ? [options: BoundsOfIndex<Index> & More & { readonly group: ResultOfIndex<F> }]
+  : [options?: BoundsOfIndex<Index> & More];
+export type AnyListOptions = PageBounds &
+  SortBounds<IndexSortValue> & { readonly group?: IndexGroup | undefined };
+
+/** `next` is null on the last page. */
+export type IndexPage<Row> = {
+  readonly rows: { readonly id: string; readonly value: Row }[];
+  readonly next: string | null;
+};
+
+export type CollectionReader<C extends CollectionDeclaration> = {
+  readonly get: (id: string) => SchemaOutput<C['schema']> | null;
+  readonly list: <Name extends keyof C['indexes'] & string>(
+    index: Name,
+    ...options: ListArguments<C['indexes'][Name]>
+  ) => IndexPage<SchemaOutput<C['schema']>>;
+  /** The row's key in the table. */
+  readonly key: (id: string) => string;
+};
+
+export type CollectionWriter<S> = {
+  /** Creates or replaces a row. */
+  readonly set: (id: string, row: SchemaInput<S>) => void;
+  /** Refuses the call with `row-exists` if the id is taken. */
+  readonly insert: (id: string, row: SchemaInput<S>) => void;
+  /** Returns the new row. Refuses the call with `no-row` if there is none. */
+  readonly update: (
+    id: string,
+    change: (row: SchemaOutput<S>) => SchemaInput<S>,
+  ) => SchemaOutput<S>;
+  readonly delete: (id: string) => void;
+};
+
+type ReadableRows<T extends WithData> = {
+  readonly [Name in keyof CollectionsOf<T>]: CollectionReader<CollectionsOf<T>[Name]>;
+} & { readonly settings: { readonly get: () => SchemaOutput<SettingsSchema<T>> } };
+
+type WritableRows<T extends WithData> = {
+  readonly [Name in keyof CollectionsOf<T>]: CollectionWriter<CollectionsOf<T>[Name]['schema']>;
+} & { readonly settings: { readonly set: (value: SchemaInput<SettingsSchema<T>>) => void } };
+
+/** What a query can use. Write it as `QueryContext<typeof data>`. */
+export type QueryContext<T extends WithData> = {
+  readonly db: ReadableRows<T>;
+  /** The chain's time, in milliseconds since 1970. */
+  readonly timeMs: number;
+  /** The table's address, in hexadecimal. */
+  readonly table: string;
+  /** Ends the call without effect, even if the exception is caught. */
+  readonly refuse: (code: OwnRefusal<T>, text?: string) => never;
+};
+
+/** What both a transaction and a signed call can use. */
+export type WriteContext<T extends WithData> = QueryContext<T> & {
+  readonly db: WritableRows<T>;
+  readonly emit: <Name extends keyof StreamsOf<T>>(
+    stream: Name,
+    value: SchemaInput<StreamsOf<T>[Name]>,
+  ) => void;
+};
+
+/** What a transaction can use. */
+export type TransactionContext<T extends WithData> = WriteContext<T> & {
+  /** The caller's public key, in hexadecimal. */
+  readonly writer: string;
+  /** True for each owner alone, whatever the table's threshold. */
+  readonly isOwner: boolean;
+};
+
+/** What a signed call can use. It has no writer, because any writer can relay it. */
+export type SignedContext<T extends WithData> = WriteContext<T> & { readonly signer: string };
+
+export type BulkCaller<T extends WithData> = {
+  readonly writer: string;
+  readonly settings: SchemaOutput<SettingsSchema<T>>;
+};
+
+declare const removalBrand: unique symbol;
+export type RowRemoval = { readonly [removalBrand]: true };
+
+export type BulkContext<T extends WithData, Row> = BulkCaller<T> &
+  Pick<QueryContext<T>, 'timeMs' | 'refuse'> & {
+    readonly id: string;
+    readonly row: Row;
+    /** Return its result to delete the row. */
+    readonly remove: () => RowRemoval;
+  };
+
+export type OperationKind = 'transaction' | 'signed' | 'query' | 'bulk' | 'import';
+
+/** One thing that callers can do. Its kind decides which of the fields it has. */
+export type TableOperation<Kind = OperationKind, Input = unknown, Reply = unknown> = {
+  readonly kind: Kind;
+  readonly input?: StandardSchema | undefined;
+  readonly run?: (context: object, input: unknown) => unknown;
+  readonly collection?: string;
+  readonly allow?: (caller: object) => unknown;
+  /** Exists only for the type checker. */
+  readonly types?: { readonly input: Input; readonly reply: Reply };
+};
+
+/** The third argument of `defineTable`. */
+export type DefinitionOptions<T extends WithData> = {
+  readonly ids?: {
+    /** Counts from the `createdMs` of an id. At least an hour. Default: a day. */
+    readonly lifetimeMs?: number;
+    /** The name that a writer's ids belong to. Default: the writer. */
+    readonly caller?: (context: QueryContext<T> & { readonly writer: string }) => string;
+  };
+  /** The site whose passkeys can sign calls. */
+  readonly passkeys?: { readonly relyingParty: string; readonly origins: readonly string[] };
+};
+
+/** What `defineTable` returns. */
+export type TableDefinition<
+  Data = DataDeclaration,
+  Operations = Readonly<Record<string, TableOperation>>,
+> = WithData<Data> & {
+  readonly operations: Operations;
+  readonly options: DefinitionOptions<WithData>;
+};

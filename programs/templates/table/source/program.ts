@@ -1,0 +1,78 @@
+/** A small bank. docs/guides/applications.md in the Anwansi package explains it. */
+import { collection, defineData, defineTable, type TransactionContext } from 'anwansi/table';
+import * as v from 'valibot';
+
+const Name = v.pipe(v.string(), v.nonEmpty(), v.maxLength(64));
+const Cents = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const Account = v.object({ branch: Name, cents: Cents, interestYear: v.optional(v.number()) });
+const Payment = v.object({ from: Name, to: Name, cents: Cents });
+const Settings = v.object({ operator: Name, percent: v.number() });
+
+const data = defineData({
+  rows: {
+    accounts: collection(Account, { byBranch: { group: (account) => account.branch } }),
+  },
+  settings: Settings,
+  events: { paid: { schema: Payment, lifetimeMs: 7 * 86_400_000 } },
+  refusals: ['forbidden', 'not-enough-money'],
+});
+
+function requireOperator({ db, writer, refuse }: TransactionContext<typeof data>) {
+  if (writer !== db.settings.get().operator) refuse('forbidden');
+}
+
+export default defineTable(data, {
+  setSettings: data.transaction({
+    input: v.partial(Settings, ['operator']),
+    run({ db, writer, isOwner, refuse }, { operator = writer, percent }) {
+      if (!isOwner) return refuse('forbidden');
+      db.settings.set({ operator, percent });
+    },
+  }),
+
+  open: data.transaction({
+    input: v.object({ name: Name, branch: Name, cents: Cents }),
+    run(context, { name, ...account }) {
+      requireOperator(context);
+      context.db.accounts.insert(name, account);
+    },
+  }),
+
+  pay: data.transaction({
+    input: Payment,
+    run(context, { from, to, cents }) {
+      requireOperator(context);
+      const { db, emit, refuse } = context;
+      db.accounts.update(from, (payer) =>
+        cents > payer.cents ? refuse('not-enough-money') : { ...payer, cents: payer.cents - cents },
+      );
+      db.accounts.update(to, (payee) => ({ ...payee, cents: payee.cents + cents }));
+      emit('paid', { from, to, cents });
+      return { left: db.accounts.get(from)!.cents };
+    },
+  }),
+
+  deposits: data.query({
+    input: v.object({ branch: Name }),
+    run({ db }, { branch }) {
+      const { rows } = db.accounts.list('byBranch', { group: branch });
+      return { cents: rows.reduce((sum, { value }) => sum + value.cents, 0) };
+    },
+  }),
+
+  addInterest: data.bulk({
+    over: 'accounts',
+    input: v.object({ year: v.pipe(v.number(), v.integer()) }),
+    allow: ({ writer, settings }) => writer === settings.operator,
+    run({ row, settings }, { year }) {
+      if (year <= (row.interestYear ?? 0)) return row; // A retry must not pay twice.
+      const interest = Math.floor((row.cents * settings.percent) / 100);
+      return { ...row, cents: row.cents + interest, interestYear: year };
+    },
+  }),
+
+  importAccounts: data.import({
+    into: 'accounts',
+    allow: ({ writer, settings }) => writer === settings.operator,
+  }),
+});
