@@ -19,10 +19,14 @@ export const definitionModules: Readonly<Record<string, string>> = {
 const generated: Readonly<Record<string, string>> = {
   'table/index': `export { collection, defineData, defineTable } from './define.ts';
     export { checkOpening } from 'anwansi:private';`,
-  'table/host': `import { bytesToHex, sha256, utf8ToBytes } from 'anwansi:crypto';
-    import { runSigned } from 'anwansi:requests';
+  // Each call with an id needs a hash, so this skips the byte arrays of `anwansi:crypto`.
+  'table/host': `import { runSigned } from 'anwansi:requests';
     export { programOfDefinition } from './program.ts';
-    export const provided = { runSigned, hashText: (text) => bytesToHex(sha256(utf8ToBytes(text))) };`,
+    const compiled = globalThis[Symbol.for('anwansi:crypto')];
+    const [sha256, toHex, fromText] = [2, 3, 5];
+    const convert = (operation, value) => compiled(operation, value, null, null);
+    const hashJson = (text) => convert(toHex, convert(sha256, convert(fromText, text)));
+    export const provided = { runSigned, hashJson };`,
 };
 
 /** The script of a program whose default export is a definition. */

@@ -63,6 +63,8 @@ const placeFuel = 2n ** 28n;
 const sparePages = 16;
 /** A transaction needs less, and its host clears them for each message. */
 const transactionSparePages = 7;
+/** What a transaction can allocate without adding pages, however much the top-level statements have used. */
+const transactionFreeBytes = 128 * 1024;
 
 /** The enabled language features, as the bit flags of `QTS_NewContext`. */
 const intrinsics = [
@@ -245,6 +247,22 @@ export async function placeAfter(
   return unlessTrapped(() => textOf('where')) ?? '';
 }
 
+/**
+ * Each transaction is a call of its own, and pays for the whole snapshot. The engine adds 8 MiB at once, so a
+ * script that outgrows its first pages would otherwise need a new instance for each message.
+ */
+function fittedSnapshot(image: Uint8Array, heapAt: number): Uint8Array {
+  const { end, usedBytes } = clearFreeMemory(image, heapAt);
+  const bytes = Math.max(
+    end,
+    heapAt + usedBytes + transactionFreeBytes,
+    heapAt + transactionSparePages * pageBytes,
+  );
+  const fitted = new Uint8Array(pageBytes * Math.ceil(bytes / pageBytes));
+  fitted.set(image.subarray(0, fitted.length));
+  return fitted;
+}
+
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
 export async function evaluate(
   engine: OpenedEngine,
@@ -312,10 +330,8 @@ export async function evaluate(
   const image = new Uint8Array(memory.buffer);
   // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);
-  // Each transaction is a call of its own, and pays for the whole snapshot.
-  if (transacts && setting.runtime > 1) clearFreeMemory(image, heapAt);
   return {
-    memory: image,
+    memory: transacts && setting.runtime > 1 ? fittedSnapshot(image, heapAt) : image,
     addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
     missing,
     warnings,

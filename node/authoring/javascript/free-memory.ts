@@ -7,17 +7,25 @@ import { assert } from '../../../protocol/assert.ts';
  */
 const chunk = { headAt: 4, sizeMask: ~7, followsUsed: 1, isUsed: 2, bookkeepingBytes: 32 };
 
-export function clearFreeMemory(memory: Uint8Array, heapAt: number): void {
+/** Returns where the allocator's heap ends, and the bytes that are in use. */
+export function clearFreeMemory(
+  memory: Uint8Array,
+  heapAt: number,
+): { readonly end: number; readonly usedBytes: number } {
   const view = new DataView(memory.buffer, memory.byteOffset);
   let isUsed = true;
-  for (let at = heapAt; at < memory.length; ) {
+  let usedBytes = 0;
+  let at = heapAt;
+  while (at < memory.length) {
     const head = view.getUint32(at + chunk.headAt, true);
     const size = head & chunk.sizeMask;
-    if (size === 0) return;
+    if (size === 0) break;
     const followsUsed: boolean = (head & chunk.followsUsed) !== 0;
     assert(followsUsed === isUsed, 'the heap of the engine has the layout that is expected');
     isUsed = (head & chunk.isUsed) !== 0;
-    if (!isUsed) memory.fill(0, at + chunk.bookkeepingBytes, at + size);
+    if (isUsed) usedBytes += size;
+    else memory.fill(0, at + chunk.bookkeepingBytes, at + size);
     at += size;
   }
+  return { end: at, usedBytes };
 }

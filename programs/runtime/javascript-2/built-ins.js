@@ -3,13 +3,16 @@
 
 const common = [
   [Object, 'entries hasOwn values'],
-  [Number, 'isInteger'],
+  [Number, 'isInteger isSafeInteger'],
   [Math, 'floor max min'],
   [Function.prototype, 'apply'],
   [Array.prototype, 'every filter includes join map push slice some'],
   [Map.prototype, 'forEach get has set'],
   [RegExp.prototype, 'exec test'],
-  [String.prototype, 'concat includes padStart slice split startsWith toLowerCase toWellFormed'],
+  [
+    String.prototype,
+    'concat includes isWellFormed padStart slice split startsWith toLowerCase toWellFormed',
+  ],
 ];
 
 export function createBuiltIns() {
