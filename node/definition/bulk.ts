@@ -58,16 +58,20 @@ export function checkAllowed({ allow }: TableOperation, caller: object, refuse: 
   if (allow!(caller) !== true) refuse('not-allowed', 'this writer may not run the operation');
 }
 
-const sortedText = (row: unknown): string =>
-  JSON.stringify(row, (_, part) =>
-    isRecord(part)
-      ? Object.fromEntries(
-          Object.keys(part)
-            .sort()
-            .map((name) => [name, part[name]]),
-        )
-      : part,
-  );
+/** A copy whose fields are in the order of a stored row. */
+function sorted(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sorted);
+  if (!isRecord(value)) return value;
+  const names = Object.keys(value).filter((name) => value[name] !== undefined);
+  return Object.fromEntries(names.sort().map((name) => [name, sorted(value[name])]));
+}
+
+/** The rows of a call share the settings and the input, so a change would depend on how the batch is split. */
+function frozen<T>(value: T): T {
+  if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
+  for (const part of Object.values(Object.freeze(value))) frozen(part);
+  return value;
+}
 
 function checkedClaim(
   { context, parseSettings, refuse }: StepState,
@@ -77,7 +81,7 @@ function checkedClaim(
   const text = JSON.stringify(copy);
   const settings = parseSettings(copy);
   checkAllowed(operation, { writer: context.from.writer, settings }, refuse);
-  return { text, settings, input: context.isEach ? operation.parse(input) : null };
+  return frozen({ text, settings, input: context.isEach ? operation.parse(input) : null });
 }
 
 function changeRow(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
@@ -108,8 +112,9 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
   const result = isEach ? operation.run!(context, claim.input) : message.input;
   if (state.failure !== null) throw state.failure;
   const changed = result === removal ? null : rules.parse(result);
-  if (!isEach && row !== null && sortedText(row) !== sortedText(changed)) refuse('row-exists', key);
-  moveEntries(id, before, rules.entriesFor(id, changed), send);
+  if (!isEach && row !== null && JSON.stringify(row) !== JSON.stringify(sorted(changed)))
+    refuse('row-exists', key);
+  if (rules.hasIndexes) moveEntries(id, before, rules.entriesFor(id, sorted(changed)), send);
   if (sent === undefined) {
     send(settingsKey, claim.text);
     send(indexStatePrefix + name, null);

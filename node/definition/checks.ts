@@ -60,6 +60,9 @@ export function parserOf(
     if ('then' in result)
       throw new DefinitionMistake(`the schema of ${subject} has thrown, or is asynchronous`);
     if (result.issues === undefined) return result.value;
+    // JSON has null in place of an omitted input.
+    const omitted = value === null ? standard.validate(undefined) : result;
+    if ('value' in omitted && omitted.issues === undefined) return omitted.value;
     const { path = [], message } = result.issues[0]!;
     const names = path.map((part) => String(typeof part === 'object' ? part.key : part));
     return refuse(code, `${[subject, ...names].join('.')}: ${message}`);

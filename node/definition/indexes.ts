@@ -4,7 +4,7 @@
  * Every write to a collection first updates the collection's *index state*, by dropping the indexes that this
  * program does not maintain. An index in that row has therefore missed no write, under any program.
  */
-import { parserOf } from './checks.ts';
+import { demand, parserOf } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
 import type { Refuser } from './refusals.ts';
 import type { CollectionDeclaration, IndexFunctions } from './types.ts';
@@ -31,7 +31,7 @@ export function builtSlices(state: IndexState, index: string, kind: IndexKind): 
 export type CollectionRules = {
   readonly hasIndexes: boolean;
   readonly parse: (row: unknown) => unknown;
-  /** Refuses the call if a key cannot be stored. */
+  /** Refuses the call if an entry fails. The row's fields must be sorted, as they are when it is read. */
   readonly entriesFor: (id: string, row: unknown) => EntryKeys;
   /** Never fails, so that a row from before an index or from an edit can be replaced. */
   readonly storedEntries: (id: string, row: unknown) => EntryKeys;
@@ -56,23 +56,26 @@ export function collectionRules(
     const value = sortOf(row, id);
     return value == null ? null : `${prefix}${sortText(value)} ${id}`;
   };
+  const storableKey: typeof entryKey = (index, id, row) => {
+    const key = entryKey(index, id, row);
+    demand(key === null || isStorable(key), 'the key exceeds 200 bytes, or splits a character');
+    return key;
+  };
   return {
     hasIndexes: names.length > 0,
     parse: (row) => parse(row) ?? refuse('invalid-row', `a row of ${name} cannot be null`),
     entriesFor: (id, row) =>
       names.map((index) => {
-        const key = entryKey(index, id, row);
-        if (key === null || isStorable(key)) return key;
-        return refuse(
-          'invalid-row',
-          `the key in ${index} exceeds 200 bytes, or splits a character`,
-        );
+        try {
+          return storableKey(index, id, row);
+        } catch (thrown) {
+          return refuse('invalid-row', `${name}.${index}: ${Object(thrown).message}`);
+        }
       }),
     storedEntries: (id, row) =>
       names.map((index) => {
         try {
-          const key = entryKey(index, id, row);
-          return key !== null && isStorable(key) ? key : null;
+          return storableKey(index, id, row);
         } catch {
           return null;
         }

@@ -101,7 +101,10 @@ export function* listRows(
   const state = (yield [indexStatePrefix + name])[0] as IndexState | null;
   if (state !== null && builtSlices(state, index, indexKindOf(indexes[index]!)) !== sliceCount)
     incomplete();
-  const entries = yield* firstEntries(prefixes, boundsOf(options), limit + 1);
+  const bounds = boundsOf(options);
+  if (prefixes.length > 0 && !isStorable(prefixes[0] + bounds.start))
+    refuse('invalid-input', '"min" or "after" is too long');
+  const entries = yield* firstEntries(prefixes, bounds, limit + 1);
   const hasMore = entries.length > limit;
   demand(
     !hasMore || options.limit !== undefined,

@@ -29,8 +29,8 @@ export type ProvidedFunctions = {
       options: object,
     ]
   ) => never;
-  /** The SHA-256 of a text, in hexadecimal. */
-  readonly hashText: (text: string) => string;
+  /** The SHA-256 of a JSON text, in hexadecimal. */
+  readonly hashJson: (text: string) => string;
 };
 
 /** The reply to `$describe`, for callers that do not have the definition. */
@@ -64,7 +64,7 @@ type MessageHandler = (message: Record<string, unknown>, context: PlainContext) 
 function handlersFor(
   call: RunningCall,
   { data, options: { ids = {}, passkeys } }: TableDefinition,
-  { runSigned, hashText }: ProvidedFunctions,
+  { runSigned, hashJson }: ProvidedFunctions,
 ): (operation: TableOperation) => MessageHandler {
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
@@ -90,7 +90,7 @@ function handlersFor(
           const context = { db, table, timeMs, refuse, emit, writer, isOwner };
           if (id === undefined && createdMs === undefined) return { reply: run(context, input) };
           const text = JSON.stringify([plain.key, id, createdMs, input]);
-          const digest = hashText(text).slice(0, digestLength);
+          const digest = hashJson(text).slice(0, digestLength);
           const identified = { caller: callerOf(plain), id, createdMs, digest, lifetimeMs };
           return runOnce(call, identified, () => run(context, input));
         };

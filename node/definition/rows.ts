@@ -1,5 +1,5 @@
 /** The `db` of an operation: typed collections and settings over the table's plain rows. */
-import { parserOf, type ValueParser } from './checks.ts';
+import { demand, parserOf, type ValueParser } from './checks.ts';
 import { collectionRules, type IndexState, moveEntries } from './indexes.ts';
 import { fitsBytes, indexStatePrefix, isStorable, rowKey, settingsKey } from './keys.ts';
 import { type KeyedValue, listRows, type RowRead } from './list.ts';
@@ -56,16 +56,16 @@ function collectionWriter(call: RunningCall, name: string, declared: CollectionD
     if (JSON.stringify(state) !== completeState) call.rows.set(stateKey, rules.nextState(state));
     call.written.push(name);
   };
-  /** Nothing throws once the row is set, so an author's `catch` cannot separate it from its entries. */
+  /** Once the row is set, only a refusal can follow, so an author's `catch` cannot separate it from its entries. */
   const write = (id: string, row: unknown): void => {
     const key = rowKey(name, id);
     if (id === '' || !isStorable(key))
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (!call.written.includes(name)) updateState();
     const before = rules.hasIndexes ? rules.storedEntries(id, call.rows.get(key)) : null;
-    const after = before && rules.entriesFor(id, row);
     call.rows.set(key, row);
-    if (before !== null) moveEntries(id, before, after!, call.rows.set);
+    if (before !== null)
+      moveEntries(id, before, rules.entriesFor(id, call.rows.get(key)), call.rows.set);
   };
   return {
     ...reader,
@@ -97,7 +97,10 @@ export function databasesOf(call: RunningCall, data: DataDeclaration) {
   const get = (): unknown => parseStored(call.rows.get(settingsKey));
   const set = (given: unknown): void => {
     const value = parseNew(given) ?? null;
-    if (!fitsBytes(JSON.stringify(value), settingsBytesMax))
+    const text = JSON.stringify(value);
+    const isStable = JSON.stringify(parseNew(value) ?? null) === text;
+    demand(isStable, 'the schema of the settings must accept its own output unchanged');
+    if (!fitsBytes(text, settingsBytesMax))
       call.refuse('invalid-row', `the settings can have at most ${settingsBytesMax} bytes`);
     call.rows.set(settingsKey, value);
   };

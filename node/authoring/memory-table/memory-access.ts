@@ -123,8 +123,13 @@ async function outcomeIn(opened: OpenedVersion, request: SignedRequest): Promise
 }
 
 export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAccess {
-  const inTurn = <T>(write: () => Promise<T>): Promise<T> => {
-    const result = state.queue.then(() => beforeWrite(write));
+  const inTurn = <T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T> => {
+    const result = state.queue.then(() =>
+      beforeWrite(() => {
+        signal?.throwIfAborted();
+        return write();
+      }),
+    );
     state.queue = result.catch(() => undefined);
     return result;
   };
@@ -135,11 +140,14 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
     },
-    send: ({ key, message }) =>
-      inTurn(() =>
-        sendLine(state, writer, `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`),
-      ),
-    apply: (batch, options) => inTurn(() => applyToRows(state, writer, batch, options)),
+    send: async ({ key, message }, { signal }) => {
+      const line = await beforeWrite(
+        () => `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`,
+      );
+      return inTurn(() => sendLine(state, writer, line), signal);
+    },
+    apply: (batch, options) =>
+      inTurn(() => applyToRows(state, writer, batch, options), options.signal),
     outcome: (request) => inTurn(() => outcomeIn(latestVersion(state), request)),
     close: () => inTurn(async () => undefined),
   };

@@ -76,7 +76,7 @@ async function loadRuntime() {
   );
   const provided: ProvidedFunctions = {
     runSigned: requests.runSigned,
-    hashText: (text) => bytesToHex(sha256(utf8ToBytes(text))),
+    hashJson: (text) => bytesToHex(sha256(utf8ToBytes(text))),
   };
   // The runtime replaces the functions of its console, so it gets one of its own.
   const script = await secondRuntimeScript({ steps: true, transacts: true });

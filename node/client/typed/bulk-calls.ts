@@ -1,4 +1,5 @@
 /** Sends the batches of bulk operations, imports and the building of indexes. */
+
 import { checkFields, demand } from '../../definition/checks.ts';
 import { idOfKey, rowKey, sliceCount } from '../../definition/keys.ts';
 import type { DefinitionOutline, PreparedBulk } from '../../definition/program.ts';
@@ -9,6 +10,7 @@ import type { AppliedBatch } from '../tables/write/result.ts';
 import { asWriteError } from '../tables/write/write-error.ts';
 import type { BulkCallOptions, SentBatch, TableAccess } from './access.ts';
 import { beforeWrite } from './calls.ts';
+import { RefusalError } from './errors.ts';
 import { askProgram } from './reads.ts';
 
 /** `line` is for refusals. Default: the row's position, from 1. */
@@ -54,7 +56,9 @@ async function applyToEach(
   each: unknown,
   options: BulkCallOptions,
 ): Promise<SentBatch> {
-  const fuels = options.fuel === undefined ? [undefined, ...laterFuels] : [options.fuel];
+  // A ticket accepts only a retry with the same fuel.
+  const fuels =
+    (options.fuel ?? options.tickets) === undefined ? [undefined, ...laterFuels] : [options.fuel];
   for (;;) {
     try {
       return await access.apply(null, { ...options, each, fuel: fuels.shift() });
@@ -92,7 +96,12 @@ export async function runBulkOperation(
   options: BulkCallOptions = {},
 ): Promise<BulkOutcome> {
   const line = { key: name, message: { prepare: input } };
-  const { value, version } = await askFirst<PreparedBulk>(access, line, options);
+  const { value, version } = await askFirst<PreparedBulk>(access, line, options).catch(
+    (error: unknown) => {
+      // This may be the retry of a batch whose ticket has not been looked at.
+      throw asWriteError(error, options.tickets !== undefined && !(error instanceof RefusalError));
+    },
+  );
   const each = { bulk: name, settings: value.settings, input };
   return bulkOutcomeOf([await applyToEach(access, each, options)], version);
 }
@@ -151,8 +160,10 @@ export async function buildIndexes(
   const { indexes } = await describeTable(access, options);
   const collection = input?.collection;
   const names = Object.keys(indexes);
-  demand(names.includes(collection), `reindex needs { collection }, one of: ${names.join(', ')}`);
-  const { rowCount, version } = await access.latest({ signal: options.signal });
+  const { rowCount, version } = await beforeWrite(() => {
+    demand(names.includes(collection), `reindex needs { collection }, one of: ${names.join(', ')}`);
+    return access.latest({ signal: options.signal });
+  });
   const entryCountMax = Math.max(1, rowCount * indexes[collection]!.length);
   let width = Math.ceil(sliceCount / Math.ceil(entryCountMax / entriesPerBatch));
   const sent: SentBatch[] = [];

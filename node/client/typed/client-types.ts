@@ -27,13 +27,8 @@ export type RefusalOf<T extends TableDefinition> =
   | Exclude<BuiltInRefusal, 'may-have-run'>;
 
 /** JSON has null in place of undefined, both for an input and for a reply. */
-// biome-ignore lint/suspicious/noConfusingVoidType: it matches the result of a function without `return`
 type SentReply<Reply> = Reply extends void ? null : Reply;
-type SentInput<Input> = [Input] extends [undefined]
-  ? null | undefined
-  : null extends Input
-    ? Input
-    : Exclude<Input, undefined>;
+type SentInput<Input> = undefined extends Input ? Input | null : Input;
 type CallArguments<Input, Options> = undefined extends Input
   ? [input?: Input, options?: Options]
   : [input: Input, options?: Options];
