@@ -48,6 +48,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersMirror: async () => (await import('./tables/large-tables.ts')).writersMirror,
   writersRestart: async () => (await import('./tables/large-tables.ts')).writersRestart,
   writersHuge: async () => (await import('./tables/large-tables.ts')).writersHuge,
+  definitions: async () => (await import('./tables/definitions.ts')).definitions,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
   quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
