@@ -31,6 +31,7 @@ import { nameKey } from '../engines/reader/column-names.ts';
 import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { BuildSettings } from './build.ts';
+import { definitionPackage } from './definition-project.ts';
 import { newestRuntime, runtimeVersions } from './languages/compiler.ts';
 import { isJavaScript, type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
@@ -168,6 +169,7 @@ const reads = {
   lines: { input: { kind: 'lines' } },
   rows: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
+  table: { table: true },
   transact: { table: true },
   step: { table: true },
   ledger: { table: true },
@@ -203,6 +205,7 @@ export async function beginProject(
       lines: [`templates/${language}`],
       rows: [`templates/table-${language}`],
       machine: ['templates/machine'],
+      table: ['templates/table'],
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],
       ledger: ['templates/step', 'tables/ledger'],
@@ -212,8 +215,10 @@ export async function beginProject(
     for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
     const group = language === 'ts' ? 'templates' : 'jobs';
     const shared = join(programsFolder, group, `shared-${language}`, 'source');
-    // The template's files take precedence. Some languages have no shared files.
-    for (const file of await readdir(shared).catch(() => []))
+    // A definition gets its types from the package. Some languages have no shared files.
+    const sharedFiles = kind === 'table' ? [] : await readdir(shared).catch(() => []);
+    // The template's files take precedence.
+    for (const file of sharedFiles)
       await cp(join(shared, file), join(draft, 'source', file), { force: false });
     const { prepare } = await languages[language].compiler();
     await prepare?.(join(draft, 'source'));
@@ -226,6 +231,11 @@ export async function beginProject(
       ...reads[kind],
     };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
+    if (kind === 'table')
+      await writeFile(
+        join(draft, 'package.json'),
+        `${JSON.stringify(definitionPackage, null, 2)}\n`,
+      );
     await rename(draft, folder);
   } finally {
     await rm(draft, { recursive: true, force: true });

@@ -63,6 +63,6 @@ export function tableProgram({ name, bytes, bundled, exports, firstRefusal }: Pr
   if (script === null && !bundled && exports.render) return bytes;
   const reason = script?.includes('this is a machine')
     ? 'is the program of a machine, not of a table; if its step is meant for rows, put "table": true into its program.json and build it again'
-    : 'is the program of a job, not of a table: anwansi program new NAME --template transact makes one';
+    : 'is the program of a job, not of a table: anwansi program new NAME --template table makes one';
   throw new ClientError({ code: 'PROGRAM_KIND', program: name, reason });
 }

@@ -8,6 +8,7 @@ import { codeBlock, codeBlocks } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 
 const terminal = new Terminal();
+terminal.install('valibot');
 afterAll(terminal.close);
 beforeAll(() => terminal.startDev('--nodes 4'));
 

@@ -1,4 +1,4 @@
-// Goal: the guides to tables, shared tables and transactions work as they are written.
+// Goal: the guides to tables and shared tables, and the example of `transact`, work as they are written.
 // Method: follow the pages in a terminal, on the development network that they name.
 import { appendFileSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -51,7 +51,7 @@ test('partners audit, share and seal a table', async () => {
 });
 
 test('a program of transactions is built, used and migrated', async () => {
-  const guide = 'docs/guides/transactions.md';
+  const guide = 'docs/reference/transact-example.md';
   expect(devFlags(guide)).toBe(devFlags(tablesGuide));
   let count = 0;
   for (const block of blocksOf(guide)) {

@@ -71,7 +71,7 @@ function missingFunction({ mayDefine }: Outline, shown: string): string | null {
       ? null
       : `${shown} has no function combine: add "def combine(a, b):", which merges two values of map`;
   if (mayDefine('transact'))
-    return `${shown} defines transact, but tables cannot run Python. For a project in TypeScript, use: anwansi program new NAME --template transact`;
+    return `${shown} defines transact, but tables cannot run Python. For a project in TypeScript, use: anwansi program new NAME --template table`;
   return mayDefine('combine')
     ? `${shown} has no function map: add "def map(text):", which returns the value of some lines`
     : `${shown} defines neither map nor combine. To run it as a script, use: anwansi python ${shellWord(shown)}`;

@@ -43,8 +43,11 @@ export type Output = {
   readonly typed: (command: string) => string;
   /** Replaces a path in all messages with the name that the user gave. */
   readonly rename: (path: string, name: string) => void;
-  /** Makes any later error say whether the command's write may have been applied, unless it knows better. */
-  readonly writing: (mayBeApplied: boolean) => void;
+  /**
+   * Makes any later error say whether the command's write may have been applied, unless it knows better.
+   * Null means that the command turned out to only read.
+   */
+  readonly writing: (mayBeApplied: boolean | null) => void;
   /** Whether the result is one JSON document. */
   readonly json: boolean;
   /** Whether `-v` is set. */
@@ -117,7 +120,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,
     writing: (mayBeApplied) => {
-      writeFate = { mayBeApplied };
+      writeFate = mayBeApplied === null ? {} : { mayBeApplied };
     },
     result: (value, shown, isVerbatim = false) => {
       answered = true;

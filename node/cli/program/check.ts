@@ -33,6 +33,7 @@ import {
   type NamedJob,
 } from '../job/print-forecast.ts';
 import { foreseenOf } from '../job/print-fuel.ts';
+import { refuseNpmTests } from './npm-tests.ts';
 import { checkTableProgram } from './table-check.ts';
 
 export const programCheck = defineCommand({
@@ -80,6 +81,7 @@ export const programCheck = defineCommand({
     if (seed.length > seedLengthMax || !seed.isWellFormed())
       throw usageError(`a seed has at most ${seedLengthMax} characters`, 'Choose a shorter one.');
     if (file !== undefined) await checkTarget(file);
+    if (input.length === 0) await refuseNpmTests(context.resolvePath(program));
     const start = await sandboxProgram(context, program, params ?? '');
     if (isTableProgram(start.program.bytes)) {
       if (params !== undefined || file !== undefined)

@@ -32,6 +32,7 @@ import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/write-files.ts';
+import { refuseNpmTests } from './npm-tests.ts';
 import { chosenTemplate, templateOptions } from './template-options.ts';
 
 export const programNew = defineCommand({
@@ -43,7 +44,8 @@ export const programNew = defineCommand({
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
     ['anwansi program new sales --template rows', 'Over the rows of a CSV file, in TypeScript.'],
-    ['anwansi program new shop --template transact', 'Transactions on the rows of a table.'],
+    ['anwansi program new shop --template table', 'A table’s application, with a typed client.'],
+    ['anwansi program new shop --template transact', 'A plain function on the rows of a table.'],
     ['anwansi program new shop --template step', 'A step function, which sees one row at a time.'],
     [
       'anwansi program new payments --template ledger2',
@@ -77,9 +79,13 @@ export const programNew = defineCommand({
     const isTaken = path === recipe.name && existsSync(bundledProgram(path));
     const shown = shellWord(isTaken ? `./${path}` : path);
     output.note(`its source is ${shown}/source/${recipe.entry}; next:`);
-    output.note(`  anwansi program build ${shown}`);
-    output.note(`  anwansi program test ${shown}`);
-    if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
+    const firstSteps =
+      template === 'table'
+        ? [`cd ${shown}`, 'npm install', 'npm test']
+        : [`anwansi program build ${shown}`, `anwansi program test ${shown}`];
+    for (const step of firstSteps) output.note(`  ${step}`);
+    if (template === 'table') output.note(`  anwansi table create ${recipe.name} --program .`);
+    else if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
     else if (recipe.isTable) {
       output.note(`  anwansi program check ${shown}`);
       const hasRanges = template === 'transact' || template === 'certificates';
@@ -94,7 +100,7 @@ export const programNew = defineCommand({
     }
     if (template === 'rows')
       output.note(
-        'this is a job over CSV files; --template transact makes the program for anwansi table',
+        'this is a job over CSV files; --template table makes the program for anwansi table',
       );
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },
@@ -163,6 +169,7 @@ export const programTest = defineCommand({
     const { output } = context;
     const seed = given ?? randomBytes(4).toString('hex');
     const project = await openProject(folder);
+    await refuseNpmTests(folder);
     const { cases, strays } = await readCases(project);
     const module = await builtModule(project);
     for (const file of strays)

@@ -29,7 +29,11 @@ function refusalLine(refusal: TableRefusal): string {
   return `${cause === 'refused' ? 'refused' : 'failed'} ${placeText(refusal)}: ${why}${source ? `, ${source}` : ''}`;
 }
 
-function firstLines<T>(all: readonly T[], countMax: number, lineOf: (one: T) => string): string[] {
+export function firstLines<T>(
+  all: readonly T[],
+  countMax: number,
+  lineOf: (one: T) => string,
+): string[] {
   const more = all.length - countMax;
   return [
     ...all.slice(0, countMax).map(lineOf),

@@ -40,12 +40,17 @@ import { pieceSaver, writeRefusals } from './refusals-file.ts';
 import { showSplit } from './split-lines.ts';
 import type { TicketFolder } from './tickets.ts';
 
-function parseEach(text: string | undefined): unknown {
+export const fuelOption = {
+  ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
+  parse: parseFuel,
+};
+
+export function parseJsonArgument(name: string, text: string | undefined): unknown {
   try {
     return text === undefined ? undefined : parseJson(text);
   } catch {
     throw usageError(
-      `--each ${plainText(text!, 80)} is not JSON`,
+      `${name} ${plainText(text!, 80)} is not JSON`,
       `Put it in single quotes: '{"kind":"interest"}'.`,
     );
   }
@@ -54,13 +59,13 @@ function parseEach(text: string | undefined): unknown {
 /** An edit with one of these codes has been counted as an approval, which is its outcome. */
 const approvalCodes: readonly unknown[] = ['TABLE_APPROVAL_PENDING', 'TABLE_ALREADY_DECIDED'];
 
-async function ticketsOf(context: Context, dataDir: string | undefined) {
+export async function ticketsOf(context: Context, dataDir: string | undefined) {
   const { ticketFolder } = await import('./tickets.ts');
   return ticketFolder(dataDirectory(context, dataDir), context.output.warn);
 }
 
 /** Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on. */
-function superviseTicket(tickets: TicketFolder, { output, onExit, afterReport }: Context) {
+export function superviseTicket(tickets: TicketFolder, { output, onExit, afterReport }: Context) {
   const ticket = { state: 'open' as 'open' | 'decided' | 'blocked' };
   let hasAdvised = false;
   const advise = (): void => {
@@ -170,10 +175,7 @@ export const tableApply = defineCommand({
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
-    fuel: {
-      ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
-      parse: parseFuel,
-    },
+    fuel: fuelOption,
     budget: textOption(
       'N',
       'Maximum cost in tokens; unused tokens are refunded. Default: estimated.',
@@ -213,7 +215,7 @@ export const tableApply = defineCommand({
     checkHideOptions(values);
     const requested = {
       // The transition itself deletes the rows, so the request does not depend on what they are now.
-      each: values.replace ? null : parseEach(values.each),
+      each: values.replace ? null : parseJsonArgument('--each', values.each),
       isEdit: values.edit,
       entry: values.entry,
       inPieces: values.inPieces,

@@ -20,6 +20,7 @@ import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { tableApply } from './apply.ts';
 import { readingsOf } from './backup.ts';
+import { tableCall } from './call.ts';
 import { tableConvert } from './convert.ts';
 import { tableMirror, tableWatch } from './follow.ts';
 import { rowsIn } from './initial-rows.ts';
@@ -265,6 +266,7 @@ const remove = defineCommand({
 
 export const tableCommands = [
   create,
+  tableCall,
   tableApply,
   ...tableReadCommands,
   tableStatements,

@@ -58,6 +58,15 @@ export class Terminal {
     };
   }
 
+  /** Stands for `npm install`: links packages of the clone. */
+  install(...packages: readonly string[]): void {
+    for (const name of packages)
+      symlinkSync(
+        join(packageRoot, 'node_modules', name),
+        join(this.place.directory, 'node_modules', name),
+      );
+  }
+
   /** Starts the network that later commands and scripts use, and returns the URL of its API. */
   async startDev(flags: string): Promise<string> {
     this.#dev = await startDev(flags, { place: this.place });

@@ -4,9 +4,13 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { definitionPackage } from '../../../../node/authoring/definition-project.ts';
 import { templateNames } from '../../../../node/authoring/project.ts';
-import { programNew } from '../../../../node/cli/program/program.ts';
+import { programCheck } from '../../../../node/cli/program/check.ts';
+import { programNew, programTest } from '../../../../node/cli/program/program.ts';
+import manifest from '../../../../package.json' with { type: 'json' };
 import { runWords } from '../../../support/cli/command-line.ts';
+import { codeBlocks, readPage } from '../../../support/manual/page.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-templates-'));
 const folder = join(directory, 'mine');
@@ -43,6 +47,28 @@ test.each([
   expect(await created(`--template ${template}`)).toEqual(await created(flags));
 });
 
+test('the template table has the source of the guide, and the dependencies that are tested here', () => {
+  const blocks = codeBlocks('docs/guides/applications.md', 'typescript').slice(0, 2);
+  expect(
+    readPage('programs/templates/table/source/program.ts').replace(/^\/\*\*.*?\*\/\n+/s, ''),
+  ).toBe(blocks.join('\n'));
+  const { anwansi, ...dependencies } = definitionPackage.dependencies;
+  expect(anwansi).toBe(`file:${join(import.meta.dirname, '../../../..')}`);
+  expect(manifest.devDependencies).toMatchObject({
+    ...dependencies,
+    ...definitionPackage.devDependencies,
+  });
+});
+
+test.each(['test', 'check'])('program %s points a definition to npm test', async (command) => {
+  await run('--template table');
+  const { err } = await runWords([programTest, programCheck], ['program', command, 'mine'], {
+    directory,
+  });
+  rmSync(folder, { recursive: true });
+  expect(err).toMatch(/PROGRAM_NO_TESTS.*Run `npm test`/s);
+});
+
 test('no two templates create the same files', async () => {
   const projects = new Set<string>();
   for (const name of templateNames)
@@ -54,7 +80,8 @@ test.each([
   ['transact', /table create mine --separator \/\n.*use --template step instead/],
   ['ledger2', /table create mine\n.*use --template ledger instead/],
   ['machine', /machine create mine\n$/],
-  ['rows', /program bench mine .*\n.*--template transact/],
+  ['rows', /program bench mine .*\n.*--template table/],
+  ['table', /npm test\n.*table create mine --program \.\n$/],
 ])('--template %s names the next commands', async (template, advice) => {
   const { err } = await run(`--template ${template}`);
   rmSync(folder, { recursive: true });
@@ -62,7 +89,7 @@ test.each([
 });
 
 test.each([
-  ['--template table', 'USAGE', 'lines, rows, machine, transact'],
+  ['--template tables', 'USAGE', 'lines, rows, machine, table, transact'],
   ['--template step --template rows', 'USAGE', '--template is given twice'],
   ['--template step --for-table', 'USAGE', '--for-table is the same as --template transact'],
   ['--template rows --lang c', 'USAGE', 'no rows template for --lang c'],

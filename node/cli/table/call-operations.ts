@@ -1,0 +1,202 @@
+/** Runs each kind of operation for `table call`, and prints its result. */
+import { counted, plainText, withoutControls } from '../../base/text.ts';
+import { checkRows } from '../../client/tables/admin/check-rows.ts';
+import type { TableSession } from '../../client/tables/session.ts';
+import type { AppliedBatch } from '../../client/tables/write/result.ts';
+import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
+import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
+import {
+  buildIndexes,
+  type ImportedRow,
+  importRows,
+  runBulkOperation,
+} from '../../client/typed/bulk-calls.ts';
+import { attemptTransaction } from '../../client/typed/calls.ts';
+import { RefusalError } from '../../client/typed/errors.ts';
+import { askProgram } from '../../client/typed/reads.ts';
+import { checkedValue } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { Context, OptionValues } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { durationMs } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { costLine, firstLines } from './applied-lines.ts';
+import { superviseTicket, ticketsOf } from './apply.ts';
+import { rowsIn } from './initial-rows.ts';
+import { type inputFileOptions, openInputFile } from './input-file.ts';
+import { printResult } from './open.ts';
+import { batchProgress } from './progress.ts';
+import { showSplit } from './split-lines.ts';
+
+type OperationCall = OptionValues<typeof inputFileOptions> &
+  Readonly<Record<'maxAge' | 'id' | 'receipt' | 'from' | 'dataDir', string | undefined>> & {
+    readonly context: Context;
+    readonly session: TableSession;
+    readonly address: Uint8Array;
+    readonly access: TableAccess;
+    readonly operation: string;
+    readonly input: unknown;
+    readonly fuel: bigint | undefined;
+    readonly createdMs: number | undefined;
+  };
+
+/** About one screen. */
+const shownRefusalsMax = 20;
+
+async function callQuery({ context, access, operation, input, maxAge }: OperationCall) {
+  const maxAgeMs = maxAge === undefined ? undefined : durationMs(maxAge);
+  if (Number.isNaN(maxAgeMs))
+    throw usageError(
+      `--max-age ${plainText(maxAge!, 80)} is not a duration`,
+      'Write it like 30s, 5min or 12h.',
+    );
+  const answer = await askProgram(
+    access,
+    { key: operation, message: { query: input } },
+    { maxAgeMs },
+  ).catch((error: unknown) => {
+    Reflect.deleteProperty(Object(error), 'mayBeApplied');
+    if (error instanceof RefusalError && context.output.json)
+      context.output.result({ refusal: error.refusal, reason: error.reason }, '');
+    throw error;
+  });
+  context.output.note(`version ${answer.version}, at ${new Date(answer.timeMs).toISOString()}`);
+  printResult(context, answer, [JSON.stringify(answer.value)]);
+}
+
+async function callTransaction({
+  context,
+  access,
+  operation,
+  input,
+  id,
+  createdMs,
+}: OperationCall) {
+  const { output } = context;
+  const once = id === undefined ? {} : { id, createdMs: createdMs! };
+  output.writing(true);
+  const { prove: _, ...outcome } = await attemptTransaction(access, operation, input, once);
+  if (!outcome.ok) {
+    if (output.json) output.result(outcome, '');
+    throw new RefusalError(operation, { ...outcome, reason: withoutControls(outcome.reason) });
+  }
+  output.note(
+    outcome.repeated
+      ? 'this id was already applied, so this is its earlier reply'
+      : `version ${outcome.version}`,
+  );
+  printResult(context, outcome, [JSON.stringify(outcome.reply)]);
+}
+
+function withProgress<T>(
+  { context, operation, fuel }: OperationCall,
+  send: (options: BulkCallOptions) => Promise<T>,
+): Promise<T> {
+  const display = batchProgress(context, `running ${plainText(operation, 80)}`);
+  const onProgress: BulkCallOptions['onProgress'] = (progress) => {
+    context.output.writing(true);
+    display.report(progress);
+  };
+  return send({ fuel, onProgress }).finally(display.end);
+}
+
+async function printBatches(
+  { context, session, address }: OperationCall,
+  outcome: { readonly version: number; readonly batches: readonly AppliedBatch[] },
+  summary: string,
+): Promise<void> {
+  const batches = [];
+  for (const { receipt: _, ...batch } of outcome.batches)
+    batches.push({ ...batch, ...(await showSplit(context, session, address, batch.number)) });
+  printResult(context, { ...outcome, batches }, [
+    `version ${outcome.version}: ${summary}`,
+    ...batches.map(({ cost }) => costLine(cost)),
+  ]);
+}
+
+/**
+ * Keeps one ticket for the operation and its input. The batch itself cannot name the ticket, because its
+ * copy of the settings and its fuel can differ between attempts.
+ */
+function operationTicket(
+  { session, address, operation, input }: OperationCall,
+  tickets: TicketKeeper,
+): TicketKeeper {
+  const each = `${operation} ${checkedValue(input, operation, null)}`;
+  const name = batchName(session.account, { table: address, cid: null, each, isEdit: false });
+  return {
+    get: () => tickets.get(name),
+    set: (_, ticket) => tickets.set(name, { ...ticket, terms: {} }),
+  };
+}
+
+async function callBulk(call: OperationCall) {
+  const { context, access, operation, input, receipt: file } = call;
+  if (file !== undefined) await checkTarget(file);
+  const folder = await ticketsOf(context, call.dataDir);
+  const ticket = superviseTicket(folder, context);
+  const tickets = operationTicket(call, folder);
+  const outcome = await withProgress(call, (options) =>
+    runBulkOperation(access, operation, input, { ...options, tickets }),
+  ).catch(async (error: unknown) => {
+    // An error from before the ticket was read says nothing about an interrupted command.
+    if (!folder.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
+    if (Reflect.get(Object(error), 'mayBeApplied') === false) ticket.state = 'decided';
+    if (error instanceof TableError && error.detail.receipt !== undefined) {
+      context.output.note(costLine(error.detail.cost ?? null));
+      if (file !== undefined) await writeTarget(file, error.detail.receipt);
+    }
+    throw error;
+  });
+  const { resumed, receipt } = outcome.batches[0]!;
+  if (resumed)
+    context.output.warn(
+      'an earlier attempt already applied this operation; running the command again will apply it a second time',
+    );
+  if (file !== undefined) await writeTarget(file, receipt);
+  await printBatches(call, outcome, `applied ${operation}`);
+  ticket.state = 'decided';
+}
+
+/** An import never changes an existing row, so it is safe to repeat without a ticket. */
+async function callImport(call: OperationCall) {
+  const { context, access, operation } = call;
+  const hint = 'Add --from FILE --key COLUMN.';
+  const source = await openInputFile(call.from, call, context, hint);
+  if (source === undefined) throw usageError(`${operation} is an import, which needs a file`, hint);
+  const read = await rowsIn(source.file, source.options);
+  await checkRows(read);
+  async function* rows(): AsyncGenerator<ImportedRow> {
+    for await (const { key, value, line } of read())
+      if (value !== null) yield { id: key, value, line };
+  }
+  const outcome = await withProgress(call, (options) =>
+    importRows(access, operation, rows(), options),
+  ).catch((error: unknown) => {
+    const totals = error instanceof TableError ? error.detail.import : undefined;
+    if (totals === undefined) throw error;
+    const lines = firstLines(
+      totals.rows,
+      shownRefusalsMax,
+      ({ line, id, refusal, reason }) =>
+        `refused line ${line}, ${JSON.stringify(id)}: ${refusal}: ${reason}`,
+    );
+    printResult(context, totals, lines);
+    throw error;
+  });
+  await printBatches(call, outcome, `imported ${counted(outcome.imported, 'row')}`);
+}
+
+async function callReindex(call: OperationCall) {
+  const input = call.input as { readonly collection: string };
+  const outcome = await withProgress(call, (options) => buildIndexes(call.access, input, options));
+  await printBatches(call, outcome, `built the indexes of ${input.collection}`);
+}
+
+export const callers = {
+  query: callQuery,
+  transaction: callTransaction,
+  bulk: callBulk,
+  import: callImport,
+  reindex: callReindex,
+};

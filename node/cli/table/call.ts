@@ -1,0 +1,132 @@
+/** The command `table call`: its options, and which kind of operation takes each of them. */
+import { nearestWord, plainText } from '../../base/text.ts';
+import { DefinitionMistake } from '../../definition/checks.ts';
+import { priceLimit } from '../account/keys.ts';
+import { defineCommand, flagOf, type OptionValues } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { fuelOption, parseJsonArgument, ticketsOf } from './apply.ts';
+import { inputFileOptions } from './input-file.ts';
+import {
+  countOption,
+  fileOption,
+  tableArgument,
+  tableOptions,
+  textOption,
+  withTables,
+} from './open.ts';
+
+const options = {
+  maxAge: textOption('DURATION', 'Maximum age of the block that a query reads, such as 30s.'),
+  id: textOption('ID', 'Idempotency key of a transaction. It needs --created-ms.'),
+  createdMs: countOption(
+    'MS',
+    'Unix time in milliseconds before the first attempt with this --id. Repeat it in every retry.',
+  ),
+  fuel: fuelOption,
+  receipt: fileOption('Output file for the receipt of a bulk operation.'),
+  from: { kind: 'source', placeholder: 'FILE', describe: 'File with the rows of an import.' },
+  ...inputFileOptions,
+} as const;
+
+const kinds = {
+  query: { title: 'a query', takes: ['input', 'maxAge'] },
+  transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs'] },
+  bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
+  import: { title: 'an import', takes: ['fuel', 'from', ...Object.keys(inputFileOptions)] },
+  reindex: { title: 'a built-in operation', takes: ['input', 'fuel'] },
+};
+type CallKind = keyof typeof kinds;
+
+/** @throws CliError USAGE unless the command can call the operation with these options */
+function checkedKind(
+  operations: Readonly<Record<string, string>>,
+  values: OptionValues<typeof options> & { readonly operation: string },
+): CallKind {
+  const known = new Map(Object.entries({ reindex: 'reindex', ...operations }));
+  const name = plainText(values.operation, 80);
+  const kind = known.get(values.operation);
+  if (kind === undefined) {
+    const names = [...known.keys()].map((one) => plainText(one, 80)).sort();
+    const meant = nearestWord(name, names);
+    throw usageError(
+      `the table has no operation ${name}${meant === null ? '' : `; did you mean ${meant}?`}`,
+      `Its operations are: ${names.join(', ')}.`,
+    );
+  }
+  if (!Object.hasOwn(kinds, kind))
+    throw usageError(
+      `${name} needs the signature of an end user`,
+      'Call it with the library. See docs/guides/applications.md.',
+    );
+  const { title, takes } = kinds[kind as CallKind];
+  for (const option of ['input', ...Object.keys(options)]) {
+    const isGiven = [Reflect.get(values, option) ?? []].flat().some((value) => value !== false);
+    if (isGiven && !takes.includes(option))
+      throw usageError(
+        `${name} is ${title}, which takes no ${option === 'input' ? 'JSON input' : flagOf(option)}`,
+        'Leave it out.',
+      );
+  }
+  return kind as CallKind;
+}
+
+export const tableCall = defineCommand({
+  name: 'table call',
+  summary: 'Run a query, a transaction, a bulk operation or an import of a table’s definition.',
+  examples: [
+    [`anwansi table call shop deposits '{"branch":"north"}'`, 'A query, which is free.'],
+    [`anwansi table call shop pay '{"from":"ama","to":"jonas","cents":30}'`, 'A transaction.'],
+    [`anwansi table call shop addInterest '{"year":2027}' -v`, 'A bulk operation, with its lanes.'],
+    ['anwansi table call shop importAccounts --from accounts.csv --key name', 'An import.'],
+    [`anwansi table call shop reindex '{"collection":"accounts"}'`, 'Build new indexes.'],
+  ],
+  arguments: {
+    table: tableArgument,
+    operation: { kind: 'text', describe: 'Name of an operation of the definition, or reindex.' },
+    input: { kind: 'text', optional: true, describe: 'The operation’s input, as JSON.' },
+  },
+  options: { ...tableOptions, priceLimit, ...options },
+  // Until the node has answered, any ticket may be that of this call.
+  writes: async (context, { id, dataDir }) =>
+    id !== undefined || !(await (await ticketsOf(context, dataDir)).isEmpty()),
+  run: async (context, values) => {
+    const input = parseJsonArgument('the input', values.input) ?? null;
+    if ((values.id === undefined) !== (values.createdMs === undefined))
+      throw usageError(
+        '--id and --created-ms must be given together',
+        `Repeat both in every retry. For a first attempt, use --created-ms ${Date.now()}.`,
+      );
+    const fuel = values.fuel === undefined ? undefined : BigInt(values.fuel);
+    // Loaded on demand, so that help is fast.
+    const { networkAccess } = await import('../../client/typed/network.ts');
+    const { describeTable } = await import('../../client/typed/bulk-calls.ts');
+    const { callers } = await import('./call-operations.ts');
+    // Only the table knows whether the operation writes, and so whether it needs the user's key.
+    const call = (use: 'read' | 'write', known?: CallKind): Promise<void> =>
+      withTables(context, values, use, async ({ tables, table, session }) => {
+        const address = tables.address(table);
+        const access = await networkAccess(session, address, fuel);
+        try {
+          const kind =
+            known ??
+            checkedKind((await describeTable(access).catch(withoutFate)).operations, values);
+          if (kind !== 'query' && use === 'read') return await call('write', kind);
+          if (kind !== 'bulk')
+            context.output.writing(kind === 'query' ? null : values.id !== undefined);
+          await callers[kind]({ ...values, context, session, address, access, input, fuel });
+        } catch (error) {
+          if (!(error instanceof DefinitionMistake)) throw error;
+          throw usageError(error.message, 'See: anwansi table call --help');
+        } finally {
+          await access.close();
+        }
+      });
+    await call('read');
+  },
+});
+
+/** A failed read says nothing about earlier attempts, so the answer of `writes` stays. */
+function withoutFate(error: unknown): never {
+  Reflect.deleteProperty(Object(error), 'mayBeApplied');
+  throw error;
+}

@@ -1,0 +1,100 @@
+// Goal: the guide to applications works as it is written, and `table call` handles retries and mistakes.
+// Method: follow the page in a terminal, and then call the table that it has created.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { tableCommands } from '../../node/cli/table/table.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords, type World } from '../support/cli/command-line.ts';
+import { blocksOf, devFlags } from '../support/manual/page.ts';
+import { Terminal } from '../support/manual/terminal.ts';
+
+const guide = 'docs/guides/applications.md';
+const terminal = new Terminal();
+terminal.install('valibot', 'vitest', '@types');
+afterAll(terminal.close);
+beforeAll(() => terminal.startDev(devFlags(guide)));
+
+const table = (line: string, world: World = {}) =>
+  runWords(tableCommands, `table ${line}`.split(' '), {
+    directory: terminal.env.PWD!,
+    environment: terminal.env as Record<string, string>,
+    ...world,
+  });
+
+test('an application is built, called, proved and changed', async () => {
+  for (const block of blocksOf(guide)) {
+    await terminal.follow([block]);
+    if (block.label !== 'app.ts') continue;
+    const comments = [...block.text.matchAll(/console\.log.*; \/\/ (.*\n)/g)];
+    expect((await terminal.run('node app.ts')).out).toBe(comments.map(([, line]) => line).join(''));
+  }
+});
+
+test('the tests of the template and of the guide pass on the source and on the program', async () => {
+  const { printed } = await terminal.run(
+    `NO_COLOR=1 PATH="$PATH:${packageRoot}/node_modules/.bin" npm test`,
+  );
+  expect(printed.match(/Test Files +2 passed/g)).toHaveLength(2);
+});
+
+test.each([
+  ['deposit', 'did you mean deposits?'],
+  ['constructor', 'Its operations are: addInterest, deposits'],
+  ['deposits {', 'is not JSON'],
+  ['deposits {} --max-age soon', 'not a duration'],
+  ['deposits {} --fuel 5', 'a query, which takes no --fuel'],
+  ['pay {} --id a', 'must be given together'],
+  ['addInterest {} --id a --created-ms 0', 'takes no --id'],
+  ['importAccounts', 'needs a file'],
+  ['importAccounts {}', 'takes no JSON input'],
+  ['reindex', 'one of: accounts'],
+])('table call shop %s is a usage error', async (words, text) => {
+  const { exitCode, err } = await table(`call shop ${words}`);
+  expect([exitCode, err]).toEqual([2, expect.stringContaining(text)]);
+});
+
+test('a query reads no key, and its refusal mentions no write', async () => {
+  const query = 'call dev0/shop deposits --key-file missing.key --max-age 5min';
+  expect((await table(`${query} {"branch":"south"}`)).out).toBe('{"cents":510}\n');
+  const { document } = await table(`${query} {} --json`);
+  expect(document.data.refusal).toBe('invalid-input');
+  expect(document.errors[0]).not.toHaveProperty('mayBeApplied');
+});
+
+test('a transaction with an id runs once, as the chosen account', async () => {
+  const pay = `call dev0/shop pay {"from":"mei","to":"ama","cents":10} --id a --created-ms ${Date.now()} --json`;
+  for (const repeated of [false, true])
+    expect((await table(pay)).document.data).toMatchObject({ reply: { left: 500 }, repeated });
+  const { exitCode, document } = await table(`${pay} --account dev1`);
+  expect([exitCode, document.data.refusal]).toEqual([8, 'forbidden']);
+});
+
+test('a bulk operation whose result was lost is not sent again, even with new settings', async () => {
+  const interest = 'call shop addInterest {"year":2028}';
+  expect((await table(interest, { isOutputFull: true })).err).toContain('same command again');
+  await table('call shop setSettings {"percent":3}');
+  const { document } = await table(`${interest} --fuel 9000000 --receipt bulk.receipt -v --json`);
+  expect(document.data.batches).toMatchObject([
+    { resumed: true, split: { jobs: expect.any(Array) } },
+  ]);
+  await terminal.paste('anwansi verify bulk.receipt --trust dev   # VERIFIED');
+  expect((await table(`${interest} --json`)).document.data.version).toBe(document.data.version + 2);
+});
+
+test('an import names its refused lines, without control characters', async () => {
+  terminal.save('more.csv', 'name,branch,cents\nkofi,east,1\nx\u202ey,east,-1\nama,east,1\n');
+  const { exitCode, out, err } = await table('call shop importAccounts --from more.csv --key name');
+  expect(out).toMatch(/^refused line 3, .*invalid-row.*\nrefused line 4, "ama": row-exists/);
+  expect([exitCode, (out + err).includes('\u202e')]).toEqual([8, false]);
+});
+
+test.each(['apply shop accounts.csv --edit', 'create copy --program . --from accounts.csv'])(
+  'table %s warns that it bypasses the definition',
+  async (words) => expect((await table(`${words} --key name`)).err).toContain('an edit bypasses'),
+);
+
+test('a signed operation cannot be called', async () => {
+  await terminal.paste(`sed -i 's/pay: data.transaction/pay: data.signed/' source/program.ts
+    anwansi program build .
+    anwansi table configure shop --program .`);
+  expect((await table('call shop pay {}')).err).toMatch(/USAGE pay needs the signature/);
+});

@@ -1,0 +1,30 @@
+/** Mistakes that must be type errors. `.ci/run` copies this file into a project of the installed package. */
+import { type OpenTableOptions, openTable } from 'anwansi/client';
+import { collection, defineData } from 'anwansi/table';
+import * as v from 'valibot';
+import definition from '../../programs/templates/table/source/program.ts';
+
+declare const options: OpenTableOptions;
+const shop = await openTable(definition, options);
+const payment = { from: 'ama', to: 'jonas', cents: 1 };
+(await shop.pay(payment)).left.toFixed();
+// @ts-expect-error: a wrong operation name
+await shop.pai(payment);
+// @ts-expect-error: a wrong input
+await shop.pay({ ...payment, cents: '1' });
+// @ts-expect-error: a wrong use of a reply
+(await shop.pay(payment)).left.toUpperCase();
+await shop.$rows.accounts.list('byBranch', { group: 'north' });
+// @ts-expect-error: a wrong index name
+await shop.$rows.accounts.list('byCity', { group: 'north' });
+await shop.$events.paid.read();
+// @ts-expect-error: a wrong event name
+await shop.$events.payed.read();
+
+const data = defineData({ rows: { notes: collection(v.object({})) }, refusals: ['forbidden'] });
+data.transaction({ run: ({ refuse }) => refuse('forbidden') });
+// @ts-expect-error: a wrong refusal code
+data.transaction({ run: ({ refuse }) => refuse('denied') });
+data.transaction({ run: ({ db }) => db.notes.set('a', {}) });
+// @ts-expect-error: a write in a query
+data.query({ run: ({ db }) => db.notes.set('a', {}) });
