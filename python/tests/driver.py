@@ -5,12 +5,15 @@ import json
 import sys
 import threading
 import traceback
+from itertools import islice
 from typing import Any
 
-from anwansi.client import AnwansiError, Client, parse_request
+from anwansi.client import AnwansiError, Client, Table, parse_request
 from anwansi.client.batch import encode_batch
 
 printing = threading.Lock()
+# Calls with the same `handle` share a table, which remembers the versions that it has seen.
+tables: dict[str, Table] = {}
 
 
 def run(call: dict[str, Any]) -> Any:
@@ -19,6 +22,11 @@ def run(call: dict[str, Any]) -> Any:
     if call["method"] == "parse_request":
         return parse_request(call["request"])
     table = Client(**call["client"]).table(call["table"])
+    if "handle" in call:
+        table = tables.setdefault(call["handle"], table)
+    if call["method"] == "follow":
+        events = islice(table.follow(**call["arguments"]), call["count"])
+        return [dataclasses.asdict(event) for event in events]
     return dataclasses.asdict(getattr(table, call["method"])(**call["arguments"]))
 
 
@@ -27,7 +35,8 @@ def answer(call: dict[str, Any]) -> None:
         result = {"value": run(call)}
     except AnwansiError as error:
         fields = {"code": error.code, "mayBeApplied": error.may_be_applied, "message": str(error)}
-        result = {"error": fields}
+        names = vars(error).keys() & {"refusal", "reason", "cursor"}
+        result = {"error": fields | {name: getattr(error, name) for name in names}}
     except Exception:
         result = {"error": {"message": traceback.format_exc()}}
     with printing:

@@ -12,12 +12,16 @@ The node is never believed. Everything that is returned has been checked against
 - `transaction.py` builds what is signed, for the entry point that `programs.py` finds.
 - `reader.py` fetches proofs through `node.py`, and gives them to `anwansi.checker`.
 - `outcomes.py` and `ranges.py` check what is too large to come with its proof.
+- `calls.py`, `indexes.py` and `events.py` serve definitions, on a version from `versions.py`.
 - `private.py` hides and opens private fields. Import its functions from there.
 """
 
 from ..errors import AnwansiError
 from .batch import Message, parse_request
-from .errors import ApiError, ClientError, TableError
+from .calls import Called
+from .errors import ApiError, ClientError, EventsMissedError, RefusalError, TableError
+from .events import Event, EventPage
+from .indexes import CollectionRow, IndexPage
 from .outcomes import Applied, Outcome
 from .table import Client, Row, RowRange, Table
 
@@ -25,10 +29,17 @@ __all__ = [
     "AnwansiError",
     "ApiError",
     "Applied",
+    "Called",
     "Client",
     "ClientError",
+    "CollectionRow",
+    "Event",
+    "EventPage",
+    "EventsMissedError",
+    "IndexPage",
     "Message",
     "Outcome",
+    "RefusalError",
     "Row",
     "RowRange",
     "Table",

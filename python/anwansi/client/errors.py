@@ -1,5 +1,7 @@
 """The errors of the client. Their codes are those of the JavaScript library."""
 
+from typing import Self
+
 from ..errors import AnwansiError
 
 
@@ -23,6 +25,31 @@ class TableError(AnwansiError):
     key: str | None = None
     line: int | None = None
     receipt: bytes | None = None
+
+
+class RefusalError(TableError):
+    """A definition has refused a call. `refusal` is one of its codes, or a built-in one."""
+
+    refusal = ""
+    reason = ""
+
+    @classmethod
+    def of(cls, operation: str, refusal: str, reason: str) -> Self:
+        text = f"{refusal}: {reason}" if reason else refusal
+        error = cls("TABLE_CALL_REFUSED", f"{operation} was refused with {text}")
+        error.refusal, error.reason = refusal, reason
+        return error
+
+
+class EventsMissedError(TableError):
+    """Events after a cursor are gone. To accept the gap, continue from `cursor`."""
+
+    cursor = ""
+
+
+def demand(is_met: bool, reason: str) -> None:
+    if not is_met:
+        raise TableError("USAGE", reason)
 
 
 def wrong_answer(what: str) -> TableError:

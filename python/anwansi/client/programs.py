@@ -1,6 +1,7 @@
-"""Finds out which entry points a table's program exports."""
+"""Finds out which entry points a table's program exports, and whether it is a definition."""
 
 from base64 import b32encode
+from collections.abc import Iterator
 from io import BytesIO
 
 from ..checker.proofs import blob_cid
@@ -8,27 +9,44 @@ from .errors import ClientError
 from .node import Node
 
 PROGRAM_BYTES_MAX = 4 * 2**20
+CUSTOM_SECTION = 0
 EXPORT_SECTION = 7
+DEFINITION_MARK = b"anwansi.definition"
 
 
-def fetch_entries(node: Node, cid: bytes) -> tuple[str, ...]:
-    """The first is the default. The ledger takes a program without `transact` to have a step."""
+def fetch_program(node: Node, cid: bytes) -> bytes:
     name = "b" + b32encode(cid).decode().lower().rstrip("=")
     program = node.fetch(f"/v1/blobs/{name}?fetch=true", PROGRAM_BYTES_MAX)
     if blob_cid(program) != cid:
         raise ClientError("CLIENT_BLOB_MISMATCH", f"the node sent another program than {name}")
+    return program
+
+
+def entries_of(program: bytes) -> tuple[str, ...]:
+    """The first is the default. The ledger takes a program without `transact` to have a step."""
     exports = _exports(program)
     if b"anw_transact" not in exports:
         return ("step",)
     return ("transact", "step") if b"anw_render" in exports else ("transact",)
 
 
-def _exports(program: bytes) -> set[bytes]:
+def is_definition(program: bytes) -> bool:
+    return any(
+        section.read(_leb128(section)) == DEFINITION_MARK and section.read() == b"1"
+        for section in _sections(program, CUSTOM_SECTION)
+    )
+
+
+def _sections(program: bytes, wanted: int) -> Iterator[BytesIO]:
     module = BytesIO(program[8:])
     while kind := module.read(1):
         section = BytesIO(module.read(_leb128(module)))
-        if kind[0] != EXPORT_SECTION:
-            continue
+        if kind[0] == wanted:
+            yield section
+
+
+def _exports(program: bytes) -> set[bytes]:
+    for section in _sections(program, EXPORT_SECTION):
         names = set()
         _leb128(section)  # The number of exports.
         while section.tell() < len(section.getbuffer()):

@@ -1,9 +1,22 @@
-"""Assembles the proof of a range from the head of a table and the node's witnesses."""
+"""Proves ranges and rows from the head of a table and the node's witnesses."""
 
 import json
+from bisect import bisect_right
+from collections.abc import Sequence
 from typing import Any
 
-from ..checker.trie import blob_of, bytes_of, key_of, matched, path_of, proved_range, summary_of
+from ..checker.trie import (
+    BITS_MAX,
+    begins,
+    blob_of,
+    bytes_of,
+    key_of,
+    matched,
+    path_of,
+    proved_range,
+    summary_of,
+    value_in,
+)
 from ..checker.values import Refused, encode
 from .batch import checked_key
 from .errors import TableError, wrong_answer
@@ -17,14 +30,19 @@ ANSWER_BYTES_MAX = 2 * 2**20
 
 
 def read_range(
-    reader: Reader, prefix: str, start: str, is_after: bool, limit: int | None
+    reader: Reader,
+    prefix: str,
+    start: str,
+    is_after: bool,
+    limit: int | None,
+    head: Entry | None = None,
 ) -> tuple[dict[str, Any], bool, Entry]:
     """The rows, whether more follow, and the head with the range's proof (Z142, Z143)."""
     checked_key(prefix)
     checked_key(start)
     if limit is not None and not (type(limit) is int and 1 <= limit <= ROW_COUNT_MAX):
         raise TableError("TABLE_RANGE", f"the limit of a range is from 1 to {ROW_COUNT_MAX}")
-    head = reader.head()
+    head = head or reader.head()
     root, separator = head.value.root, getattr(head.value, "separator", None)
     if separator is None:
         raise TableError("TABLE_NO_SEPARATOR", "a range needs a table with a separator")
@@ -62,6 +80,33 @@ def read_range(
         found = {key: json.loads(value) for key, value in values}
         return found, has_more, Entry(head.value, head.state, proof)
     raise wrong_answer("a witness that does not show the requested rows")
+
+
+def read_rows(reader: Reader, head: Entry, keys: Sequence[str]) -> list[Any]:
+    """The value of each key at one version, or None if it is absent (Z114)."""
+    missing = {key: path_of(checked_key(key), head.value.separator) for key in keys}
+    found: dict[str, Any] = {}
+    wrong = wrong_answer("a witness that does not show the requested rows")
+    while missing:
+        paths = map(bytes_of, missing.values())
+        query = encode([[path, path[:-1] + b"\1", [0, 0, 0], 1] for path in paths])
+        answer = reader.fetch(f"versions/{head.value.version}/witness", ANSWER_BYTES_MAX, query)
+        try:
+            _, stubs, rows = matched(head.value.root, answer)
+            found |= {key_of(row.line): json.loads(value_in(row.line)) for row in rows}
+        except (Refused, UnicodeError):
+            raise wrong from None
+        hidden = {key: path for key, path in missing.items() if _is_hidden(path, stubs)}
+        if len(hidden) == len(missing):
+            raise wrong
+        missing = hidden
+    return [found.get(key) for key in keys]
+
+
+def _is_hidden(path: str, stubs: list[Any]) -> bool:
+    """Stubs are sorted and do not overlap, so only the last one before a path can contain it."""
+    at = bisect_right(stubs, path.ljust(BITS_MAX, "0"), key=lambda stub: stub.prefix)
+    return at > 0 and bool(begins(stubs[at - 1].prefix, path))
 
 
 def _query(separator: str, prefix: str, start: str, is_after: bool, *, count: int) -> bytes:

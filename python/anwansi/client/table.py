@@ -1,7 +1,9 @@
 """The public interface: a client of one node, and the tables that it opens."""
 
 import re
-from collections.abc import Iterable
+import secrets
+import time
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
@@ -14,17 +16,24 @@ from ..checker.values import Refused, types
 from ..errors import AnwansiError
 from ..trust import Trust
 from .batch import Message, checked_key, encode_batch, is_text
-from .errors import ClientError, TableError
+from .calls import Called, reply_of
+from .errors import ClientError, TableError, demand
+from .events import Event, EventPage, read_events
 from .ids import START_MARGIN_MS, IdWrite, now_ms
+from .indexes import CollectionRow, IndexPage, checked_name, read_page, read_row
 from .keys import Account, read_account, read_token
 from .node import Node, code_in
 from .outcomes import Applied
+from .programs import entries_of, fetch_program, is_definition
 from .ranges import read_range
 from .reader import Entry, Reader
 from .transaction import MESSAGE_FUEL_MAX, Write
+from .versions import POLL_SECONDS, Versions, no_definition
 
 ID_BYTES_MAX = 200
 STALE_MS = 20_000
+# A follower would otherwise never notice a node that keeps serving one old version.
+FOLLOW_AGE_MS_MAX = 300_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -99,13 +108,20 @@ class Client:
 
 
 class Table:
-    """One table. `address` is in hexadecimal."""
+    """One table. `address` is in hexadecimal.
+
+    `call`, `row`, `list`, `events` and `follow` need a table with a definition. Those reads never
+    go back behind an earlier read or write of this object, or behind `min_version`. `max_age_ms`
+    limits the age of the proving block, by this computer's clock.
+    """
 
     def __init__(self, client: Client, address: bytes) -> None:
         self.address = address.hex()
         self._client = client
         self._reader = Reader(client._node, client._trust.checkpoint, client._network, address)
         self._programs: dict[bytes, tuple[str, ...]] = {}
+        self._versions = Versions(self._reader)
+        self._has_definition = False
 
     def get(self, key: str) -> Row:
         value, head = self._reader.row(checked_key(key))
@@ -164,9 +180,102 @@ class Table:
             raise
         reader = self._reader.retrying(timeout)
         write = Write(reader, account, batch, entry, fuel, budget, expected, self._programs)
-        return IdWrite(write, id, first_sent_ms).apply(is_dev=self._client._is_dev)
+        applied = IdWrite(write, id, first_sent_ms).apply(is_dev=self._client._is_dev)
+        self._versions.advance(applied.version)
+        return applied
+
+    def call(
+        self,
+        name: str,
+        input: Any = None,
+        *,
+        id: str | None = None,
+        created_ms: int | None = None,
+        fuel: int | None = None,
+        timeout: float = 120,
+    ) -> Called:
+        """Runs a transaction, and returns its verified reply or raises a `RefusalError`.
+
+        To retry safely, choose `id` and `created_ms` once, and repeat both in every call.
+        """
+        try:
+            demand((id is None) == (created_ms is None), "give both id and created_ms, or neither")
+            _check_seconds(timeout)
+            once = {} if id is None else {"id": id, "createdMs": created_ms}
+            line = Message(key=checked_name(name), message={"input": input, **once})
+            self._check_definition(self._reader.retrying(timeout))
+            # Each attempt is a new order, or a retry would get an earlier refusal again.
+            order_id = secrets.token_hex(16)
+            return reply_of(
+                name, self.apply([line], id=order_id, fuel=fuel, timeout=timeout, entry="transact")
+            )
+        except AnwansiError as error:
+            # This attempt proves nothing about others with its id.
+            error.may_be_applied |= id is not None
+            raise
+
+    def row(
+        self, collection: str, id: str, *, max_age_ms: float | None = None, min_version: int = 0
+    ) -> CollectionRow:
+        return read_row(self._versions.latest(max_age_ms, min_version), collection, id)
+
+    def list(
+        self,
+        collection: str,
+        index: str,
+        *,
+        group: str | float | None = None,
+        min: str | int | None = None,
+        max: str | int | None = None,
+        after: str | None = None,
+        limit: int | None = None,
+        max_age_ms: float | None = None,
+        min_version: int = 0,
+    ) -> IndexPage:
+        """Reads one page of an index. Without `limit`, it fails if there are more than 500 rows."""
+        opened = self._versions.latest(max_age_ms, min_version)
+        return read_page(opened, collection, index, group, (min, max), after, limit)
+
+    def events(
+        self,
+        stream: str,
+        *,
+        after: str | None = None,
+        limit: int | None = None,
+        max_age_ms: float | None = None,
+        min_version: int = 0,
+    ) -> EventPage:
+        """Reads up to 500 events after a cursor, or from the oldest stored event."""
+        return read_events(self._versions.latest(max_age_ms, min_version), stream, after, limit)
+
+    def follow(
+        self,
+        stream: str,
+        *,
+        after: str | None = None,
+        max_age_ms: float | None = FOLLOW_AGE_MS_MAX,
+        min_version: int = 0,
+    ) -> Iterator[Event]:
+        """Yields each event after a cursor, and waits for more."""
+        while True:
+            page = self.events(stream, after=after, max_age_ms=max_age_ms, min_version=min_version)
+            yield from page.events
+            after = page.cursor
+            time.sleep(0 if page.has_more else POLL_SECONDS)
+
+    def _check_definition(self, reader: Reader) -> None:
+        """A plain program could give a meaning of its own to the messages of a definition."""
+        if self._has_definition:
+            return
+        head = reader.head()
+        cid = head.value.program
+        if cid is None or not is_definition(program := fetch_program(reader.node, cid)):
+            raise no_definition(head)
+        self._programs[cid] = entries_of(program)
+        self._has_definition = True
 
     def _read_fields(self, head: Entry) -> dict[str, Any]:
+        self._versions.advance(head.value.version, head.time_ms)
         age_ms = now_ms() - head.time_ms
         causes = [f"its block is {age_ms // 1_000} s old"] if age_ms > STALE_MS else []
         with suppress(AnwansiError):

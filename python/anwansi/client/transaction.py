@@ -11,7 +11,7 @@ from .batch import Batch
 from .errors import TableError, wrong_answer
 from .keys import Account
 from .node import number_in
-from .programs import fetch_entries
+from .programs import entries_of, fetch_program
 from .reader import Entry, Reader
 
 SMALL = {"messages": 32, "size": 2_048}
@@ -100,7 +100,7 @@ def _entry_for(write: Write, head: Any) -> str:
             raise TableError("TABLE_NEEDS_FORMAT_2", "transactions need a table of format 2")
         return "step"
     if head.program not in write.programs:
-        write.programs[head.program] = fetch_entries(write.reader.node, head.program)
+        write.programs[head.program] = entries_of(fetch_program(write.reader.node, head.program))
     entries = write.programs[head.program]
     entry = write.entry or entries[0]
     if entry not in entries:

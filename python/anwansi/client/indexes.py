@@ -1,0 +1,129 @@
+"""Reads the rows and indexes of a collection, after docs/reference/definition-format.md."""
+
+import heapq
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import islice, takewhile
+from typing import Any
+
+from ..checker.rows import canonical
+from .batch import KEY_BYTES_MAX, is_text
+from .errors import RefusalError, demand
+from .versions import OpenedVersion, ReadPoint
+
+PAGE_ROWS_MAX = 500
+SLICE_COUNT = 256
+SHARD_NAMES = "0123456789abcdef"
+
+
+@dataclass(frozen=True)
+class CollectionRow(ReadPoint):
+    """`value` is None if there is no such row."""
+
+    value: Any
+
+
+@dataclass(frozen=True)
+class IndexPage(ReadPoint):
+    """`rows` maps ids to values, in the order of the index. `next` is None on the last page."""
+
+    rows: dict[str, Any]
+    next: str | None
+
+
+def read_row(opened: OpenedVersion, collection: str, id: str) -> CollectionRow:
+    demand(isinstance(id, str), "the id of a row must be a string")
+    key = f"{checked_name(collection)}:{_escaped(id)}"
+    [value] = opened.values(key) if is_text(key, KEY_BYTES_MAX) else [None]
+    return CollectionRow(opened.version, opened.time_ms, value)
+
+
+def read_page(
+    opened: OpenedVersion,
+    collection: str,
+    index: str,
+    group: str | float | None,
+    bounds: tuple[str | int | None, str | int | None],
+    after: str | None,
+    limit: int | None,
+) -> IndexPage:
+    count = checked_limit(limit)
+    demand(after is None or isinstance(after, str), "`after` must be the `next` of a page")
+    [state] = opened.values(f"_indexes:{checked_name(collection)}")
+    if state is None:
+        return IndexPage(opened.version, opened.time_ms, {}, None)
+    advice = f"check the name {index}, or reindex {collection}"
+    incomplete = RefusalError.of(f"a list of {collection}", "index-incomplete", advice)
+    if state.get(index, {}).get("built") != SLICE_COUNT:
+        raise incomplete
+    kind = state[index]["by"]
+    demand(group is not None or "group" not in kind, f"the index {index} needs a group")
+    demand(group is None or "group" in kind, f"the index {index} has no groups")
+    demand(bounds == (None, None) or "sort" in kind, f"the index {index} has no sort value")
+
+    lowest, highest = (None if bound is None else _sort_text(bound) for bound in bounds)
+    start = max(lowest or "", after or "")
+    groups = list(SHARD_NAMES) if group is None else [_group_text(group)]
+    # Entries are spread evenly, so most shards need one request.
+    share = min(count + 1, 2 * count // len(groups) + 2)
+    prefixes = [f"{collection}.{index}:{one}/" for one in groups]
+    # Python compares strings by code points, which is the order of UTF-8.
+    merged = heapq.merge(*(_entries(opened, one, start, start == after, share) for one in prefixes))
+    # A space follows the sort value, and "!" is the next character.
+    within = takewhile(lambda entry: highest is None or entry[0] < f"{highest}!", merged)
+    page = list(islice(within, count))
+    cursor = page[-1][0] if next(within, None) else None
+    too_long = f"the list of {index} has more than {count} rows: give it a limit, and follow `next`"
+    demand(cursor is None or limit is not None, too_long)
+
+    ids = [id for _, id in page]
+    values = opened.values(*(f"{collection}:{_escaped(id)}" for id in ids))
+    # An owner's edit has deleted a row without its entries.
+    if None in values:
+        raise incomplete
+    return IndexPage(opened.version, opened.time_ms, dict(zip(ids, values, strict=True)), cursor)
+
+
+def checked_name(name: str) -> str:
+    is_valid = isinstance(name, str) and re.fullmatch("[A-Za-z][A-Za-z0-9]{0,31}", name)
+    demand(bool(is_valid), f"expected a name of up to 32 letters and digits, but found {name!r}")
+    return name
+
+
+def checked_limit(limit: int | None) -> int:
+    is_valid = limit is None or (type(limit) is int and 1 <= limit <= PAGE_ROWS_MAX)
+    demand(is_valid, f"the limit of a page must be from 1 to {PAGE_ROWS_MAX}")
+    return limit or PAGE_ROWS_MAX
+
+
+def _entries(
+    opened: OpenedVersion, prefix: str, start: str, is_after: bool, limit: int
+) -> Iterator[tuple[str, str]]:
+    """The positions and ids in one partition, which are fetched as they are needed."""
+    has_more = is_text(prefix, KEY_BYTES_MAX)
+    while has_more:
+        rows, has_more = opened.range(prefix, prefix + start, is_after, limit)
+        for key, id in rows.items():
+            start, is_after = key.removeprefix(prefix), True
+            yield start, str(id)
+
+
+def _escaped(text: str) -> str:
+    return text.replace("%", "%25").replace("/", "%2F")
+
+
+def _group_text(group: str | float) -> str:
+    if isinstance(group, str):
+        return _escaped(group)
+    is_valid = type(group) in (bool, int, float) and abs(group) < 2**53
+    demand(is_valid, "the group of an index must be a string, a number or a boolean")
+    return str(canonical(group))
+
+
+def _sort_text(value: str | int) -> str:
+    if isinstance(value, str):
+        return re.sub("[\0-!]", lambda low: f"!{ord(low[0]):02x}", value)
+    is_valid = type(value) is int and abs(value) < 2**53
+    demand(is_valid, "a sort value must be a string or an integer")
+    return f"-{2**53 + value:016}" if value < 0 else f"{value:016}"
