@@ -63,13 +63,13 @@ test('the library runs jobs, verifies a receipt, and sends tokens from another a
   terminal.save(
     'jobs.mts',
     `import { writeFileSync } from 'node:fs';
-    import { openTables, transact } from 'anwansi/client';
+    import { transact } from 'anwansi/client';
     ${codeBlock(guide, 'ts')}
     writeFileSync('sales.receipt', receipt);
     ${otherAccount}
     await writer.close();
-    const keys = dev1;
-    const { publicKey } = dev0;
+    const keys = devAccount(1);
+    const { publicKey } = devAccount(0);
     { ${sendTokens} console.log(state); }`,
   );
   expect(await terminal.paste('node jobs.mts')).toMatch(/total: 42 .* 78498 .*\nordered\n/s);

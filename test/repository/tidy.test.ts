@@ -195,8 +195,13 @@ const rules = {
       return found === null ? [] : [`${found[0]}: give the error a field`];
     });
   },
+  // The builder and Vitest need a table's definition and a configuration as default exports.
   'nothing is exported by default': (_path, text) =>
-    /^export (default\b|\{[^}]*\bas default\b)/m.test(text) ? ['exports by default'] : [],
+    /^export (default\b(?! (defineTable|defineConfig|transfersWith)\()|\{[^}]*\bas default\b)/m.test(
+      text,
+    )
+      ? ['exports by default']
+      : [],
   'a file has at most 700 lines': (_path, text) => {
     const count = text.trimEnd().split('\n').length;
     return count > lineCountMax ? [`has ${count} lines: find its joint`] : [];

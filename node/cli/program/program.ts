@@ -81,10 +81,11 @@ export const programNew = defineCommand({
     output.note(`its source is ${shown}/source/${recipe.entry}; next:`);
     const firstSteps =
       template === 'table'
-        ? [`cd ${shown}`, 'npm install', 'npm test']
+        ? [`npm install --prefix ${shown}`, `npm test --prefix ${shown}`]
         : [`anwansi program build ${shown}`, `anwansi program test ${shown}`];
     for (const step of firstSteps) output.note(`  ${step}`);
-    if (template === 'table') output.note(`  anwansi table create ${recipe.name} --program .`);
+    if (template === 'table')
+      output.note(`  anwansi table create ${recipe.name} --program ${shown}`);
     else if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
     else if (recipe.isTable) {
       output.note(`  anwansi program check ${shown}`);

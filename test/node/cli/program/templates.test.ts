@@ -81,7 +81,7 @@ test.each([
   ['ledger2', /table create mine\n.*use --template ledger instead/],
   ['machine', /machine create mine\n$/],
   ['rows', /program bench mine .*\n.*--template table/],
-  ['table', /npm test\n.*table create mine --program \.\n$/],
+  ['table', /npm test --prefix mine\n.*table create mine --program mine\n$/],
 ])('--template %s names the next commands', async (template, advice) => {
   const { err } = await run(`--template ${template}`);
   rmSync(folder, { recursive: true });
