@@ -11,6 +11,7 @@ import {
 
 export { collection, defineData, defineTable } from '../definition/define.ts';
 export type {
+  BulkCaller,
   QueryContext,
   SignedContext,
   TableDefinition,

@@ -35,10 +35,13 @@ import type {
 
 type OptionalSchema = StandardSchema | undefined;
 
-type CallBuilder<Kind, Context> = <Reply, S extends OptionalSchema = undefined>(declared: {
-  readonly input?: S;
-  readonly run: (context: Context, input: SchemaOutput<S>) => Reply;
-}) => TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
+type CallBuilder<Kind, Context> = {
+  <Reply>(run: (context: Context) => Reply): TableOperation<Kind, undefined, NoInfer<Reply>>;
+  <S extends StandardSchema, Reply>(
+    input: S,
+    run: (context: Context, input: SchemaOutput<S>) => Reply,
+  ): TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
+};
 
 /** What `defineData` returns: functions that declare operations on that data. */
 export type OperationBuilders<T extends WithData> = {
@@ -116,22 +119,31 @@ function checkData(data: DataDeclaration): void {
   }
 }
 
-const fieldsByKind: Readonly<Record<OperationKind, readonly string[]>> = {
-  transaction: ['input', 'run'],
-  signed: ['input', 'run'],
-  query: ['input', 'run'],
-  bulk: ['over', 'allow', 'input', 'run'],
-  import: ['into', 'allow'],
-};
+function callOf(kind: OperationKind, ...given: unknown[]): TableOperation {
+  const run = given.pop();
+  demand(
+    typeof run === 'function' && given.length <= 1,
+    `data.${kind} takes an optional schema, and then a function`,
+  );
+  for (const input of given) checkSchema('an input', input);
+  return { kind, input: given[0], run } as TableOperation;
+}
 
-function operationOf(data: DataDeclaration, kind: OperationKind, declared: object): TableOperation {
-  const fields = fieldsByKind[kind];
-  checkFields(`data.${kind}`, declared, fields);
+function splitOperationOf(
+  data: DataDeclaration,
+  kind: 'bulk' | 'import',
+  declared: object,
+): TableOperation {
+  const isBulk = kind === 'bulk';
+  checkFields(
+    `data.${kind}`,
+    declared,
+    isBulk ? ['over', 'allow', 'input', 'run'] : ['into', 'allow'],
+  );
   const { over, into, ...rest } = declared as Record<string, unknown>;
-  for (const name of ['run', 'allow'].filter((one) => fields.includes(one)))
+  for (const name of isBulk ? ['allow', 'run'] : ['allow'])
     demand(typeof rest[name] === 'function', `data.${kind} needs the function ${name}`);
-  if ('input' in rest) checkSchema('input', rest.input);
-  if (!fields.includes('allow')) return { kind, ...rest };
+  if ('input' in rest) checkSchema('an input', rest.input);
   const collection = `${over ?? into}`;
   demand(Object.hasOwn(data.rows, collection), `there is no collection "${collection}"`);
   return { kind, collection, ...rest };
@@ -142,11 +154,14 @@ export function defineData<const Data extends DataDeclaration>(
   data: Data,
 ): OperationBuilders<WithData<Data>> {
   checkData(data);
-  const builders = Object.keys(fieldsByKind).map((kind) => [
-    kind,
-    (declared: object) => operationOf(data, kind as OperationKind, declared),
-  ]);
-  return { data, ...Object.fromEntries(builders) };
+  return {
+    data,
+    transaction: callOf.bind(null, 'transaction'),
+    signed: callOf.bind(null, 'signed'),
+    query: callOf.bind(null, 'query'),
+    bulk: splitOperationOf.bind(null, data, 'bulk'),
+    import: splitOperationOf.bind(null, data, 'import'),
+  } as OperationBuilders<WithData<Data>>;
 }
 
 /** Names the operations of a table. Make the result the default export of `source/program.ts`. */
@@ -162,7 +177,7 @@ export function defineTable<
   // A client with `then` could not be awaited, and the command line has its own `reindex`.
   checkNames('operation', operations, ['then', 'reindex']);
   for (const [name, operation] of Object.entries(operations))
-    demand(operation?.kind in fieldsByKind, `declare ${name} with a call like data.transaction()`);
+    demand(operation?.kind !== undefined, `declare ${name} with a call like data.transaction()`);
   checkFields('defineTable', options, ['ids', 'passkeys']);
   checkFields('ids', options.ids ?? {}, ['lifetimeMs', 'caller']);
   checkFields('passkeys', options.passkeys ?? {}, ['relyingParty', 'origins']);

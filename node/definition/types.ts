@@ -145,6 +145,7 @@ export type TransactionContext<T extends WithData> = WriteContext<T> & {
 /** What a signed call can use. It has no writer, because any writer can relay it. */
 export type SignedContext<T extends WithData> = WriteContext<T> & { readonly signer: string };
 
+/** What `allow` can use. */
 export type BulkCaller<T extends WithData> = {
   readonly writer: string;
   readonly settings: SchemaOutput<SettingsSchema<T>>;

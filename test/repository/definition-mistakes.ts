@@ -22,9 +22,9 @@ await shop.$events.paid.read();
 await shop.$events.payed.read();
 
 const data = defineData({ rows: { notes: collection(v.object({})) }, refusals: ['forbidden'] });
-data.transaction({ run: ({ refuse }) => refuse('forbidden') });
+data.transaction(({ refuse }) => refuse('forbidden'));
 // @ts-expect-error: a wrong refusal code
-data.transaction({ run: ({ refuse }) => refuse('denied') });
-data.transaction({ run: ({ db }) => db.notes.set('a', {}) });
+data.transaction(({ refuse }) => refuse('denied'));
+data.transaction(({ db }) => db.notes.set('a', {}));
 // @ts-expect-error: a write in a query
-data.query({ run: ({ db }) => db.notes.set('a', {}) });
+data.query(({ db }) => db.notes.set('a', {}));

@@ -8,18 +8,15 @@ export function transfersWith(
 ) {
   const data = defineData({ rows: { accounts: collection(account) }, refusals: ['declined'] });
   return defineTable(data, {
-    pay: data.transaction({
-      input,
-      run({ db, writer, refuse }, { from, to, cents }) {
-        const payer = db.accounts.get(from);
-        const payee = db.accounts.get(to);
-        if (payer?.writer !== writer || payee === null || from === to || cents > payer.cents)
-          return refuse('declined');
-        const reply = { left: payer.cents - cents };
-        db.accounts.set(from, { ...payer, cents: reply.left });
-        db.accounts.set(to, { ...payee, cents: payee.cents + cents });
-        return reply;
-      },
+    pay: data.transaction(input, ({ db, writer, refuse }, { from, to, cents }) => {
+      const payer = db.accounts.get(from);
+      const payee = db.accounts.get(to);
+      if (payer?.writer !== writer || payee === null || from === to || cents > payer.cents)
+        return refuse('declined');
+      const reply = { left: payer.cents - cents };
+      db.accounts.set(from, { ...payer, cents: reply.left });
+      db.accounts.set(to, { ...payee, cents: payee.cents + cents });
+      return reply;
     }),
   });
 }

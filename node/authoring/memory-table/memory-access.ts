@@ -39,6 +39,10 @@ export function emptyState(owner: Uint8Array, sandbox: TableSandbox, timeMs: num
   return { clock: { timeMs }, createdMs: timeMs, owner, sandbox, view, version: 0, queue };
 }
 
+function noProof(): Promise<never> {
+  return Promise.reject(new TableError('USAGE', 'a table in memory has no proofs'));
+}
+
 function hostOf({ view, sandbox }: MemoryState) {
   const tries = new LocalTries();
   tries.add(view);
@@ -73,7 +77,7 @@ async function sendLine(state: MemoryState, writer: Uint8Array, line: string): P
     version: commit(state, host.tries.get(root)!),
     cause: outcome.cause,
     source,
-    prove: () => Promise.reject(new TableError('USAGE', 'a table in memory has no proofs')),
+    prove: noProof,
   };
   if (outcome.cause !== null) return { ...common, reply: null, refusal: outcome.reason };
   return { ...common, reply: outcome.reply, refusal: null, ...requestField(line, outcome.reply) };
@@ -149,6 +153,7 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
     apply: (batch, options) =>
       inTurn(() => applyToRows(state, writer, batch, options), options.signal),
     outcome: (request) => inTurn(() => outcomeIn(latestVersion(state), request)),
+    proveRange: noProof,
     close: () => inTurn(async () => undefined),
   };
 }

@@ -3,7 +3,6 @@ import { counted, plainText, withoutControls } from '../../base/text.ts';
 import { checkRows } from '../../client/tables/admin/check-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
-import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import {
   buildIndexes,
@@ -14,7 +13,6 @@ import {
 import { attemptTransaction } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { askProgram } from '../../client/typed/reads.ts';
-import { checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -114,30 +112,13 @@ async function printBatches(
   ]);
 }
 
-/**
- * Keeps one ticket for the operation and its input. The batch itself cannot name the ticket, because its
- * copy of the settings and its fuel can differ between attempts.
- */
-function operationTicket(
-  { session, address, operation, input }: OperationCall,
-  tickets: TicketKeeper,
-): TicketKeeper {
-  const each = `${operation} ${checkedValue(input, operation, null)}`;
-  const name = batchName(session.account, { table: address, cid: null, each, isEdit: false });
-  return {
-    get: () => tickets.get(name),
-    set: (_, ticket) => tickets.set(name, { ...ticket, terms: {} }),
-  };
-}
-
 async function callBulk(call: OperationCall) {
   const { context, access, operation, input, receipt: file } = call;
   if (file !== undefined) await checkTarget(file);
   const folder = await ticketsOf(context, call.dataDir);
   const ticket = superviseTicket(folder, context);
-  const tickets = operationTicket(call, folder);
   const outcome = await withProgress(call, (options) =>
-    runBulkOperation(access, operation, input, { ...options, tickets }),
+    runBulkOperation(access, operation, input, { ...options, tickets: folder }),
   ).catch(async (error: unknown) => {
     // An error from before the ticket was read says nothing about an interrupted command.
     if (!folder.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');

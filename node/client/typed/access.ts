@@ -35,7 +35,9 @@ export type SentCall = Omit<WriteOutcome, 'line' | 'receipt'> & {
 
 /** The options of a bulk operation, an import or the building of indexes, for each of their batches. */
 export type BulkCallOptions = WriteDeadline &
-  Pick<TransitionOptions, 'fuel' | 'budget' | 'tickets' | 'onProgress'>;
+  Pick<TransitionOptions, 'fuel' | 'budget' | 'onProgress'>;
+/** Only a bulk operation needs tickets, because the others are safe to repeat. */
+export type TicketedOptions = BulkCallOptions & Pick<TransitionOptions, 'tickets'>;
 export type SentBatch = Pick<AppliedBatch, 'version' | 'refused' | 'refusals'> & {
   /** Null for a table in memory. */
   readonly applied: AppliedBatch | null;
@@ -51,8 +53,9 @@ export type TableAccess = {
   /** Sends lines, or a message for each row, to `step`. */
   readonly apply: (
     batch: TableBatch | null,
-    options: BulkCallOptions & { readonly each?: unknown },
+    options: TicketedOptions & { readonly each?: unknown },
   ) => Promise<SentBatch>;
   readonly outcome: (request: SignedRequest, options: OutcomeOptions) => Promise<RequestOutcome>;
+  readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   readonly close: () => Promise<void>;
 };

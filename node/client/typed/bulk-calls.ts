@@ -1,16 +1,22 @@
 /** Sends the batches of bulk operations, imports and the building of indexes. */
 
+import { unhex } from '../../../protocol/bytes.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import { idOfKey, rowKey, sliceCount } from '../../definition/keys.ts';
 import type { DefinitionOutline, PreparedBulk } from '../../definition/program.ts';
 import { readRefusal } from '../../definition/refusals.ts';
-import { batchesOf, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
+import {
+  batchesOf,
+  checkedValue,
+  type Streamed,
+  type TableMessage,
+} from '../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from '../tables/write/result.ts';
+import { batchName, type TicketKeeper } from '../tables/write/tickets.ts';
 import { asWriteError } from '../tables/write/write-error.ts';
-import type { BulkCallOptions, SentBatch, TableAccess } from './access.ts';
+import type { BulkCallOptions, SentBatch, TableAccess, TicketedOptions } from './access.ts';
 import { beforeWrite } from './calls.ts';
-import { RefusalError } from './errors.ts';
 import { askProgram } from './reads.ts';
 
 /** `line` is for refusals. Default: the row's position, from 1. */
@@ -38,7 +44,7 @@ declare module '../../verifier/tables/error.ts' {
 /** `batches` has the receipt and the cost of each batch, and is empty for a table in memory. */
 export type BulkOutcome = { readonly version: number; readonly batches: readonly AppliedBatch[] };
 
-const optionNames = ['fuel', 'budget', 'tickets', 'onProgress', 'timeoutMs', 'signal'];
+const optionNames = ['fuel', 'budget', 'onProgress', 'timeoutMs', 'signal'];
 /** A line's entry in one index is less than eight times as long as the line, and a round has 64 MiB. */
 const importBytesPerIndex = 8 * 1024 * 1024;
 const listedRefusalsMax = 10_000;
@@ -54,11 +60,9 @@ function hasFailedWith(error: unknown, code: string): boolean {
 async function applyToEach(
   access: TableAccess,
   each: unknown,
-  options: BulkCallOptions,
+  options: TicketedOptions,
 ): Promise<SentBatch> {
-  // A ticket accepts only a retry with the same fuel.
-  const fuels =
-    (options.fuel ?? options.tickets) === undefined ? [undefined, ...laterFuels] : [options.fuel];
+  const fuels = options.fuel === undefined ? [undefined, ...laterFuels] : [options.fuel];
   for (;;) {
     try {
       return await access.apply(null, { ...options, each, fuel: fuels.shift() });
@@ -89,21 +93,41 @@ export async function describeTable(
   return (await askFirst<DefinitionOutline>(access, line, options)).value;
 }
 
+/** The batch cannot name its ticket, because its copy of the settings and its fuel can differ between attempts. */
+function operationTicket(
+  { address, writer }: TableAccess,
+  { key, message }: TableMessage,
+  tickets: TicketKeeper,
+): TicketKeeper {
+  const each = `${key} ${checkedValue(message, key, null)}`;
+  const name = batchName(unhex(writer)!, {
+    table: unhex(address)!,
+    cid: null,
+    each,
+    isEdit: false,
+  });
+  return {
+    get: () => tickets.get(name),
+    set: (_, ticket) => tickets.set(name, { ...ticket, terms: {} }),
+  };
+}
+
 export async function runBulkOperation(
   access: TableAccess,
   name: string,
   input: unknown = null,
-  options: BulkCallOptions = {},
+  { tickets, ...options }: TicketedOptions = {},
 ): Promise<BulkOutcome> {
   const line = { key: name, message: { prepare: input } };
   const { value, version } = await askFirst<PreparedBulk>(access, line, options).catch(
     (error: unknown) => {
       // This may be the retry of a batch whose ticket has not been looked at.
-      throw asWriteError(error, options.tickets !== undefined && !(error instanceof RefusalError));
+      throw Object.assign(Object(error), tickets && { mayBeApplied: true });
     },
   );
   const each = { bulk: name, settings: value.settings, input };
-  return bulkOutcomeOf([await applyToEach(access, each, options)], version);
+  const terms = { ...options, tickets: tickets && operationTicket(access, line, tickets) };
+  return bulkOutcomeOf([await applyToEach(access, each, terms)], version);
 }
 
 /** @throws TableError TABLE_ROWS_REFUSED, after the other rows have been imported */

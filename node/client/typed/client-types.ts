@@ -3,6 +3,7 @@ import type { BuiltInRefusal } from '../../definition/refusals.ts';
 import type {
   CollectionDeclaration,
   CollectionsOf,
+  IndexGroup,
   IndexPage,
   ListArguments,
   OwnRefusal,
@@ -15,10 +16,10 @@ import type { Streamed } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
-import type { BulkCallOptions, ReadPoint, RecencyOptions } from './access.ts';
+import type { BulkCallOptions, ReadPoint, RecencyOptions, TicketedOptions } from './access.ts';
 import type { BulkOutcome, ImportedRow } from './bulk-calls.ts';
 import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';
-import type { StreamEvent, StreamOptions, StreamPage } from './events.ts';
+import type { EventReadOptions, StreamEvent, StreamPage } from './events.ts';
 import type { ProvedValue } from './reads.ts';
 
 /** The codes with which a table can refuse a call. */
@@ -52,7 +53,7 @@ type MethodsByKind<Input, Reply, Refusal> = {
     ) => Promise<RequestOutcome<Reply>>;
   };
   query: (...given: CallArguments<Input, RecencyOptions>) => Promise<ProvedValue<Reply>>;
-  bulk: (...given: CallArguments<Input, BulkCallOptions>) => Promise<BulkOutcome>;
+  bulk: (...given: CallArguments<Input, TicketedOptions>) => Promise<BulkOutcome>;
   import: (
     rows: Streamed<ImportedRow<Input>>,
     options?: BulkCallOptions,
@@ -72,14 +73,16 @@ type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['sch
     index: Name,
     ...options: ListArguments<C['indexes'][Name], RecencyOptions>
   ) => Promise<IndexPage<Row> & ReadPoint>;
+  /** A file for `anwansi verify` that shows the ids of all rows in a group, and that there are no others. */
+  readonly proveGroup: (index: keyof C['indexes'], group: IndexGroup) => Promise<Uint8Array>;
   /** The row's key in the table. */
   readonly key: (id: string) => string;
 };
 
 type StreamClient<Value> = {
-  readonly read: (options?: StreamOptions) => Promise<StreamPage<Value>>;
+  readonly read: (options?: EventReadOptions) => Promise<StreamPage<Value>>;
   /** Yields each event, and waits for more. */
-  readonly follow: (options?: StreamOptions) => AsyncIterable<StreamEvent<Value> & ReadPoint>;
+  readonly follow: (options?: EventReadOptions) => AsyncIterable<StreamEvent<Value> & ReadPoint>;
 };
 
 /** A table with one method for each operation of its definition. Everything that it returns is verified. */

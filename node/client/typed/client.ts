@@ -9,12 +9,13 @@
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
 import { demand } from '../../definition/checks.ts';
-import { isStorable, rowKey } from '../../definition/keys.ts';
+import { groupPrefix, isStorable, rowKey } from '../../definition/keys.ts';
 import { listRows } from '../../definition/list.ts';
 import type { Refuser } from '../../definition/refusals.ts';
 import type {
   AnyListOptions,
   CollectionDeclaration,
+  IndexGroup,
   TableDefinition,
   TableOperation,
 } from '../../definition/types.ts';
@@ -88,6 +89,12 @@ function collectionOf(
   };
   return {
     key: (id: string) => rowKey(name, id),
+    proveGroup: async (index: string, group: IndexGroup) => {
+      // A list rejects an index that is unknown, incomplete or without groups.
+      const firstRow = listRows({ name, indexes, refuse }, index, { group, limit: 1 });
+      await answerReads(await openRecent(access), firstRow);
+      return access.proveRange(groupPrefix(name, index, group));
+    },
     get: async (id: string, recency?: RecencyOptions) => {
       const opened = await openRecent(access, recency);
       const [value = null] = await readRows(opened, [rowKey(name, id)].filter(isStorable));

@@ -20,7 +20,7 @@ const pollMs = 250;
 /** A follower would otherwise never notice a node that keeps serving one old version. */
 const followAgeMsMax = 5 * 60_000;
 
-export type StreamOptions = RecencyOptions & {
+export type EventReadOptions = RecencyOptions & {
   /** The cursor of the last event that was handled. Default: before the oldest stored event. */
   readonly after?: string | null | undefined;
   /** The events of one read. Default and maximum: 500. */
@@ -42,7 +42,7 @@ export type StreamPage<Value> = ReadPoint & {
 export async function readEvents(
   access: TableAccess,
   stream: string,
-  { after = null, limit = pageEventsMax, ...recency }: StreamOptions = {},
+  { after = null, limit = pageEventsMax, ...recency }: EventReadOptions = {},
 ): Promise<StreamPage<unknown>> {
   const isCursor = after === null || /^\d{1,15}-\d{1,15}$/.test(`${after}`.trim());
   demand(isCursor, '"after" must be the cursor of an event');
@@ -89,7 +89,7 @@ export async function readEvents(
 export async function* followEvents(
   access: TableAccess,
   stream: string,
-  { after, maxAgeMs = followAgeMsMax, ...options }: StreamOptions = {},
+  { after, maxAgeMs = followAgeMsMax, ...options }: EventReadOptions = {},
 ): AsyncGenerator<StreamEvent<unknown> & ReadPoint> {
   for (let cursor = after; ; ) {
     const page = await readEvents(access, stream, { ...options, maxAgeMs, after: cursor });

@@ -105,6 +105,7 @@ export async function networkAccess(
       if (outcome.status !== 'unknown') advance(outcome.version);
       return outcome;
     },
+    proveRange: async (prefix) => (await tables.range(address, prefix)).proof,
     close: writer.close,
   };
 }

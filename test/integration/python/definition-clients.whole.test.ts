@@ -151,6 +151,7 @@ describe('the tracker', () => {
     await failsWith(reader.tick(), 'TABLE_NOT_WRITER');
   });
 
+  // Needs Python with the package cryptography.
   test.skipIf(lacksPython)('has a buyer who pays once, even after losing its cursor', async () => {
     writeFileSync(join(directory, 'buyer.key'), hex(buyerSeed), { mode: 0o600 });
     const words = [fixture('tracker/app/buyer.py'), site.tracker.$address, 'buyer.key', '--once'];
@@ -176,6 +177,7 @@ function pythonTable(url = site.url, table = 'notes') {
     driver.call<Value>(method, { ...shared, arguments: given, ...more });
 }
 
+// Needs Python with the package cryptography.
 describe.skipIf(lacksPython)('Python', () => {
   const collection = 'notes';
 

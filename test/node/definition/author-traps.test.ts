@@ -23,9 +23,9 @@ const data = defineData({
   }),
 });
 const definition = defineTable(data, {
-  put: data.transaction({ input: Box, run: ({ db }, box) => db.boxes.set('a', box) }),
-  setFee: data.transaction({ input: v.number(), run: ({ db }, fee) => db.settings.set({ fee }) }),
-  echo: data.query({ input: v.optional(v.number(), 5), run: (_, number) => number }),
+  put: data.transaction(Box, ({ db }, box) => db.boxes.set('a', box)),
+  setFee: data.transaction(v.number(), ({ db }, fee) => db.settings.set({ fee })),
+  echo: data.query(v.optional(v.number(), 5), (_, number) => number),
   load: data.import({ into: 'boxes', allow: () => true }),
   assign: data.bulk({
     over: 'boxes',

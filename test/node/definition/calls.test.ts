@@ -126,7 +126,7 @@ test.each<[string, () => unknown]>([
     () => defineData({ rows: { a: collection(v.any(), { by: String as never }) } }),
   ],
   ['built in', () => defineData({ rows: {}, refusals: ['may-have-run'] })],
-  ['but not "allow"', () => data.transaction({ allow: Boolean, run: Boolean } as never)],
+  ['and then a function', () => data.transaction({ allow: Boolean, run: Boolean } as never)],
   ['function allow', () => data.import({ into: 'items' } as never)],
   ['at least an hour', () => defineTable(data, {}, { ids: { lifetimeMs: 60_000 } })],
 ])('a wrong definition throws: %s', (message, define) => {

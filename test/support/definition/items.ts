@@ -25,48 +25,33 @@ export const data = defineData({
 });
 
 export const operations = {
-  setSettings: data.transaction({
-    input: Settings,
-    run: ({ db, isOwner, refuse }, settings) =>
-      isOwner ? db.settings.set(settings) : refuse('declined'),
-  }),
-  put: data.transaction({
-    input: v.array(Put),
-    run({ db, refuse }, puts) {
-      for (const { id, value } of puts) {
-        try {
-          if (value === null) db.items.delete(id);
-          else db.items.set(id, value);
-          if (value?.rank === 7) refuse('declined');
-        } catch {
-          // A caught refusal must still count.
-        }
+  setSettings: data.transaction(Settings, ({ db, isOwner, refuse }, settings) =>
+    isOwner ? db.settings.set(settings) : refuse('declined'),
+  ),
+  put: data.transaction(v.array(Put), ({ db, refuse }, puts) => {
+    for (const { id, value } of puts) {
+      try {
+        if (value === null) db.items.delete(id);
+        else db.items.set(id, value);
+        if (value?.rank === 7) refuse('declined');
+      } catch {
+        // A caught refusal must still count.
       }
-    },
+    }
   }),
-  join: data.transaction({
-    input: v.string(),
-    run: ({ db, writer }, firm) => db.firms.insert(writer, firm),
+  join: data.transaction(v.string(), ({ db, writer }, firm) => db.firms.insert(writer, firm)),
+  count: data.transaction(v.number(), ({ db, emit, refuse }, amount) => {
+    const total = (db.counters.get('all') ?? 0) + amount;
+    emit('counted', total);
+    db.counters.set('all', total);
+    return total < 0 ? refuse('declined', 'below zero') : total;
   }),
-  count: data.transaction({
-    input: v.number(),
-    run({ db, emit, refuse }, amount) {
-      const total = (db.counters.get('all') ?? 0) + amount;
-      emit('counted', total);
-      db.counters.set('all', total);
-      return total < 0 ? refuse('declined', 'below zero') : total;
-    },
-  }),
-  take: data.signed({
-    input: v.string(),
-    run: ({ db, signer }, id) => db.items.update(id, (item) => ({ ...item, tag: signer })),
-  }),
-  page: data.query({
-    input: v.any(),
-    run: ({ db }, { index, ...options }) => db.items.list(index, options),
-  }),
-  crash: data.transaction({ run: ({ db }) => db.items.get('none')!.rank }),
-  sneak: data.query({ run: ({ db }) => Object(db.counters).set('all', 1) }),
+  take: data.signed(v.string(), ({ db, signer }, id) =>
+    db.items.update(id, (item) => ({ ...item, tag: signer })),
+  ),
+  page: data.query(v.any(), ({ db }, { index, ...options }) => db.items.list(index, options)),
+  crash: data.transaction(({ db }) => db.items.get('none')!.rank),
+  sneak: data.query(({ db }) => Object(db.counters).set('all', 1)),
   shift: data.bulk({
     over: 'items',
     input: v.object({ drop: v.string() }),

@@ -17,47 +17,38 @@ const data = defineData({
   refusals: ['forbidden', 'not-enough-money'],
 });
 
+const NewSettings = v.partial(Settings, ['operator']);
+const NewAccount = v.object({ name: Name, branch: Name, cents: Cents });
+
 function requireOperator({ db, writer, refuse }: TransactionContext<typeof data>) {
   if (writer !== db.settings.get().operator) refuse('forbidden');
 }
 
 export default defineTable(data, {
-  setSettings: data.transaction({
-    input: v.partial(Settings, ['operator']),
-    run({ db, writer, isOwner, refuse }, { operator = writer, percent }) {
-      if (!isOwner) return refuse('forbidden');
-      db.settings.set({ operator, percent });
-    },
+  setSettings: data.transaction(NewSettings, ({ db, writer, isOwner, refuse }, input) => {
+    if (!isOwner) return refuse('forbidden');
+    db.settings.set({ operator: input.operator ?? writer, percent: input.percent });
   }),
 
-  open: data.transaction({
-    input: v.object({ name: Name, branch: Name, cents: Cents }),
-    run(context, { name, ...account }) {
-      requireOperator(context);
-      context.db.accounts.insert(name, account);
-    },
+  open: data.transaction(NewAccount, (context, { name, ...account }) => {
+    requireOperator(context);
+    context.db.accounts.insert(name, account);
   }),
 
-  pay: data.transaction({
-    input: Payment,
-    run(context, { from, to, cents }) {
-      requireOperator(context);
-      const { db, emit, refuse } = context;
-      db.accounts.update(from, (payer) =>
-        cents > payer.cents ? refuse('not-enough-money') : { ...payer, cents: payer.cents - cents },
-      );
-      db.accounts.update(to, (payee) => ({ ...payee, cents: payee.cents + cents }));
-      emit('paid', { from, to, cents });
-      return { left: db.accounts.get(from)!.cents };
-    },
+  pay: data.transaction(Payment, (context, { from, to, cents }) => {
+    requireOperator(context);
+    const { db, emit, refuse } = context;
+    db.accounts.update(from, (payer) =>
+      cents > payer.cents ? refuse('not-enough-money') : { ...payer, cents: payer.cents - cents },
+    );
+    db.accounts.update(to, (payee) => ({ ...payee, cents: payee.cents + cents }));
+    emit('paid', { from, to, cents });
+    return { left: db.accounts.get(from)!.cents };
   }),
 
-  deposits: data.query({
-    input: v.object({ branch: Name }),
-    run({ db }, { branch }) {
-      const { rows } = db.accounts.list('byBranch', { group: branch });
-      return { cents: rows.reduce((sum, { value }) => sum + value.cents, 0) };
-    },
+  deposits: data.query(v.object({ branch: Name }), ({ db }, { branch }) => {
+    const { rows } = db.accounts.list('byBranch', { group: branch });
+    return { cents: rows.reduce((sum, { value }) => sum + value.cents, 0) };
   }),
 
   addInterest: data.bulk({
