@@ -182,6 +182,7 @@ export const codeTable: Readonly<Record<string, CodeRow>> = {
   CLIENT_ANSWER_TOO_LARGE: ['A node sent a response that exceeds the size limit.', 'The node has a bug or is malicious.', 'Try another node.', 'network'],
   CLIENT_BLOB_MISMATCH: ['The received bytes do not match their content id.', 'The node or a proxy returned corrupt data or the wrong blob.', 'Nothing was stored. Try again, or try another node.', 'refuted'],
   CLIENT_BROKEN_OFF: ['A node closed the connection in the middle of a response.', 'It stopped, or the connection was interrupted.', 'Try again: repeating a request is safe.', 'network'],
+  CLIENT_NODE_BEHIND: ['No node of the list has reached a block that this client has already verified.', 'The nodes that are current are down, and the others are catching up.', 'Try again, and check the nodes with `anwansi node status`.', 'network'],
   CLIENT_NOT_ANWANSI: ['The server at this address is not an Anwansi node.', 'Another program uses the port, or a proxy responds instead.', 'Check --api, and write https:// if the port uses TLS. `anwansi node doctor` checks the default port.', 'usage'],
   CLIENT_OTHER_NETWORK: ["The node's genesis does not match the network id that it reports.", 'The node has a bug or is malicious.', 'Try another node, and compare the network with that of your trust file.', 'refuted'],
   CLIENT_OTHER_PROTOCOL: ['The node uses another version of the protocol.', 'Client and node come from different releases.', 'Use a client of the same release as the node.', 'usage'],

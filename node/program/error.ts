@@ -56,6 +56,8 @@ const requestMessages = {
     `the node at ${url} took more than ${ms} ms: ${what}`,
   CLIENT_BROKEN_OFF: ({ url, reason }: UrlAndReason) =>
     `the connection to the node at ${url} was interrupted: ${reason}`,
+  CLIENT_NODE_BEHIND: ({ url }: { url: string }) =>
+    `the node at ${url} is behind a block that this client has already verified`,
   CLIENT_NOT_ANWANSI: ({ url, reason }: UrlAndReason) =>
     `${url} responds, but not as the API of a node: ${reason}`,
   CLIENT_PROXY_BUSY: proxyText,

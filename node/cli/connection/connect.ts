@@ -10,7 +10,7 @@ import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, LatestPage, Page } from '../../client/http/http.ts';
 import type { Retrier } from '../../client/http/retry.ts';
-import { readTokenFile } from '../../validator/api/token-file.ts';
+import { readNodeToken } from '../../validator/api/token-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import { dataDirectory } from './data-directory.ts';
@@ -25,7 +25,7 @@ export const nodeOptions = {
   api: {
     kind: 'text',
     placeholder: 'URL',
-    describe: `URL of the node (default: that in its settings, or ${defaultApi}).`,
+    describe: `URL of the node, or several with commas (default: that in its settings, or ${defaultApi}).`,
   },
   tokenFile: {
     kind: 'source',
@@ -48,11 +48,17 @@ export async function openClient(
   const { createClient } = await import('../../client/http/http.ts');
   installSha256(nativeSha256);
   const api = values.api ?? (await localApi(values, context));
-  const token = await tokenFor(api, values, context);
-  const client = createClient({ url: api, token, retries, onStale });
-  const { protocol, hostname } = new URL(client.url);
-  if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
-    context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
+  const urls = api.split(/, ?(?=https?:)/i);
+  const isList = urls.length > 1;
+  const nodes = await Promise.all(
+    urls.map(async (url) => ({ url, token: await tokenFor(url, values, context, isList) })),
+  );
+  const client = createClient({ ...(isList ? { nodes } : nodes[0]!), retries, onStale });
+  for (const { url, token } of nodes) {
+    const { protocol, hostname } = new URL(url);
+    if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
+      context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
+  }
   return {
     ...client,
     submitTransaction: (...request) => {
@@ -73,6 +79,7 @@ export async function tokenFor(
   url: string,
   { tokenFile, dataDir }: NodeValues,
   context: Context,
+  isListed = false,
 ): Promise<string | undefined> {
   const { environment, resolvePath } = context;
   const named = environment.ANWANSI_TOKEN_FILE?.trim() ?? '';
@@ -81,7 +88,7 @@ export async function tokenFor(
     const { settledToken } = await import('../../validator/operator/local-settings.ts');
     return settledToken(url, dataDirectory(context, dataDir), environment);
   }
-  return readTokenFile(path);
+  return readNodeToken(path, url, isListed);
 }
 
 /**

@@ -5,6 +5,7 @@
  * after a proof from this file. Proofs are checked against the genesis that the submission was signed for:
  * a node that makes up a genesis only obtains signatures for its made-up network.
  */
+
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { chargeCodec, stateKeys } from '../../../protocol/ledger/state.ts';
@@ -15,6 +16,7 @@ import {
   type SignedNonce,
 } from '../../../protocol/receipt/state/expiry-proof.ts';
 import { awakeTimer, poll } from '../../base/async.ts';
+import { noteProved } from '../http/any-node.ts';
 import { ApiError, nullIfFailed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
@@ -65,5 +67,7 @@ export async function provedValue(
   const { signal } = retrier;
   const ask = () => node.stateProof(key, { signal });
   const bytes = await retryWhileDown(ask, retrier).catch(nullIfFailed(signal));
-  return (bytes && entryUnder(genesis, key, bytes)?.value) ?? null;
+  const entry = bytes && entryUnder(genesis, key, bytes);
+  if (entry) noteProved(node, entry.final.timeMs);
+  return entry?.value ?? null;
 }

@@ -13,6 +13,7 @@
 
 import { type SignedTransaction, transactionHexId } from '../../../protocol/account/transaction.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from '../../api-schema/bids.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
@@ -21,8 +22,9 @@ import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts'
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
+import { nodeListOf } from '../http/transport.ts';
 import { accountSafeguards, checkOptions, networkFields, type OptionNames } from '../options.ts';
-import { type FateSource, provedFailure, provedFate } from './fate.ts';
+import { type FateSource, provedFailure, provedFate, provedValue } from './fate.ts';
 import { checkActions } from './identifiers.ts';
 
 /** Polling interval in milliseconds. It starts at about the block time and then grows. */
@@ -170,7 +172,11 @@ async function checkedOutcome(
   { transaction }: SignedTransaction,
   source: FateSource,
 ): Promise<TransactionOutcome> {
-  if (claim.state === 'ordered') return claim;
+  if (claim.state === 'ordered') {
+    // The proof's block makes later reads wait for this transaction, whichever node answers them.
+    if (nodeListOf(source.node)) await provedValue(source, stateKeys.epoch());
+    return claim;
+  }
   const fate =
     (await provedFailure(source, transaction)) ??
     // For an unknown outcome, the client has already waited for the stalled network.
@@ -353,6 +359,8 @@ function trackBids(
       if (!isDue()) return;
       const next = (await raised()) ?? current;
       if (next === current && performance.now() - sentAt < repeatMs) return;
+      // The node may be holding the transaction back.
+      nodeListOf(node)?.moveOn();
       const view = await send(next, { once: true }).catch(nullIfFailed(signal));
       if (view !== null) current = next;
     },

@@ -1,4 +1,5 @@
 /** What a feed asks its node for. Everything is verified here, and null means that the node lacks it. */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
 import {
   type TableHead,
@@ -14,11 +15,12 @@ import type { TablePage } from '../../../protocol/table/paged/page.ts';
 import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { noteProved } from '../http/any-node.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { fetchBlob } from '../tables/local/reexecute.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
 import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
-import type { TableSession } from '../tables/session.ts';
+import { fromAnyNode, type TableSession } from '../tables/session.ts';
 
 /** `proof` is a state proof, and `timeMs` the time of its block. */
 export type FeedHead = {
@@ -55,74 +57,93 @@ export function gapError(what: string): TableError {
 export const isGap = (error: unknown): boolean =>
   error instanceof TableError && error.code === 'TABLE_FEED_GAP';
 
+/** `head` is undefined if the table is proved not to exist. */
+async function provedEntry(
+  { node, signal, trust, suite, network }: TableSession,
+  table: Uint8Array,
+) {
+  const key = tableKeys.head(table);
+  const proof = await node.stateProof(key, { signal });
+  const audit = auditStateProof(proof, trust, { suite, nowMs: Date.now() });
+  const { proved } = audit;
+  if (proved === null)
+    throw new TableError(audit.code!, "the proof of the table's head is invalid");
+  if (!sameBytes(proved.key, key) || !sameBytes(proved.network, network))
+    throw wrongAnswer('a proof of another entry');
+  noteProved(node, proved.timeMs);
+  const rules = audit.proof!.final.version!;
+  return { head: headOfEntry(proved)?.head, timeMs: proved.timeMs, proof, rules };
+}
+
+type SourceRead<T> = (session: TableSession) => Promise<T>;
+
 /** @param inputBytesMax - The download of a larger input fails. Default: the protocol's limit. */
 export function nodeSource(
   session: TableSession,
   table: Uint8Array,
   inputBytesMax?: number,
 ): FeedSource {
-  const { ask, node, signal, trust, suite, network } = session;
-  const retrier = { ...session.retryPolicy, signal };
-  const optional = <T>(request: () => Promise<T>): Promise<T | null> =>
+  const retrier = { ...session.retryPolicy, signal: session.signal };
+  const optional = <T>(read: SourceRead<T>): Promise<T | null> =>
     retryWhileDown(
       () =>
-        request().catch((error: unknown) => (isUnavailable(error) ? null : Promise.reject(error))),
+        fromAnyNode(session, read).catch((error: unknown) =>
+          isUnavailable(error) ? null : Promise.reject(error),
+        ),
       retrier,
     );
-  const blob = async (what: string, cid: Uint8Array, request: () => Promise<Uint8Array>) => {
-    const bytes = await optional(request);
-    if (bytes === null || sameBytes(blobCid(bytes), cid)) return bytes;
-    throw wrongAnswer(`${what} that does not match its id`);
-  };
+  const blob = (what: string, cid: Uint8Array, request: SourceRead<Uint8Array>) =>
+    optional(async (one) => {
+      const bytes = await request(one);
+      if (sameBytes(blobCid(bytes), cid)) return bytes;
+      throw wrongAnswer(`${what} that does not match its id`);
+    });
   return {
     head: async () => {
-      const key = tableKeys.head(table);
-      const proof = await retryWhileDown(() => node.stateProof(key, { signal }), retrier);
-      const audit = auditStateProof(proof, trust, { suite, nowMs: Date.now() });
-      const { proved } = audit;
-      if (proved === null)
-        throw new TableError(audit.code!, "the proof of the table's head is invalid");
-      if (!sameBytes(proved.key, key) || !sameBytes(proved.network, network))
-        throw wrongAnswer('a proof of another entry');
-      const head = headOfEntry(proved)?.head;
+      const read = () =>
+        fromAnyNode(
+          session,
+          (one) => provedEntry(one, table),
+          ({ timeMs }) => timeMs,
+        );
+      const { head, timeMs, proof, rules } = await retryWhileDown(read, retrier);
       if (head === undefined) throw new TableError('TABLE_UNKNOWN', 'there is no such table');
-      const { code, because } = checkTerms(
-        headTerms(head, audit.proof!.final.version!),
-        trust.policy,
-      );
+      const { code, because } = checkTerms(headTerms(head, rules), session.trust.policy);
       if (code !== null) throw new TableError(code, because);
-      return { head, timeMs: proved.timeMs, proof };
+      return { head, timeMs, proof };
     },
     record: async (number) => {
-      const found = await optional(() => provedRecord(session, table, number));
+      const found = await optional((one) => provedRecord(one, table, number));
       return found && { record: found.record, proof: stateProofIn(found.receipt) };
     },
     input: async ({ number, batch }) =>
       batch === null
         ? new Uint8Array(0)
-        : blob('a batch', batch.cid, () => ask.batch(table, number, inputBytesMax)),
+        : blob('a batch', batch.cid, ({ ask }) => ask.batch(table, number, inputBytesMax)),
     // A node of release 0.4 has only the route for all blobs, which a token with the scope `read` cannot use.
     program: ({ number, program }) =>
-      blob('a program', program!, () =>
-        ask
+      blob('a program', program!, (one) =>
+        one.ask
           .program(table, number)
           .catch((error: unknown) =>
             Object(error).code === 'API_NOT_FOUND'
-              ? fetchBlob(session, 'program', program!, programBytesMax)
+              ? fetchBlob(one, 'program', program!, programBytesMax)
               : Promise.reject(error),
           ),
       ),
-    list: async (version, root) => {
-      const bytes = await optional(() => ask.list(table, version));
-      if (bytes === null || verifyListBlob(root, bytes) !== null) return bytes;
-      throw wrongAnswer('a list that does not match the root');
-    },
-    page: (version, index, { cid }) => blob('a page', cid, () => ask.page(table, version, index)),
-    witness: async (version, root, queries) => {
-      const bytes = await optional(() => ask.witness(table, version, queries));
-      const view = bytes && viewOfWitness(root, bytes);
-      if (bytes === null || view !== null) return view;
-      throw wrongAnswer('a witness that does not match the root');
-    },
+    list: (version, root) =>
+      optional(async ({ ask }) => {
+        const bytes = await ask.list(table, version);
+        if (verifyListBlob(root, bytes) !== null) return bytes;
+        throw wrongAnswer('a list that does not match the root');
+      }),
+    page: (version, index, { cid }) =>
+      blob('a page', cid, ({ ask }) => ask.page(table, version, index)),
+    witness: (version, root, queries) =>
+      optional(async ({ ask }) => {
+        const view = viewOfWitness(root, await ask.witness(table, version, queries));
+        if (view !== null) return view;
+        throw wrongAnswer('a witness that does not match the root');
+      }),
   };
 }

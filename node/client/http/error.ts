@@ -59,5 +59,10 @@ export function isTransient(error: unknown): boolean {
   if (error instanceof ApiError)
     return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
   const code = error instanceof ClientError ? error.code : null;
-  return ['CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF', 'CLIENT_PROXY_BUSY'].includes(code ?? '');
+  return [
+    'CLIENT_UNREACHABLE',
+    'CLIENT_BROKEN_OFF',
+    'CLIENT_PROXY_BUSY',
+    'CLIENT_NODE_BEHIND',
+  ].includes(code ?? '');
 }

@@ -7,6 +7,7 @@
  *    that `../../api-schema/routes/` declares.
  * 2. `json-request.ts` sends it and checks the response against the route's schema.
  * 3. `transport.ts` applies timeouts and size limits, and retries after a broken connection.
+ *    With several nodes, `node-list.ts` first chooses one.
  *
  * `blob-transfer.ts` streams blobs and verifies their content ids. `overload.ts` queues submissions
  * while the node is overloaded, and `retry.ts` lets a caller wait for a node that is restarting.
@@ -71,7 +72,6 @@ import {
   download,
   type EventOptions,
   jobEvents,
-  json,
   jsonBytesMax,
   type LatestPage,
   type Page,
@@ -83,6 +83,7 @@ import {
   textOf,
 } from './json-request.ts';
 import { type LatestReads, latestKey, latestReads } from './latest.ts';
+import { type ListedNode, listTransport } from './node-list.ts';
 import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
 import {
   type StoreEndpoints,
@@ -94,6 +95,7 @@ import {
   type Asking,
   createTransport,
   type Fetch,
+  memberKey,
   parseJson,
   type Transport,
   type TransportOptions,
@@ -148,6 +150,11 @@ type PuttingOne = Putting & { readonly keep?: boolean };
 export type ClientOptions = TransportOptions & {
   /** Called for each read of the latest state that has a `staleWarning`. */
   readonly onStale?: ((warning: string) => void) | undefined;
+};
+
+/** The options of {@link createClient} for several nodes of one network, in the order of your preference. */
+export type NodeListOptions = Omit<ClientOptions, keyof ListedNode> & {
+  readonly nodes: readonly ListedNode[];
 };
 
 /**
@@ -265,7 +272,8 @@ export type Client = StoreEndpoints & {
   readonly dissent: (asking?: Asking & { readonly program?: string }) => Promise<DissentView>;
 };
 
-const clientOptionNames: OptionNames<ClientOptions> = {
+const clientOptionNames: OptionNames<ClientOptions & NodeListOptions> = {
+  nodes: true,
   url: true,
   token: true,
   fetch: true,
@@ -279,21 +287,43 @@ const proofBytesMax = 16 * 1024 * 1024;
 /** Long, because the node gathers a receipt from its peers before it responds. */
 const receiptAnswerMs = 120_000;
 
+function transportFor({
+  url,
+  token,
+  nodes,
+  ...shared
+}: Partial<ClientOptions & NodeListOptions>): Transport {
+  if (nodes === undefined && !Array.isArray(url))
+    return createTransport({ ...shared, url: url!, token });
+  const isList =
+    Array.isArray(nodes) && nodes.length > 0 && nodes.every((one) => typeof one?.url === 'string');
+  if (isList && url === undefined && token === undefined) return listTransport(nodes, shared);
+  const reason = 'write { nodes: [{ url, token }, …] }, without a shared url or token';
+  throw new ClientError({ code: 'CLIENT_URL', url: 'this list', reason });
+}
+
 /**
- * Creates a client for one node. It connects only on the first request.
+ * Creates a client for one node, or for several that replace each other. It connects only on the first request.
  * @throws ClientError CLIENT_URL
  */
-export function createClient(options: ClientOptions): Client {
+export function createClient(options: ClientOptions | NodeListOptions): Client {
   checkOptions('createClient', options, clientOptionNames);
-  const transport = createTransport(options);
+  return clientOn(transportFor(options), options);
+}
+
+function clientOn(
+  transport: Transport,
+  options: Pick<ClientOptions, 'answerMs' | 'onStale'>,
+): Client {
   const idleMs = options.answerMs ?? 60_000;
   const stores = storeEndpoints(transport);
   const chain = chainEndpoints(transport);
   const latest = latestReads(chain.status, options.onStale);
+  const memberClient = (member: Transport): Client => clientOn(member, options);
   return {
     url: transport.url,
     // A spread, because these keys are not part of the public type.
-    ...{ [transportKey]: transport, [latestKey]: latest },
+    ...{ [transportKey]: transport, [latestKey]: latest, [memberKey]: memberClient },
     ...stores,
     ...chain,
     state: (key, asking) => latest.reported(chain.state(key, asking), asking),
@@ -318,11 +348,7 @@ function chainEndpoints(
   Part<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> {
   const { url } = transport;
   return {
-    status: async (asking) => {
-      const value = await json(transport, routes.status, {}, asking);
-      refuseStrangers(value, url);
-      return responseOf(routes.status, value, url);
-    },
+    status: (asking) => call(transport, routes.status, {}, asking, refuseStrangers),
     epoch: (asking) => call(transport, routes.epoch, {}, asking),
     // A node that is not ready responds with status 503 and the same document.
     health: (asking) => call(transport, routes.health, { expected: 503 }, asking),
@@ -536,8 +562,8 @@ function blobEndpoints(
       return named(await explained(transport, put, asking), cid);
     },
     hasBlob: async (cid, asking) => {
-      const open = () =>
-        transport.open({
+      const open = (node: Transport) =>
+        node.open({
           ...requestTo(routes.blob, byCid(cid)),
           method: 'HEAD',
           accept: bytesType,
@@ -615,7 +641,7 @@ async function* piecesOf(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const target = requestTo(routes.blob, { ...byCid(cid), query: { fetch: true } });
   const request = { ...target, accept: bytesType, ...asking };
-  const answer = await transport.again(() => transport.open(request), asking);
+  const answer = await transport.again((node) => node.open(request), asking);
   let bytes = 0;
   for await (const piece of answer.chunks()) {
     bytes += piece.length;

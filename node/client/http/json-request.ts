@@ -60,29 +60,6 @@ export function requestTo<R extends RouteDeclaration>(
   };
 }
 
-/**
- * Sends a request and parses the JSON response, without checking it.
- * @throws ClientError CLIENT_NOT_ANWANSI; errors of the transport
- */
-export async function json<R extends RouteDeclaration>(
-  transport: Transport,
-  route: R,
-  given: RouteRequest<R>,
-  asking: Asking | undefined,
-): Promise<unknown> {
-  const request = { ...requestTo(route, given), accept: jsonType, ...asking };
-  return transport.again(async () => {
-    const value = parseJson(await transport.bytes(request, jsonBytesMax));
-    if (value === undefined)
-      throw new ClientError({
-        code: 'CLIENT_NOT_ANWANSI',
-        url: transport.url,
-        reason: 'it does not answer with JSON',
-      });
-    return value;
-  }, asking);
-}
-
 /** Checks a value against a route's JSON schema. @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function responseOf<R extends RouteDeclaration>(
   route: R,
@@ -103,8 +80,21 @@ export async function call<R extends RouteDeclaration>(
   route: R,
   given: RouteRequest<R>,
   asking: Asking | undefined,
+  precheck?: (value: unknown, url: string) => void,
 ): Promise<JsonOf<R>> {
-  return responseOf(route, await json(transport, route, given, asking), transport.url);
+  const request = { ...requestTo(route, given), accept: jsonType, ...asking };
+  const attempt = async ({ bytes, url }: Transport): Promise<JsonOf<R>> => {
+    const value = parseJson(await bytes(request, jsonBytesMax));
+    if (value === undefined)
+      throw new ClientError({
+        code: 'CLIENT_NOT_ANWANSI',
+        url,
+        reason: 'it does not answer with JSON',
+      });
+    precheck?.(value, url);
+    return responseOf(route, value, url);
+  };
+  return transport.again(attempt, { ...asking, timeOf: (view) => Object(view).blockTimeMs });
 }
 
 /** Requests one page of a list. */
@@ -128,7 +118,7 @@ export function download<R extends RouteDeclaration>(
 ): Promise<Uint8Array> {
   const accept = Object.keys(contentOf(route)).find((type) => type !== jsonType) ?? jsonType;
   const request = { ...requestTo(route, given), accept, ...asking };
-  return transport.again(() => transport.bytes(request, bytesMax), asking);
+  return transport.again((node) => node.bytes(request, bytesMax), asking);
 }
 
 /** Checks a value against a schema. @throws ClientError CLIENT_ANSWER_MALFORMED */

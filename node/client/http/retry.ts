@@ -54,6 +54,6 @@ export async function* retryStreamWhileDown<T>(
   }
 }
 
-function isAway(error: unknown): boolean {
+export function isAway(error: unknown): boolean {
   return isTransient(error) || (error instanceof ClientError && error.code === 'CLIENT_TIMEOUT');
 }

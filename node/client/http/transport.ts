@@ -27,6 +27,11 @@ export type Asking = { readonly signal?: AbortSignal | undefined };
 /** `repeating` is called when a request is resent. The earlier attempt may have reached the node. */
 export type Repeating = Asking & { readonly repeating?: () => void };
 
+/** `timeOf` marks a read of the latest state. A list of nodes uses it to pass over one that is behind. */
+export type AttemptTerms<T> = Repeating & {
+  readonly timeOf?: ((answer: T) => number | undefined) | undefined;
+};
+
 export type TransportOptions = {
   /** Base of all paths, such as `http://127.0.0.1:26922`. */
   readonly url: string;
@@ -76,17 +81,33 @@ export type Transport = {
   readonly open: (request: Request) => Promise<Answer>;
   /** Reads the whole response. @throws ClientError CLIENT_ANSWER_TOO_LARGE; the errors of `open` */
   readonly bytes: (request: Request, bytesMax: number) => Promise<Uint8Array>;
-  /** Runs `attempt`, and retries it after a transient error, up to the retry limit. */
-  readonly again: <T>(attempt: () => Promise<T>, asking: Repeating | undefined) => Promise<T>;
+  /** Runs `attempt` on one node, and retries it after a transient error, up to the retry limit. */
+  readonly again: <T>(
+    attempt: (node: Transport) => Promise<T>,
+    terms: AttemptTerms<T> | undefined,
+  ) => Promise<T>;
   /** Waits before the next try, longer after each. @throws the signal's reason */
   readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
+  /** Only with a list of nodes: later reads must not be older than this verified block. */
+  readonly noteProved?: (timeMs: number) => void;
+  /** Only on the list itself: prefers the next node, because a write makes no progress. */
+  readonly moveOn?: () => void;
 };
 
 /** The key of a client's transport, for requests that are not part of the public `Client` type. */
 export const transportKey = Symbol('transport');
 
+/** The key of a client's function that makes a client for one node of its list. */
+export const memberKey = Symbol('member');
+
 export function transportOf(client: object): Transport {
   return (client as { readonly [transportKey]: Transport })[transportKey];
+}
+
+/** Undefined unless the client has a list of nodes. It also accepts a client that a user has written. */
+export function nodeListOf(client: object): Required<Transport> | undefined {
+  const transport: Transport | undefined = transportOf(client);
+  return transport?.moveOn && (transport as Required<Transport>);
 }
 
 const answerMsDefault = 30_000;
@@ -101,6 +122,8 @@ const pauseFactorMax = 80;
 const busyTriesMax = 56;
 /** About a minute, which covers a restart. Operations that wait for the network try for longer. */
 const proxyTriesMax = 16;
+/** About ten seconds, for nodes that have not reached a block that another one has proved. */
+const behindTriesMax = 7;
 /** How often the response timeout is extended because the node is answering other requests. */
 const extensionCountMax = 3;
 
@@ -116,12 +139,12 @@ export function createTransport(options: TransportOptions): Transport {
   const delayMs = (failures: number): number =>
     jitter(backoffMs(failures, pauseMs, pauseMs * pauseFactorMax));
   const open = (request: Request): Promise<Answer> => openAnswer(shared, request);
-  return {
+  const transport: Transport = {
     url: base,
     open,
     bytes: async (request, bytesMax) => readAll(await open(request), base, bytesMax),
     again: (attempt, asking) =>
-      retry(attempt, {
+      retry(() => attempt(transport), {
         delayMs: (error, failures) => {
           const retriesMax = retries === 0 ? 0 : triesAfter(error, retries);
           if (failures > retriesMax || asking?.signal?.aborted || !isTransient(error)) return null;
@@ -132,6 +155,7 @@ export function createTransport(options: TransportOptions): Transport {
       }),
     pause: (tries, signal) => wait(delayMs(tries + 1), signal),
   };
+  return transport;
 }
 
 type Shared = {
@@ -166,6 +190,7 @@ function baseOf(url: string): string {
 export function triesAfter(error: unknown, defaultTries: number): number {
   if (error instanceof ClientError && error.detail.code === 'CLIENT_PROXY_BUSY')
     return Math.max(defaultTries, error.detail.status === 429 ? busyTriesMax : proxyTriesMax);
+  if (error instanceof ClientError && error.code === 'CLIENT_NODE_BEHIND') return behindTriesMax;
   const isBusy = error instanceof ApiError && ['API_BUSY', 'API_TOO_SLOW'].includes(error.code);
   return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
 }

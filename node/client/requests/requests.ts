@@ -23,7 +23,7 @@ import { provedRange, type RangeOptions, type RowRange } from '../tables/read/ra
 import { latestRow, namedTable, provedRow, type VerifiedRow } from '../tables/read/read.ts';
 import { type RowStatement, statementOfProof } from '../tables/read/statements.ts';
 import type { ReadSession } from '../tables/session.ts';
-import { type TrustOption, trustOf } from '../trust-option.ts';
+import { type TrustOption, trustedGenesis, trustOf } from '../trust-option.ts';
 import { awaitOutcome, type OutcomeOptions, type RequestOutcome } from './outcome.ts';
 import { parseRequest } from './parse.ts';
 import {
@@ -114,7 +114,7 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
     );
   const signal = sharedSignal(options.signal);
   // Each proof is checked against the trust file, and must belong to this network.
-  const network = networkId(await node.genesis({ signal }));
+  const network = networkId(await trustedGenesis(node, trust, signal));
   const ask = tableEndpoints(node, { signal });
   const session: ReadSession = { node, ask, trust, network, signal, suite: portableSuite };
   const table = namedTable({ network }, options.table);

@@ -1,4 +1,5 @@
 /** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
@@ -8,17 +9,18 @@ import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { askAnyNode } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
 import { call, download, type PageOptions, page } from '../http/json-request.ts';
 import { latestOf } from '../http/latest.ts';
-import { type Asking, transportOf } from '../http/transport.ts';
+import { type Asking, nodeListOf, transportOf } from '../http/transport.ts';
 
 /** `since` is the lowest transition number; `version` is the table's version before the transition. */
 export type TransitionFilter = Partial<
   Readonly<Record<'since' | 'writer' | 'tag' | 'version', string>>
 >;
 
-export function tableEndpoints(node: Client, asking: Asking = {}) {
+function plainEndpoints(node: Client, asking: Asking) {
   const transport = transportOf(node);
   const { reported } = latestOf(node);
   const at = <P extends object>(table: Uint8Array, more: P) => ({
@@ -96,4 +98,24 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
   };
 }
 
-export type TableEndpoints = ReturnType<typeof tableEndpoints>;
+type PlainEndpoints = ReturnType<typeof plainEndpoints>;
+export type TableEndpoints = PlainEndpoints & {
+  readonly anyNode?: <T>(read: (ask: PlainEndpoints) => Promise<T>) => Promise<T>;
+};
+
+export function tableEndpoints(node: Client, asking: Asking = {}): TableEndpoints {
+  const own = plainEndpoints(node, asking);
+  if (nodeListOf(node) === undefined) return own;
+  return {
+    ...own,
+    anyNode: (read) => askAnyNode(node, (one) => read(plainEndpoints(one, asking)), asking),
+  };
+}
+
+/** {@link askAnyNode} for code that has only the endpoints. */
+export function checkedAnswer<Ask extends Partial<TableEndpoints>, T>(
+  ask: Ask,
+  read: (ask: Ask | PlainEndpoints) => Promise<T>,
+): Promise<T> {
+  return ask.anyNode?.(read) ?? read(ask);
+}

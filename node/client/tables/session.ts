@@ -18,6 +18,7 @@ import {
   type TransactionRequest,
   transactOn,
 } from '../accounts/transaction.ts';
+import { askAnyNode } from '../http/any-node.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
@@ -82,6 +83,18 @@ export function withSignal<Session extends ReadSession & { readonly parent?: Ses
   const signal = AbortSignal.any([session.signal, own]);
   const ask = tableEndpoints(session.node, { signal });
   return { ...session, signal, ask, parent: session.parent ?? session };
+}
+
+/** {@link askAnyNode} for a session. Give `timeOf` for a read of the latest state. */
+export function fromAnyNode<Session extends ReadSession, T>(
+  session: Session,
+  read: (session: Session) => Promise<T>,
+  timeOf?: (answer: T) => number,
+): Promise<T> {
+  const { signal } = session;
+  const sessionOn = (node: Client): Session =>
+    node === session.node ? session : { ...session, node, ask: tableEndpoints(node, { signal }) };
+  return askAnyNode(session.node, (node) => read(sessionOn(node)), { signal, timeOf });
 }
 
 /** Reads the tokens of the session's account, and warns if they are running out. */

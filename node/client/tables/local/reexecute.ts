@@ -1,4 +1,5 @@
 /** Re-executes a whole transition locally and compares the result with its record. */
+
 import { hex, joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid, type Cid, listBlob } from '../../../../protocol/merkle/blob.ts';
@@ -28,6 +29,7 @@ import {
 import { LocalTries } from '../../../program/local-tries.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { pagesOf } from '../../../verifier/tables/pages.ts';
+import { askAnyNode } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
 import type { Client } from '../../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from '../endpoints.ts';
@@ -105,19 +107,22 @@ export async function fetchBlob(
   cid: Uint8Array,
   bytesMax: number,
 ): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  try {
-    for await (const piece of node.getBlob(cid as Cid, { signal })) {
+  const download = async (one: Client): Promise<Uint8Array> => {
+    const pieces: Uint8Array[] = [];
+    let length = 0;
+    for await (const piece of one.getBlob(cid as Cid, { signal })) {
       length += piece.length;
       if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
       pieces.push(piece);
     }
+    return joinBytes(pieces);
+  };
+  try {
+    return await askAnyNode(node, download, { signal });
   } catch (cause) {
     if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
     throw new TableError('TABLE_NOT_RUN', `the node does not have its ${what}`, {}, { cause });
   }
-  return joinBytes(pieces);
 }
 
 type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;

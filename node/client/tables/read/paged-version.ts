@@ -9,7 +9,7 @@ import { InvalidRow, linesOfBytes, textAt } from '../../../../protocol/table/row
 import { mapLimit } from '../../../base/async.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import type { PageSource } from '../../../verifier/tables/pages.ts';
-import type { TableEndpoints } from '../endpoints.ts';
+import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
 import type { VersionName, VersionPages } from './version-reader.ts';
 
 const concurrentPageCount = 8;
@@ -20,21 +20,25 @@ export async function remotePages(
   table: Uint8Array,
   { version, root }: VersionName,
 ): Promise<PageSource> {
-  const list = await ask.list(table, version);
-  if (verifyListBlob(root, list) === null) throw wrongAnswer('a list that does not match the root');
-  const pages = pagesOfList(root, list);
-  const page = async (index: number): Promise<Uint8Array> => {
-    const { cid, rows } = pages[index]!;
-    const bytes = rows === 0 ? new Uint8Array(0) : await ask.page(table, version, index);
-    if (!sameBytes(blobCid(bytes), cid))
-      throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
-    if (!hasLines(bytes, rows))
-      throw new TableError(
-        'TABLE_DAMAGED',
-        `page ${index} of version ${version} matches the table's root, but cannot be read`,
-      );
-    return bytes;
-  };
+  const pages = await checkedAnswer(ask, async (one) => {
+    const list = await one.list(table, version);
+    if (verifyListBlob(root, list) === null)
+      throw wrongAnswer('a list that does not match the root');
+    return pagesOfList(root, list);
+  });
+  const page = (index: number): Promise<Uint8Array> =>
+    checkedAnswer(ask, async (one) => {
+      const { cid, rows } = pages[index]!;
+      const bytes = rows === 0 ? new Uint8Array(0) : await one.page(table, version, index);
+      if (!sameBytes(blobCid(bytes), cid))
+        throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
+      if (!hasLines(bytes, rows))
+        throw new TableError(
+          'TABLE_DAMAGED',
+          `page ${index} of version ${version} matches the table's root, but cannot be read`,
+        );
+      return bytes;
+    });
   return { pages, page };
 }
 

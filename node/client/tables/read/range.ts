@@ -14,7 +14,7 @@ import type { Freshness } from '../../../api-schema/freshness.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import { checkedKey, type TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
-import type { TableEndpoints } from '../endpoints.ts';
+import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
 import type { ReadSession } from '../session.ts';
 import { stateProofIn } from './many-rows.ts';
 import { audited, provedRow } from './read.ts';
@@ -79,15 +79,17 @@ export async function provedRange<Value>(
   const flaw = rangeFlaw(range, separator);
   if (flaw !== null)
     throw new TableError(separator === null ? 'TABLE_NO_SEPARATOR' : 'TABLE_RANGE', flaw);
-  let bytes = 0;
-  const witness: TableEndpoints['witness'] = async (...asked) => {
-    const answer = await session.ask.witness(...asked);
-    bytes += answer.length;
-    if (bytes <= rangeLimits.witnessBytes) return answer;
-    throw tooLarge(range, `${rangeLimits.witnessBytes / 2 ** 20} MiB`);
-  };
   const query = rangeQuery(range, separator);
-  const view = await remoteTrie({ witness }, table, head)([query]);
+  const view = await checkedAnswer(session.ask, (ask) => {
+    let bytes = 0;
+    const witness: TableEndpoints['witness'] = async (...asked) => {
+      const answer = await ask.witness(...asked);
+      bytes += answer.length;
+      if (bytes <= rangeLimits.witnessBytes) return answer;
+      throw tooLarge(range, `${rangeLimits.witnessBytes / 2 ** 20} MiB`);
+    };
+    return remoteTrie({ witness }, table, head)([query]);
+  });
   const subtrees = view.pieces(spanQuery(grains.whole, query));
   if (range.limit === null && subtrees.reduce((sum, { rows }) => sum + rows, 0) > rangeLimits.rows)
     throw tooLarge(range, `${rangeLimits.rows} rows`);

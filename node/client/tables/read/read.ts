@@ -26,9 +26,11 @@ import { cidView } from '../../../api-schema/table-views.ts';
 import { ClientError } from '../../../program/error.ts';
 import { checkedKey } from '../../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
+import { noteProved } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
 import { latestOf } from '../../http/latest.ts';
-import { ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
+import { checkedAnswer } from '../endpoints.ts';
+import { fromAnyNode, ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
 import { openVersion, type TableVersion } from './version.ts';
 
 export { openVersion, type TableVersion, wrongAnswer };
@@ -67,7 +69,7 @@ export function audited(session: ReadSession, table: Uint8Array, bytes: Uint8Arr
 }
 
 export function auditedProof(
-  { trust, suite, network, trace }: ReadSession,
+  { node, trust, suite, network, trace }: ReadSession,
   bytes: Uint8Array,
 ): AuditedProof {
   const { proved, code, findings, state } = auditTableProof(bytes, trust, {
@@ -78,16 +80,19 @@ export function auditedProof(
   if (proved === null)
     throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
   if (!sameBytes(state!.proved!.network, network)) throw wrongAnswer('a proof of another network');
+  noteProved(node, state!.proved!.timeMs);
   return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }
 
 export async function provedRow(session: ReadSession, table: Uint8Array, key: string) {
   checkedKey(key, null);
-  const read = session.ask.rowProof(table, key).then((proof) => {
+  const attempt = async ({ ask }: ReadSession) => {
+    const proof = await ask.rowProof(table, key);
     const proved = audited(session, table, proof);
     if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
     return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
-  });
+  };
+  const read = fromAnyNode(session, attempt, ({ blockTimeMs }) => blockTimeMs);
   return ofKnownTable(latestOf(session.node).proved(read, session));
 }
 
@@ -156,11 +161,17 @@ export async function provedRecord(
   table: Uint8Array,
   number: number,
 ): Promise<ProvedRecord> {
-  const receipt = await session.ask.receipt(table, number);
-  const proved = audited(session, table, receipt);
-  if (proved.kind !== 'transition' || proved.order !== undefined || proved.record.number !== number)
-    throw wrongAnswer('the receipt of another transition');
-  return { record: proved.record, receipt };
+  return checkedAnswer(session.ask, async (ask) => {
+    const receipt = await ask.receipt(table, number);
+    const proved = audited(session, table, receipt);
+    if (
+      proved.kind !== 'transition' ||
+      proved.order !== undefined ||
+      proved.record.number !== number
+    )
+      throw wrongAnswer('the receipt of another transition');
+    return { record: proved.record, receipt };
+  });
 }
 
 /**
@@ -178,18 +189,20 @@ export type TableRefusal = {
 };
 
 export async function provedRefusals(
-  { ask }: TableSession,
+  session: TableSession,
   table: Uint8Array,
   { record: { number, refusals, writer, tag }, order }: ProvedRecord,
   lineOf?: (line: number) => number,
 ): Promise<readonly TableRefusal[]> {
   if (refusals === null) return [];
-  const bytes = await (order
-    ? ask.orderRefusals(table, writer, `${tag}`)
-    : ask.refusals(table, number));
-  if (!sameBytes(blobCid(bytes), refusals))
-    throw wrongAnswer('refusals that do not match the record');
-  return refusalsIn(bytes, lineOf);
+  return checkedAnswer(session.ask, async (ask) => {
+    const bytes = await (order
+      ? ask.orderRefusals(table, writer, `${tag}`)
+      : ask.refusals(table, number));
+    if (!sameBytes(blobCid(bytes), refusals))
+      throw wrongAnswer('refusals that do not match the record');
+    return refusalsIn(bytes, lineOf);
+  });
 }
 
 export function refusalsIn(
@@ -244,7 +257,12 @@ export async function provedRoot(
 
 /** Like {@link provedHead}, but needs no page. */
 export async function latestHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
-  return (await latestOf(session.node).proved(headWithoutPage(session, table), session)).head;
+  const read = fromAnyNode(
+    session,
+    (one) => headWithoutPage(one, table),
+    ({ blockTimeMs }) => blockTimeMs,
+  );
+  return (await latestOf(session.node).proved(read, session)).head;
 }
 
 /** If this cheaper proof does not pass, a row proof reports the reason. */

@@ -27,7 +27,7 @@ import {
 } from '../../../../protocol/table/trie/witness.ts';
 import { fillView } from '../../../program/local-tries.ts';
 import { wrongAnswer } from '../../../verifier/tables/error.ts';
-import type { TableEndpoints } from '../endpoints.ts';
+import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
 import type { TrieOpener, VersionName, VersionPages, VersionRows } from './version-reader.ts';
 
 export type { TrieOpener };
@@ -39,16 +39,17 @@ const aheadRequestCount = 2;
 const sampledKeyCount = 16;
 
 export function remoteTrie(
-  ask: Pick<TableEndpoints, 'witness'>,
+  ask: Pick<TableEndpoints, 'witness' | 'anyNode'>,
   table: Uint8Array,
   { version, root }: VersionName,
 ): TrieOpener {
-  const source = (queries: readonly TrieQuery[]) => ask.witness(table, version, queries);
-  return async (queries, known) => {
-    const view = known ?? viewOfWitness(root, await source(queries.slice(0, queryCountMax)));
-    if (view !== null && (await fillView(view, queries, source))) return view;
-    throw wrongAnswer(`a witness that does not show the requested rows of version ${version}`);
-  };
+  return (queries, known) =>
+    checkedAnswer(ask, async ({ witness }) => {
+      const source = (asked: readonly TrieQuery[]) => witness(table, version, asked);
+      const view = known ?? viewOfWitness(root, await source(queries.slice(0, queryCountMax)));
+      if (view !== null && (await fillView(view, queries, source))) return view;
+      throw wrongAnswer(`a witness that does not show the requested rows of version ${version}`);
+    });
 }
 
 export function trieRows(open: TrieOpener): VersionRows {

@@ -20,6 +20,8 @@ import { ClientError } from '../../../program/error.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { isNotFound } from '../../http/error.ts';
 import { retryWhileDown } from '../../http/retry.ts';
+import { nodeListOf } from '../../http/transport.ts';
+import { checkedAnswer } from '../endpoints.ts';
 import {
   type AuditedOrder,
   nullIfUnavailable,
@@ -28,7 +30,7 @@ import {
   provedRecord,
   wrongAnswer,
 } from '../read/read.ts';
-import { type ReadSession, type TableSession, withSignal } from '../session.ts';
+import { fromAnyNode, type ReadSession, type TableSession, withSignal } from '../session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {
@@ -138,21 +140,33 @@ export function followOrder(
   });
 }
 
+/** Null if the node says that the order is still waiting. */
+function askForOrder(
+  session: TableSession,
+  table: Uint8Array,
+  tag: string,
+): Promise<AuditedOrder | null> {
+  return checkedAnswer(session.ask, async ({ order }) => {
+    const receipt = await order(table, session.account, tag, orderWaitMs);
+    return receipt.length === 0 ? null : provedOutcome(session, table, tag, receipt);
+  });
+}
+
 /** Waits a while for the receipt of an order. Null proves nothing. */
 export async function awaitOrder(
   session: TableSession,
   { table: address, tag }: BatchTicket,
 ): Promise<AuditedOrder | null> {
-  const { ask, account, signal } = session;
+  const { signal } = session;
   const table = unhex(address)!;
   const askedAt = performance.now();
-  const receipt = await ask.order(table, account, tag, orderWaitMs).catch((error: unknown) => {
+  const proved = await askForOrder(session, table, tag).catch((error: unknown) => {
     // The client's own timeout may be shorter than the wait.
     if (isNotFound(error) || (error instanceof ClientError && error.code === 'CLIENT_TIMEOUT'))
       return null;
     throw error;
   });
-  if (receipt?.length) return provedOutcome(session, table, tag, receipt);
+  if (proved !== null) return proved;
   // A node with too many waiting requests responds at once.
   await wait(Math.max(0, askedAt + pauseMs.most - performance.now()), signal);
   return null;
@@ -180,11 +194,14 @@ export async function findOrder(
   table: Uint8Array,
   tag: string,
 ): Promise<AuditedOrder | null> {
-  const receipt = await session.ask
-    .order(table, session.account, tag, orderWaitMs)
-    .catch(nullIfUnavailable);
-  if (receipt === null) return null;
-  if (receipt.length > 0) return provedOutcome(session, table, tag, receipt);
+  try {
+    const proved = await askForOrder(session, table, tag);
+    if (proved !== null) return proved;
+  } catch (error) {
+    // A receipt that fails its checks is reported.
+    if (error instanceof TableError) throw error;
+    return nullIfUnavailable(error);
+  }
   return followOrder(session, { table: hex(table), tag, since: 0, earliestMs: 0, latestMs: 0 });
 }
 
@@ -206,6 +223,7 @@ async function followTable<T>(
   let still = awakeTimer(standstillMsMax);
   let height = 0;
   let reported = '';
+  let changedAt = 0;
   let pause = 0;
   const check = async (): Promise<T | null | undefined> => {
     if (still.isOver() || all.isOver())
@@ -222,6 +240,8 @@ async function followTable<T>(
     if (end !== 'open') return end;
     if (isNew && !isListed) onProgress?.(progress);
     reported = JSON.stringify(progress);
+    if (isNew) changedAt = performance.now();
+    if (performance.now() - changedAt > orderWaitMs) nodeListOf(session.node)?.moveOn();
     if (view.height > height) {
       still.clear();
       still = awakeTimer(standstillMsMax);
@@ -249,7 +269,15 @@ type LaterState = {
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
-export async function provedAfter(
+export function provedAfter(
+  session: ReadSession,
+  latestMs: number,
+  keys: readonly Uint8Array[],
+): Promise<LaterState | 'open'> {
+  return fromAnyNode(session, (one) => provedInOrder(one, latestMs, keys));
+}
+
+async function provedInOrder(
   { node, trust, suite, signal, network }: ReadSession,
   latestMs: number,
   keys: readonly Uint8Array[],

@@ -1,4 +1,5 @@
 /** Fetches the outcomes of an order's transactions, and accepts only those that its receipt commits to. */
+
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { InvalidRow } from '../../../../protocol/table/row.ts';
@@ -8,6 +9,7 @@ import {
   outcomesRoot,
 } from '../../../../protocol/table/transact/outcomes.ts';
 import { wrongAnswer } from '../../../verifier/tables/error.ts';
+import { checkedAnswer } from '../endpoints.ts';
 import type { ProvedRecord } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 
@@ -27,8 +29,11 @@ export async function provedOutcomes(
   { record: { writer, tag }, order }: ProvedRecord,
 ): Promise<OrderOutcomes | null> {
   if (!order?.outcomes) return null;
-  const given = tryDecode(orderOutcomesCodec, await ask.orderOutcomes(table, writer, `${tag}`));
-  if (given === null || !hasRoot(given, order.outcomes))
-    throw wrongAnswer('outcomes that do not match the receipt');
-  return given;
+  const root = order.outcomes;
+  return checkedAnswer(ask, async ({ orderOutcomes }) => {
+    const given = tryDecode(orderOutcomesCodec, await orderOutcomes(table, writer, `${tag}`));
+    if (given === null || !hasRoot(given, root))
+      throw wrongAnswer('outcomes that do not match the receipt');
+    return given;
+  });
 }
