@@ -95,14 +95,24 @@ export const tableMirror = defineCommand({
   options: {
     ...followOptions,
     since: countOption('VERSION', 'The first version of a new mirror. Default: the latest.'),
+    metricsPort: countOption('PORT', "Serve the mirror's lag at /metrics on 127.0.0.1.", 0, 65_535),
   },
   run: (context, values) =>
     withTables(context, values, 'read', async ({ tables, table, session }) => {
       const { output } = context;
       const { runMirror } = await import('../../mirror/mirror.ts');
-      const { since, once, skipGaps } = values;
+      const { since, once, skipGaps, metricsPort } = values;
       const retryPolicy = { ...session.retryPolicy, ...(!once && { awayMs: Infinity }) };
       let shown = { atMs: -Infinity, version: NaN, hasLag: false };
+      let latest: MirrorProgress | undefined;
+      const metrics =
+        metricsPort === undefined
+          ? null
+          : await (await import('../../mirror/metrics.ts')).serveMirrorMetrics(
+              metricsPort,
+              () => latest,
+            );
+      if (metrics !== null) output.note(`metrics at ${metrics.address}/metrics`);
       const end = await runMirror({ ...session, retryPolicy }, tables.address(table), {
         open: databaseOpener(values.database, 'write', context),
         since,
@@ -126,6 +136,7 @@ export const tableMirror = defineCommand({
         onOutage: ({ message }, pauseMs) =>
           output.warn(`${message}; connecting again in ${pauseMs / 1_000} s`),
         onProgress: (progress) => {
+          latest = progress;
           const { version, timeMs } = progress;
           const pauseMs =
             version !== shown.version || (timeMs !== null && !shown.hasLag)
@@ -137,7 +148,7 @@ export const tableMirror = defineCommand({
           shown = { atMs: performance.now(), version, hasLag: timeMs !== null };
           output.note(progressText(progress));
         },
-      });
+      }).finally(() => metrics?.stop());
       printResult(context, end, [progressText(end)]);
     }),
 });

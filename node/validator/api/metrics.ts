@@ -260,8 +260,11 @@ function countAnswers(registry: Registry): (event: ApiEvent) => void {
 }
 
 /** An application that serves only the metrics, for a separate server. */
-export function createMetricsApp(metrics: Metrics, options: GuardOptions, log: ApiLog): App {
-  const { registry } = metrics;
+export function createMetricsApp(
+  { registry }: Pick<Metrics, 'registry'>,
+  options: GuardOptions,
+  log: ApiLog,
+): App {
   return guardedApp(options, log, [
     route(
       routes.metrics,
