@@ -1,11 +1,11 @@
-/** Measures how fast mirrors catch up with a busy table, what the journal costs, and a mirror's memory. */
-import { readFileSync, statSync } from 'node:fs';
+/** Measures how fast mirrors catch up with a busy table, and what the journal costs. */
+import { statSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
-import { createClient, openTables, type TableRow } from '../../node/client/index.ts';
+import type { TableRow } from '../../node/client/index.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
 import { openTableJournal } from '../../node/validator/storage/table-journal.ts';
 import { unhex } from '../../protocol/bytes.ts';
@@ -21,7 +21,7 @@ import { until } from '../../test/support/until.ts';
 import { keepUp } from '../network/load.ts';
 import type { Benchmark, Effort, Row } from '../support/benchmark.ts';
 import { startValidators } from '../support/checkout.ts';
-import { childrenCpu, exactly, paired, selfCpuMs, spread, take } from '../support/measure.ts';
+import { childrenCpu, paired, selfCpuMs, spread, take } from '../support/measure.ts';
 import { tableRows } from './table-network.ts';
 import { openAccounts, openBenchTable, openingCents } from './writer-tables.ts';
 
@@ -78,9 +78,11 @@ export async function startMirror(
   cleanup.push(database.close);
   const select = async (sql: string): Promise<number> =>
     Number((await database.query<{ n: number }>(sql))[0]!.n);
-  const changes = `bank_${rowCount}_changes`;
+  const [entry] = await database.query<{ prefix: string }>('select prefix from anwansi_mirrors');
+  const changes = `${entry!.prefix}_changes`;
   const isFlushed = (): boolean => !statSync(`${target}-wal`, { throwIfNoEntry: false })?.size;
   return {
+    child,
     /** Lets the mirror run until it has this version, and SQLite has emptied its log. */
     catchUp: async (version: number) => {
       const since = await select('select version as n from anwansi_mirrors');
@@ -210,43 +212,8 @@ export function* bankRows(count: number): Generator<TableRow> {
   for (let at = 0; at < count; at++) yield { key: `a${at}`, value: { cents: openingCents } };
 }
 
-async function memoryRows(effort: Effort, cleanup: Cleanup, place: Place): Promise<readonly Row[]> {
-  const { urls, stop } = await startValidators(packageRoot);
-  cleanup.push(stop);
-  const tables = await openTables({ node: createClient({ url: urls[0]! }) });
-  const rows: Row[] = [];
-  for (const count of [rowCount, (effort.runs(3) < 3 ? 2 : 10) * rowCount]) {
-    const { address } = await tables.create(`bank-${count}`, { rows: () => bankRows(count) });
-    const { bytes } = await tables.status(address);
-    for (const what of ['first copy', 'restart']) {
-      const { child, says } = startAnwansi(
-        ['table', 'mirror', address, `${count}.db`, '--api', urls[0]!],
-        { place },
-      );
-      cleanup.push(() => child.kill('SIGKILL'));
-      const { ms } = await take(() => says('complete up to'));
-      const peakKb = Number(
-        /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))![1],
-      );
-      child.kill('SIGKILL');
-      const against = { name: 'the table', values: [bytes / 1e6] };
-      rows.push({
-        ...paired(`${count.toLocaleString('en')} rows: ${what}`, 'MB', [peakKb / 1_000], against),
-        wallMs: exactly(ms),
-      });
-    }
-  }
-  return rows;
-}
-
 export const mirror: Benchmark = {
   name: 'mirror',
   question: 'Does a mirror keep up with a busy table?',
   run: (effort) => withCleanup((...parts) => catchingUp(effort, ...parts)),
-};
-
-export const mirrorMemory: Benchmark = {
-  name: 'mirrorMemory',
-  question: 'How much memory does a mirror need?',
-  run: (effort) => withCleanup((...parts) => memoryRows(effort, ...parts)),
 };

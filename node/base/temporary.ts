@@ -22,16 +22,16 @@ let isWatched = false;
  * Creates a folder that only its user can access; `name` describes its purpose.
  * @throws TemporaryError
  */
-export function temporaryFolder(name: string): string {
+export function temporaryFolder(name: string, parent: string = tmpdir()): string {
   if (!isWatched) process.once('exit', removeTemporaryFolders);
   isWatched = true;
   // Synchronously, so that no signal can interrupt before the folder is registered.
   try {
-    const folder = mkdtempSync(join(tmpdir(), `anwansi-${name}-`));
+    const folder = mkdtempSync(join(parent, `anwansi-${name}-`));
     folders.add(folder);
     return folder;
   } catch (cause) {
-    throw new TemporaryError(tmpdir(), cause);
+    throw new TemporaryError(parent, cause);
   }
 }
 

@@ -89,6 +89,9 @@ export const findBrokenLaw: LawFinder = async (...given) =>
 export const sortRows: RowSorter = async (...given) =>
   (await import('./sort-rows.ts')).sortRows(...given);
 
+export const sortLines: typeof import('./sort-rows.ts').sortLines = async (...given) =>
+  (await import('./sort-rows.ts')).sortLines(...given);
+
 export async function loadTreeBuilder(): Promise<TreeBuilder> {
   return (await import('../base/merkle-tree.ts')).merkleTree;
 }

@@ -17,8 +17,12 @@ export type FileScratch = Pick<Scratch, 'close'> & {
 };
 
 /** @throws TEMPORARY_FOLDER, also from `store` if the disk is full */
-export async function openScratch(): Promise<FileScratch> {
-  const folder = temporaryFolder('rows');
+export async function openScratch(parent: string = tmpdir()): Promise<FileScratch> {
+  const unwritable = (cause: unknown): never => {
+    const message = `intermediate rows cannot be written to ${parent}: ${systemReason(cause)}`;
+    throw new JobError({ code: 'TEMPORARY_FOLDER', message }, { cause });
+  };
+  const folder = temporaryFolder('rows', parent);
   const file = await open(join(folder, 'rows'), 'wx+').catch(unwritable);
   // An open file outlives its name, so the system frees it even if this process is killed.
   // Where it cannot be removed while it is open, `close` removes it.
@@ -44,9 +48,4 @@ export async function openScratch(): Promise<FileScratch> {
       await removeTemporaryFolder(folder);
     },
   };
-}
-
-function unwritable(cause: unknown): never {
-  const message = `intermediate rows cannot be written to ${tmpdir()}: ${systemReason(cause)}`;
-  throw new JobError({ code: 'TEMPORARY_FOLDER', message }, { cause });
 }

@@ -1,5 +1,6 @@
 /**
- * Sorts the rows of an import by their paths, so that each batch rewrites only its own part of the trie.
+ * Sorts rows by their paths, so that each batch of an import rewrites only its own part of the trie. A
+ * mirror builds its trie in the same way.
  *
  * This is an external merge sort, whose memory does not depend on the keys. The rows are read once, and
  * sorted in *runs*. Every run except the last is written to scratch space. The runs are then merged twice:
@@ -55,20 +56,20 @@ function comparePaths(a: RowRecord, b: RowRecord): number {
   return 0;
 }
 
-/** The returned function validates a row, and encodes it. @throws TableError TABLE_BATCH */
-function recordWriter(separator: string | null): (row: TableRow, position: number) => RowRecord {
+/** `text` is the row as a line of a batch, and `line` its number for error messages. */
+type RowText = { readonly key: string; readonly text: string; readonly line: number };
+
+function recordWriter(separator: string | null): (row: RowText, position: number) => RowRecord {
   let block = Buffer.alloc(0);
   let end = 0;
-  return (row, position) => {
-    const { key, value, line = position } = row;
-    const text = `[${checkedKey(key, line)},${checkedValue(value, key, line)}]\n`;
+  return ({ key, text, line }, position) => {
     const path = triePathOf(key, separator);
     const length = offsets.path + path.length + positionBytes + Buffer.byteLength(text);
     if (end + length > block.length) [block, end] = [Buffer.alloc(blockBytes), 0];
     const start = end;
     end = block.writeUInt16BE(length, end);
     end = block.writeUInt8(path.length, end);
-    end = block.writeDoubleBE(Number(line), end);
+    end = block.writeDoubleBE(line, end);
     end += block.write(path, end, 'latin1');
     end = block.writeUIntBE(position, end, positionBytes);
     end += block.write(text, end);
@@ -159,10 +160,36 @@ function* nextBatch(source: Iterator<RowRecord>, bytesTarget: number): Paced<Tab
 }
 
 /** @throws TableError TABLE_BATCH, TABLE_KEY_TWICE; TEMPORARY_FOLDER */
-export async function sortRows(
+export function sortRows(
   source: Streamed<TableRow>,
-  { separator, batchBytes, runBytes, signal }: RowSorting,
+  sorting: RowSorting,
   open: () => Promise<FileScratch> = openScratch,
+): Promise<PreparedRows> {
+  return sortItems(source, sorting, open, (row, position) => {
+    const { key, value, line = position } = row;
+    const text = `[${checkedKey(key, line)},${checkedValue(value, key, line)}]\n`;
+    return { key, text, line: Number(line) };
+  });
+}
+
+/**
+ * The same for lines of `[key,value]`, which the caller has checked against the limits of a row.
+ * @param parent - The folder for the scratch space.
+ */
+export function sortLines(
+  lines: Streamed<string>,
+  sorting: RowSorting,
+  parent: string,
+): Promise<PreparedRows> {
+  const textOf = (text: string, line: number) => ({ key: textAt(text), text: `${text}\n`, line });
+  return sortItems(lines, sorting, () => openScratch(parent), textOf);
+}
+
+async function sortItems<Item>(
+  source: Streamed<Item>,
+  { separator, batchBytes, runBytes, signal }: RowSorting,
+  open: () => Promise<FileScratch>,
+  textOf: (item: Item, position: number) => RowText,
 ): Promise<PreparedRows> {
   const recordOf = recordWriter(separator);
   const runs: SortedRun[] = [];
@@ -179,10 +206,11 @@ export async function sortRows(
     storedBytes = size.bytes;
   };
   try {
-    for await (const row of source) {
+    for await (const item of source) {
       if (size.bytes >= batchBytes) isOneBatch = false;
       if (!isOneBatch && size.bytes - storedBytes >= runBytes) await storePending();
-      const record = recordOf(row, ++size.rows);
+      const position = ++size.rows;
+      const record = recordOf(textOf(item, position), position);
       pending.push(record);
       size.bytes += endOf(record) - textStartOf(record);
     }

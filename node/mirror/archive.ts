@@ -1,18 +1,20 @@
 /** Reads earlier versions from a mirror, without a node. Nothing in the database is believed without a proof. */
-import { unhex } from '../../protocol/bytes.ts';
+import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
+import { InvalidRow } from '../../protocol/table/row.ts';
 import { isTrieRoot } from '../../protocol/table/trie/node.ts';
-import { UnpackingView } from '../client/feed/packed-trie.ts';
 import { type BuiltVersion, buildVersion } from '../client/feed/replica.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../client/tables/read/many-rows.ts';
 import { pagedVersion } from '../client/tables/read/paged-version.ts';
 import { trieVersion } from '../client/tables/read/trie-version.ts';
 import type { VersionPages } from '../client/tables/read/version.ts';
 import type { TableSession } from '../client/tables/session.ts';
+import { StorageError } from '../validator/storage/error.ts';
 import { TableError } from '../verifier/tables/error.ts';
 import type { MirrorDatabase } from './database.ts';
 import { findEntry, storedSeparator } from './schema.ts';
+import { StoredTries } from './stored-tries.ts';
 
 /** The number of rows that one query returns. */
 const readCount = 20_000;
@@ -83,31 +85,31 @@ async function* linesAt(
   }
 }
 
-/** @throws TableError MIRROR_DAMAGED */
+/** A version of format 2 is added to `tries`. @throws TableError MIRROR_DAMAGED */
 export async function rebuild(
   database: MirrorDatabase,
+  tries: StoredTries,
   prefix: string,
   lines: AsyncIterable<readonly string[]>,
   { version, root }: MirroredVersion,
 ): Promise<BuiltVersion> {
-  const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> =>
-    cid &&
-    buildVersion(
-      lines,
-      cid,
-      isTrieRoot(cid) ? await storedSeparator(database, prefix, version) : null,
-    );
+  const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> => {
+    if (cid === null || !isTrieRoot(cid)) return cid && buildVersion(lines, cid, null);
+    const added = await tries.add(lines, await storedSeparator(database, prefix, version));
+    return sameBytes(added, cid) ? { trie: tries.view(cid) } : null;
+  };
   const built = await build(parseCid(root)).catch((error: unknown) => {
-    if (error instanceof TableError) throw error;
-    if (error instanceof SyntaxError || error instanceof ProtocolError) return null;
-    throw error;
+    if (error instanceof InvalidRow || error instanceof SyntaxError) return null;
+    const isOfDisk = error instanceof StorageError || Object(error).code === 'TEMPORARY_FOLDER';
+    if (error instanceof TableError || isOfDisk || !(error instanceof ProtocolError)) throw error;
+    return null;
   });
   if (built === null) throw damaged(`the rows do not match the root of version ${version}`);
   return built;
 }
 
-async function readerOf(built: BuiltVersion): Promise<VersionPages> {
-  if ('trie' in built) return trieVersion(async (_, view) => view ?? new UnpackingView(built.trie));
+async function readerOf(built: BuiltVersion, tries: StoredTries): Promise<VersionPages> {
+  if ('trie' in built) return trieVersion(async (_, view) => view ?? tries.view(built.trie.root));
   const { blobs, pages } = built;
   const page = async (index: number) => blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
   return pagedVersion({ pages, page });
@@ -126,7 +128,10 @@ export type ArchiveRequest = Pick<TableSession, 'trust' | 'suite'> & {
   readonly at: number | 'before' | Date | undefined;
 };
 
-/** @throws TableError TABLE_UNKNOWN, TABLE_VERSION_UNKNOWN, MIRROR_DAMAGED, or the code of a failed audit */
+/**
+ * The rows of format 2 are kept in a temporary folder until the process ends.
+ * @throws TableError TABLE_UNKNOWN, TABLE_VERSION_UNKNOWN, MIRROR_DAMAGED, or the code of a failed audit
+ */
 export async function openArchived(
   database: MirrorDatabase,
   request: ArchiveRequest,
@@ -158,10 +163,11 @@ export async function openArchived(
   if (!state)
     throw unknown(`the mirror has no proof of version ${version}, in which the table is empty`);
 
-  const built = await rebuild(database, prefix, linesAt(database, prefix, version), stored);
+  const tries = new StoredTries(new AbortController().signal);
+  const built = await rebuild(database, tries, prefix, linesAt(database, prefix, version), stored);
   const states = [state, later?.proof].flatMap((proof) => (proof ? [new Uint8Array(proof)] : []));
   const table = unhex(address) ?? new Uint8Array(0);
-  const opened = { ...(await readerOf(built)), table, version, states };
+  const opened = { ...(await readerOf(built, tries)), table, version, states };
   const prove = async (keys: readonly string[]): Promise<ManyRows> => {
     const { proved, ...rows } = await proveRows(request, opened, keys);
     const { entry, fromMs, untilMs } = proved;

@@ -8,6 +8,7 @@
  * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
  * - `destination.ts` confirms, before each report of progress, that the rows are still where they were.
  * - `sqlite-file.ts` keeps a SQLite file fit to be copied, and reads one from a read-only folder.
+ * - `stored-replica.ts` follows a table of format 2, whose trie `stored-tries.ts` keeps in temporary files.
  * - `archive.ts` rebuilds earlier versions from the history, and proves their rows without a node.
  *
  * The only evidence that is stored is one state proof for each version, and a proved head every hour.
@@ -43,6 +44,8 @@ import {
   storeSeparator,
   upgradeMirror,
 } from './schema.ts';
+import { StoredReplica } from './stored-replica.ts';
+import { StoredTries } from './stored-tries.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
@@ -105,14 +108,17 @@ export async function runMirror(
   const memory: MirrorMemory = { failures: 0, prefix: undefined, first: undefined };
   for (;;) {
     let outage: TableError;
+    const tries = new StoredTries(session.signal);
     try {
       database ??= await options.open();
       waitsForever = !once;
-      return await follow({ session, table, source, database, memory }, options);
-    } catch (error) {
+      return await follow({ session, table, source, database, tries, memory }, options);
+    } catch (thrown) {
+      const error = tries.damageBehind(thrown) ?? thrown;
       if (!(error instanceof TableError) || error.code !== 'MIRROR_UNREACHABLE') throw error;
       outage = error;
     } finally {
+      await tries.close();
       await database?.close();
       database = undefined;
     }
@@ -129,11 +135,12 @@ type MirrorParts = {
   readonly table: Uint8Array;
   readonly source: FeedSource;
   readonly database: MirrorDatabase;
+  readonly tries: StoredTries;
   readonly memory: MirrorMemory;
 };
 
 async function follow(
-  { session, table, source, database, memory }: MirrorParts,
+  { session, table, source, database, tries, memory }: MirrorParts,
   options: MirrorOptions,
 ): Promise<MirrorProgress> {
   const { once, skipGaps } = options;
@@ -164,7 +171,9 @@ async function follow(
     if (once) return progress;
     await wait(behindPauseMs, session.signal);
   }
-  const after = await inTransaction(database, 'read', () => checkpointOf(database, entry, source));
+  const after = await inTransaction(database, 'read', () =>
+    checkpointOf(database, tries, entry, source),
+  );
   progress = { ...progress, version: after?.version ?? -1 };
   const since = memory.first ?? options.since;
   if (after !== undefined && memory.first === undefined) {
@@ -198,6 +207,7 @@ async function follow(
   for await (const next of followFeed(session, table, source, {
     after,
     snapshot,
+    makeTries: (_, blobs) => new StoredReplica(tries, source, blobs),
     once,
     skipGaps,
     onHead,
@@ -218,6 +228,7 @@ async function follow(
 
 async function checkpointOf(
   database: MirrorDatabase,
+  tries: StoredTries,
   { address, prefix }: MirrorEntry,
   source: FeedSource,
 ): Promise<FeedOptions['after']> {
@@ -231,7 +242,7 @@ async function checkpointOf(
     if ((await rowCount(database, prefix)) === 0) return undefined;
     throw damaged(`${prefix}_rows has rows, although the mirror has stored none`);
   }
-  const built = await rebuild(database, prefix, currentLines(database, prefix), last);
+  const built = await rebuild(database, tries, prefix, currentLines(database, prefix), last);
   const { version } = last;
   const root = parseCid(last.root)!;
   // Without a record of this version, the feed meets the same gap, and can only replace all rows that differ.

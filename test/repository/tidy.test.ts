@@ -54,7 +54,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/validator/network/'],
   [
     /^#job-host$/,
-    'node/client/(jobs/library|verify|tables/tables|tables/read/statements|attest/attestation).ts',
+    'node/(client/(jobs/library|verify|tables/tables|tables/read/statements|attest/attestation)|mirror/stored-tries).ts',
   ],
   [/^#python-tools$/, 'node/client/verify.ts'],
   [/^classic-level$/, 'node/validator/storage/'],
@@ -65,7 +65,8 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@nats-io\//, 'node/validator/fleet/'],
   [/^merkletreejs$/, 'node/base/merkle-tree.ts'],
   [/^@hono\/zod-openapi$/, 'node/(validator/api|api-schema)/'],
-  [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/validator/api/'],
+  [/^(hono|@hono\/.*)$|^hono\//, 'node/validator/api/'],
+  [/^@prometheus-io\/client$/, 'node/(validator/api/|mirror/metrics.ts)'],
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|pino)$/, 'node/validator/operator/'],
   [/^env-paths$/, 'node/base/(paths.ts|cache/)'],

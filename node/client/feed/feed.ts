@@ -29,7 +29,7 @@ import {
   type ReplayParts,
   replayRecord,
 } from './replay.ts';
-import { type BuiltVersion, Replica } from './replica.ts';
+import { type BuiltVersion, Replica, type TrieReplicaMaker } from './replica.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError, isGap } from './source.ts';
 import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
 
@@ -54,6 +54,8 @@ export type FeedOptions = {
   readonly after?: (FeedPosition & { readonly built?: BuiltVersion | undefined }) | undefined;
   /** Without `after`, the feed begins with a snapshot of this version. Default: the latest. */
   readonly snapshot?: ProvedPosition | undefined;
+  /** Keeps the rows of format 2 elsewhere than in memory. Read a version's changes before you take the next. */
+  readonly makeTries?: TrieReplicaMaker | undefined;
   /** Replaces the versions that the node no longer has with one snapshot of the net changes. */
   readonly skipGaps?: boolean | undefined;
   /** Ends the feed at the version that is the latest when it begins. */
@@ -71,7 +73,7 @@ export async function* followFeed(
   options: FeedOptions,
 ): AsyncGenerator<FeedVersion & { readonly separator: string | null | undefined }> {
   const { signal } = session;
-  const replica = new Replica(source, options.after?.built);
+  const replica = new Replica(source, options.after?.built, options.makeTries);
   const programs = programLoader(session, source);
   const parts = { table, source, replica, sandboxFor: programs.sandboxFor };
   let position: FeedPosition | undefined = options.after;
@@ -94,8 +96,8 @@ export async function* followFeed(
           gapCount = 0;
           position = { version: step.version, root: step.root, next: step.next };
           if (step.kind === 'failed') continue;
-          await replica.keepOnly(position);
           yield { ...step, separator: await replica.separatorAt(position) };
+          await replica.keepOnly(position);
         }
       } catch (error) {
         if (!isGap(error)) throw error;

@@ -4,6 +4,7 @@ import type { TableFailure } from '../../../protocol/table/failure.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { emptyTableList } from '../../../protocol/table/paged/page.ts';
 import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
+import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { Streamed } from '../../verifier/tables/batch.ts';
 import type { VersionName } from '../tables/read/version.ts';
@@ -32,13 +33,18 @@ export type RunEnd =
 export type FormatReplica = {
   /** Runs work on a version, and keeps the version that it makes. */
   run<T extends RunEnd>(at: VersionName, work: TableWork<T>, box: TableSandbox | null): Promise<T>;
-  /** Reads only what differs. The result can be read at any later time. */
+  /** Reads only what differs. The result can be read until the next `keepOnly`. */
   compare(from: VersionName, to: VersionName): Promise<Iterable<TextChange>>;
   lines(at: VersionName): LineChunks;
   /** Adds the version that has these rows, and returns its root. */
   add(chunks: LineChunks, separator: string | null): Promise<Uint8Array>;
   /** Frees everything that this version does not contain. */
   keepOnly(at: VersionName): Promise<void>;
+};
+
+/** A copy of a table of format 2. */
+export type TrieFormatReplica = FormatReplica & {
+  readonly trieAt: (at: VersionName) => Promise<Pick<TrieView, 'separator' | 'top'>>;
 };
 
 /** Yields the lines for each of the 256 first bytes of a path, in order. */
@@ -59,16 +65,19 @@ export async function* byFirstByte(
     yield [first, [...encoded.splice(0).flatMap((one) => linesOfBytes(one)), ...loose.splice(0)]];
 }
 
-function* rowsIn(pages: Iterable<Uint8Array>): Generator<readonly [string, string]> {
+/** Lines, or their bytes. */
+export type LinePage = Uint8Array | readonly string[];
+
+function* rowsIn(pages: Iterable<LinePage>): Generator<readonly [string, string]> {
   for (const page of pages)
-    for (const line of linesOfBytes(page))
+    for (const line of page instanceof Uint8Array ? linesOfBytes(page) : page)
       yield [textAt(line), line.slice(textEnd(line, 1) + 1, -1)];
 }
 
 /** Compares the lines of two versions. Only the rows of the side `few` are in memory at once. */
 export function* changesBetween(
-  few: Iterable<Uint8Array>,
-  many: Iterable<Uint8Array>,
+  few: Iterable<LinePage>,
+  many: Iterable<LinePage>,
   isFewEarlier: boolean,
 ): Generator<TextChange> {
   const values = new Map(rowsIn(few));

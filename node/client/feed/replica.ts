@@ -11,6 +11,7 @@ import {
   type FormatReplica,
   type LineChunks,
   type TextChange,
+  type TrieFormatReplica,
 } from './format-replica.ts';
 import { packedTrieOf } from './packed-trie.ts';
 import { buildPages, PagedReplica } from './paged-replica.ts';
@@ -41,16 +42,20 @@ export async function buildVersion(
   }
 }
 
+/** Makes a copy of format 2 that is not in memory. It already has any version that was built. */
+export type TrieReplicaMaker = (source: FeedSource, blobs: TableBlobs) => TrieFormatReplica;
+
 export class Replica {
   readonly blobs: TableBlobs;
   readonly #paged: PagedReplica;
-  readonly #tries: TrieReplica;
+  readonly #tries: TrieFormatReplica;
 
-  constructor(source: FeedSource, built?: BuiltVersion) {
+  constructor(source: FeedSource, built?: BuiltVersion, makeTries?: TrieReplicaMaker) {
     this.blobs = built && 'blobs' in built ? built.blobs : new TableBlobs();
     this.#paged = new PagedReplica(source, this.blobs);
-    this.#tries = new TrieReplica(source, this.blobs);
-    if (built && 'trie' in built) this.#tries.keep(built.trie);
+    this.#tries =
+      makeTries?.(source, this.blobs) ??
+      new TrieReplica(source, this.blobs, built && 'trie' in built ? built.trie : undefined);
   }
 
   #formatOf({ root }: VersionName): FormatReplica {
@@ -75,7 +80,7 @@ export class Replica {
     return this.#tries.add(this.#formatOf(at).lines(at), null);
   }
 
-  /** The result can be read at any later time. */
+  /** The result can be read until the next `keepOnly`. */
   async compare(from: VersionName, to: VersionName): Promise<Iterable<TextChange>> {
     const separator = await this.separatorAt(to);
     const replica = this.#formatOf(to);

@@ -12,7 +12,7 @@ import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
 import type { TablePage } from '../../../protocol/table/paged/page.ts';
-import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
+import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { noteProved } from '../http/any-node.ts';
@@ -20,6 +20,7 @@ import { retryWhileDown } from '../http/retry.ts';
 import { fetchBlob } from '../tables/local/reexecute.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
 import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
+import type { VersionName } from '../tables/read/version.ts';
 import { fromAnyNode, type TableSession } from '../tables/session.ts';
 
 /** `proof` is a state proof, and `timeMs` the time of its block. */
@@ -56,6 +57,19 @@ export function gapError(what: string): TableError {
 
 export const isGap = (error: unknown): boolean =>
   error instanceof TableError && error.code === 'TABLE_FEED_GAP';
+
+/** A view of a version in format 2 that has opened nothing yet. @throws TableError TABLE_FEED_GAP */
+export async function fetchTop(
+  source: FeedSource,
+  { version, root }: VersionName,
+): Promise<TrieView> {
+  // An empty table needs nothing but its separator.
+  const view =
+    (await source.witness(version, root, [])) ??
+    new TrieView((await source.head()).head.separator ?? null, null);
+  if (!sameBytes(view.root, root)) throw gapError(`the rows of version ${version}`);
+  return view;
+}
 
 /** `head` is undefined if the table is proved not to exist. */
 async function provedEntry(

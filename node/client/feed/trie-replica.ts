@@ -1,5 +1,5 @@
 /** A follower's copy of a table of format 2, in memory. It fetches what it lacks as witnesses. */
-import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
@@ -21,10 +21,10 @@ import { wrongAnswer } from '../tables/read/read.ts';
 import type { VersionName } from '../tables/read/version.ts';
 import {
   changesBetween,
-  type FormatReplica,
   type LineChunks,
   type RunEnd,
   type TextChange,
+  type TrieFormatReplica,
 } from './format-replica.ts';
 import {
   differingPairs,
@@ -38,7 +38,7 @@ import {
   type TriePair,
   UnpackingView,
 } from './packed-trie.ts';
-import { type FeedSource, gapError } from './source.ts';
+import { type FeedSource, fetchTop, gapError } from './source.ts';
 
 /** Work gets a new view once it has decoded this many subtrees, which frees them. */
 const unpackedCountMax = 4_096;
@@ -58,33 +58,28 @@ function piecesOf(stub: TrieNode): TrieGap {
 /** Work on a complete trie need not look for gaps. Later versions inherit that without another pass. */
 type KeptTrie = PackedTrie & { isComplete: boolean | undefined };
 
-export class TrieReplica implements FormatReplica {
+export class TrieReplica implements TrieFormatReplica {
   readonly #source: FeedSource;
   readonly #blobs: TableBlobs;
   /** The versions, by their roots. */
   readonly #tries = new Map<string, KeptTrie>();
 
-  constructor(source: FeedSource, blobs: TableBlobs) {
+  constructor(source: FeedSource, blobs: TableBlobs, known?: PackedTrie) {
     this.#source = source;
     this.#blobs = blobs;
+    if (known !== undefined) this.#keep(known);
   }
 
   /** Returns its root. */
-  keep({ separator, top }: PackedTrie, isComplete?: boolean): Uint8Array {
+  #keep({ separator, top }: PackedTrie, isComplete?: boolean): Uint8Array {
     const root = trieRoot(separator, top);
     this.#tries.set(hex(root), { separator, top: top && packed(top), isComplete });
     return root;
   }
 
-  async trieAt({ version, root }: VersionName): Promise<KeptTrie> {
-    if (!this.#tries.has(hex(root))) {
-      const witness = await this.#source.witness(version, root, []);
-      // An empty table needs nothing but its separator.
-      const separator = witness ? null : ((await this.#source.head()).head.separator ?? null);
-      if (!sameBytes(this.keep(witness ?? { separator, top: null }), root))
-        throw gapError(`the rows of version ${version}`);
-    }
-    return this.#tries.get(hex(root))!;
+  async trieAt(at: VersionName): Promise<KeptTrie> {
+    if (!this.#tries.has(hex(at.root))) this.#keep(await fetchTop(this.#source, at));
+    return this.#tries.get(hex(at.root))!;
   }
 
   /** Fills at least one of the first gaps, so a node cannot keep a caller's loop going. */
@@ -132,7 +127,7 @@ export class TrieReplica implements FormatReplica {
     const made: RunEnd = end;
     // A group leaves its trie, and a bulk batch only its patch.
     if ('root' in made && made.patch)
-      this.keep(tries.get(made.root) ?? (await this.#patched(at, base, made.patch)), isComplete);
+      this.#keep(tries.get(made.root) ?? (await this.#patched(at, base, made.patch)), isComplete);
     return end;
   }
 
@@ -181,7 +176,7 @@ export class TrieReplica implements FormatReplica {
   }
 
   async add(chunks: LineChunks, separator: string | null): Promise<Uint8Array> {
-    return this.keep(await packedTrieOf(chunks, separator));
+    return this.#keep(await packedTrieOf(chunks, separator));
   }
 
   async keepOnly({ root }: VersionName): Promise<void> {

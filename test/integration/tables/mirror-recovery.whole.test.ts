@@ -16,6 +16,7 @@ import { type MirrorDatabase, openDatabase } from '../../../node/mirror/database
 import { type MirrorOptions, runMirror } from '../../../node/mirror/mirror.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
 import { hex } from '../../../protocol/bytes.ts';
+import { anwansi, newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { isLong } from '../../support/effort.ts';
 import { checkMirror, type ModelRows } from '../../support/tables/history.ts';
@@ -298,6 +299,43 @@ test('each start names its SQL tables, and warns if another table has the usual 
     expect(err).toContain(`SQL tables ${rows}, `);
     expect(err).toMatch(new RegExp(`warning bank_rows belongs to another table.*query ${rows}`));
   }
+});
+
+test('a mirror of format 2 reports its lag, rebuilds a lost trie, and leaves no files', async () => {
+  const place = newPlace();
+  const words = ['table', 'mirror', 'trie', newFile(), '--api', site.url, '--metrics-port', '0'];
+  const tries = (): string[] =>
+    fs
+      .readdirSync(place.temporary, { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.trie'))
+      .map((name) => join(place.temporary, name));
+  const write = (message: number) =>
+    site.tables.apply('trie', { isEdit: true, messages: [{ key: `b/${message}`, message }] });
+  const { child, says, ended } = startAnwansi(words, { place });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let err = '';
+  child.stderr!.on('data', (text: string) => (err += text));
+  await says('complete up to');
+  const metrics = async () => (await fetch(/http:\S+\/metrics/.exec(err)![0])).text();
+  const isCurrent = async (version: number): Promise<boolean> => {
+    const sql = 'select version from anwansi_mirrors';
+    const [stored] = await inDatabase(words[3]!, (one) => one.query<{ version: number }>(sql));
+    return stored!.version === version && /^anwansi_mirror_lag_versions 0$/m.test(await metrics());
+  };
+  const { version } = await write(1);
+  await until('the mirror is up to date', () => isCurrent(version));
+  expect(await metrics()).toMatch(/^anwansi_mirror_lag_seconds \d/m);
+
+  for (const file of tries()) fs.writeFileSync(file, Buffer.alloc(fs.statSync(file).size));
+  const last = await write(2);
+  await says('are lost or damaged');
+  await until('the mirror has recovered', () => isCurrent(last.version));
+  child.kill('SIGKILL');
+  await ended;
+  expect(tries()).not.toEqual([]);
+  expect((await anwansi([...words, '--once'], { place })).exitCode).toBe(0);
+  expect(tries()).toEqual([]);
+  await place.remove();
 });
 
 describe('a SQLite file', () => {

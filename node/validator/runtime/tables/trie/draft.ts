@@ -3,20 +3,19 @@ import { assert } from '../../../../../protocol/assert.ts';
 import { type Paced, pause } from '../../../../../protocol/pace.ts';
 import { bytesOfLines } from '../../../../../protocol/table/row.ts';
 import { applyChanges } from '../../../../../protocol/table/trie/changes.ts';
-import {
-  hashedTrieOf,
-  isSameTrie,
-  type TrieNode,
-} from '../../../../../protocol/table/trie/node.ts';
+import { hashedTrieOf, isSameTrie, TrieNode } from '../../../../../protocol/table/trie/node.ts';
 import { changesIn } from '../../../../../protocol/table/trie/patch.ts';
 import { allPaths, bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
 import { grains, selectPaced, spanQuery } from '../../../../../protocol/table/trie/view.ts';
+import { runInSlices } from '../../../../base/async.ts';
 import { unlessLost, unlessLostPaced } from '../../../storage/trie/chunks.ts';
 import type { LaneUpdate } from '../../../storage/trie/lane-updates.ts';
 import type { Buckets, StoredTrie, TrieVersions } from '../../../storage/trie/versions.ts';
 
 /** The number of changes that the reference saves together, or of chunks that are relocated without a pause. */
 const sliceCount = 256;
+/** The number of chunks that a relocation moves, besides twice those that were written since the last one. */
+const relocatedCountMin = 256;
 
 /** A bucket with a lost chunk drops out of the draft. The caller must keep the segments pinned. */
 export class VersionDraft {
@@ -121,6 +120,11 @@ export class VersionDraft {
     return count;
   }
 
+  /** The stub of a bucket so far. Undefined if the bucket has dropped out. */
+  bucket(index: number): TrieNode | null | undefined {
+    return this.#buckets.get(index);
+  }
+
   /** The target's buckets, with places for those that have come out the same here. */
   matching(target: Buckets): Buckets {
     return target.map((stub, bucket) => {
@@ -130,6 +134,29 @@ export class VersionDraft {
       return isSound && isSameTrie(own, stub) ? own : stub;
     });
   }
+}
+
+/**
+ * Moves old chunks in proportion to the new ones, so that garbage cannot outgrow the rows.
+ * @returns False if there is little garbage.
+ */
+export function relocateVersion(
+  versions: TrieVersions,
+  root: Uint8Array,
+  signal: AbortSignal,
+  countMin: number = relocatedCountMin,
+): Promise<boolean> {
+  return versions.pinned(async (): Promise<boolean> => {
+    const version = versions.get(root);
+    if (version === null) return false;
+    const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
+    const draft = new VersionDraft(versions, version, held);
+    const countMax = 2 * versions.changedChunkCount + countMin;
+    versions.changedChunkCount = 0;
+    if ((await runInSlices(draft.relocate(countMax), signal)) === 0) return false;
+    versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
+    return true;
+  });
 }
 
 /** Divides a list in any order by bucket. @throws InvalidRow */

@@ -20,12 +20,10 @@ import { runInSlices, turns } from '../../../../base/async.ts';
 import { askedPageCountMax } from '../../../network/fetch/page-requests.ts';
 import { bucketsOf, type TrieVersions } from '../../../storage/trie/versions.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
-import { VersionDraft } from './draft.ts';
+import { relocateVersion, VersionDraft } from './draft.ts';
 
 /** A node that is further behind copies its buckets instead: in versions, and in multiples of the table. */
 const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
-/** The number of chunks that a relocation moves, besides twice those that were written since the last one. */
-const relocatedCountMin = 256;
 /** The number of chunks that one compaction moves. */
 const compactedCountMax = 4_096;
 const cachedCount = 8;
@@ -131,19 +129,8 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
     return true;
   };
 
-  /** Moves old chunks in proportion to the new ones, so that garbage cannot outgrow the rows. */
-  const relocate = ({ versions, signal }: Following, root: Uint8Array, countMin: number) =>
-    versions.pinned(async (): Promise<boolean> => {
-      const version = versions.get(root);
-      if (version === null) return false;
-      const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
-      const draft = new VersionDraft(versions, version, held);
-      const countMax = 2 * versions.changedChunkCount + countMin;
-      versions.changedChunkCount = 0;
-      if ((await runInSlices(draft.relocate(countMax), signal)) === 0) return false;
-      versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
-      return true;
-    });
+  const relocate = ({ versions, signal }: Following, root: Uint8Array, countMin?: number) =>
+    relocateVersion(versions, root, signal, countMin);
   const inBackground = (of: Following, work: () => Promise<unknown>): void => {
     exclusive(hex(of.table), work).catch((reason: unknown) => {
       if (!of.signal.aborted) failed(reason);
@@ -163,7 +150,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
       }
     });
     // The next group can run meanwhile. Its patch waits, so that it shares the moved chunks.
-    inBackground(of, async () => latest && relocate(of, latest, relocatedCountMin));
+    inBackground(of, async () => latest && relocate(of, latest));
     await applied;
   };
 
@@ -180,7 +167,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
       await reaching.get(name);
     },
     compact: (of, root) => exclusive(hex(of.table), () => relocate(of, root, compactedCountMax)),
-    relocateLater: (of, root) => inBackground(of, () => relocate(of, root, relocatedCountMin)),
+    relocateLater: (of, root) => inBackground(of, () => relocate(of, root)),
     drained: () => settled(null),
   };
 }
