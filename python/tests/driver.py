@@ -6,10 +6,12 @@ import sys
 import threading
 import traceback
 from itertools import islice
+from types import SimpleNamespace
 from typing import Any
 
 from anwansi.client import AnwansiError, Client, Table, parse_request
 from anwansi.client.batch import encode_batch
+from anwansi.client.keys import Account
 
 printing = threading.Lock()
 # Calls with the same `handle` share a table, which remembers the versions that it has seen.
@@ -21,7 +23,11 @@ def run(call: dict[str, Any]) -> Any:
         return encode_batch(json.loads(call["json"])).lines
     if call["method"] == "parse_request":
         return parse_request(call["request"])
-    table = Client(**call["client"]).table(call["table"])
+    if "signer" in call["client"]:
+        # The seeds of the key that it names, and of the key that it signs with.
+        named, used = (Account(bytes.fromhex(seed)) for seed in call["client"]["signer"])
+        call["client"]["signer"] = SimpleNamespace(public_key=named.public_key, sign=used.sign)
+    table = tables.get(call.get("handle")) or Client(**call["client"]).table(call["table"])
     if "handle" in call:
         table = tables.setdefault(call["handle"], table)
     if call["method"] == "follow":

@@ -11,6 +11,7 @@ The node is never believed. Everything that is returned has been checked against
 - `ids.py` walks through the attempts of an id. `order.py` sends each attempt and follows it.
 - `transaction.py` builds what is signed, for the entry point that `programs.py` finds.
 - `reader.py` fetches proofs through `node.py`, and gives them to `anwansi.checker`.
+- `node_list.py` repeats a request and its checks on other nodes.
 - `outcomes.py` and `ranges.py` check what is too large to come with its proof.
 - `calls.py`, `indexes.py` and `events.py` serve definitions, on a version from `versions.py`.
 - `private.py` hides and opens private fields. Import its functions from there.
@@ -22,6 +23,8 @@ from .calls import Called
 from .errors import ApiError, ClientError, EventsMissedError, RefusalError, TableError
 from .events import Event, EventPage
 from .indexes import CollectionRow, IndexPage
+from .keys import Signer
+from .node_list import ListedNode
 from .outcomes import Applied, Outcome
 from .table import Client, Row, RowRange, Table
 
@@ -37,11 +40,13 @@ __all__ = [
     "EventPage",
     "EventsMissedError",
     "IndexPage",
+    "ListedNode",
     "Message",
     "Outcome",
     "RefusalError",
     "Row",
     "RowRange",
+    "Signer",
     "Table",
     "TableError",
     "parse_request",

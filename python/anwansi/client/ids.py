@@ -12,7 +12,7 @@ from ..checker.proofs import blob_cid
 from ..checker.values import types
 from ..errors import AnwansiError
 from .errors import TableError
-from .node import number_in
+from .node import current_status, number_in
 from .order import RESEND_COUNT_MAX, Order
 from .outcomes import Applied, failure_of, result_of
 from .reader import Entry
@@ -88,7 +88,7 @@ class IdWrite:
 
     def _later_attempt(self, number: int, start_ms: int) -> tuple[Order, Entry]:
         order = Order(self.write, attempt_tag(self.id, number))
-        time_ms = number_in(self.write.reader.node.view("/v1/status"), "final", "timeMs")
+        time_ms = number_in(current_status(self.write.reader.node), "final", "timeMs")
         if time_ms - start_ms > ID_WINDOW_MS:
             # A proof that the attempt was not made until some time moves its start to that time.
             if (receipt := order.follow(start_ms, time_ms - 1)) is not None:

@@ -1,16 +1,47 @@
-"""Reads the key files and token files that the command line writes."""
+"""Signers, and the key files and token files that the command line writes."""
 
 import os
 import re
 from pathlib import Path
+from typing import Protocol
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from ..checker.proofs import secret
-from .errors import ClientError
+from ..signatures import signed_by
+from .errors import ClientError, demand
 
 FILE_BYTES_MAX = 4_096
+
+
+class Signer(Protocol):
+    """An Ed25519 key that may be outside this process. Threads can call `sign` concurrently."""
+
+    @property
+    def public_key(self) -> bytes: ...
+
+    def sign(self, message: bytes, /) -> bytes: ...
+
+
+class CheckedSigner:
+    """A caller's signer. Its failures become errors that can say `may_be_applied`."""
+
+    def __init__(self, signer: Signer) -> None:
+        key, sign = getattr(signer, "public_key", None), getattr(signer, "sign", None)
+        is_valid = isinstance(key, bytes) and len(key) == 32 and callable(sign)
+        demand(is_valid, "a signer needs a `public_key` of 32 bytes, and a method `sign`")
+        self.public_key, self._signer = signer.public_key, signer
+
+    def sign(self, message: bytes) -> bytes:
+        try:
+            signature = self._signer.sign(message)
+        except Exception as error:
+            raise ClientError("ACCOUNT_SIGNER_FAILED", f"the signer has failed: {error}") from error
+        if not (isinstance(signature, bytes) and signed_by(self.public_key, message, signature)):
+            reason = f"the signer did not return an Ed25519 signature of {self.public_key.hex()}"
+            raise ClientError("ACCOUNT_SIGNATURE_WRONG", reason)
+        return signature
 
 
 class Account:

@@ -7,11 +7,13 @@ import ssl
 import threading
 import time
 import warnings
+from abc import ABC, abstractmethod
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from copy import copy
 from email.utils import mktime_tz, parsedate_tz
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import Any, Self
+from typing import Any, Self, TypeVar
 from urllib.parse import urlsplit
 
 from ..errors import AnwansiError
@@ -23,9 +25,72 @@ RETRY_PAUSE_SECONDS = 0.5
 CONNECT_SECONDS_MAX = 4
 TRANSIENT_STATUSES = (408, 429, 502, 503, 504)
 TRANSIENT_CODES = ("CLIENT_UNREACHABLE", "CLIENT_BROKEN_OFF", "CLIENT_TIMEOUT", "CLIENT_PROXY_BUSY")
+BEHIND_CODE = "CLIENT_NODE_BEHIND"
+STALE_MS = 20_000
+
+T = TypeVar("T")
 
 
-class Node:
+class Source(ABC):
+    """One node, or a list of nodes."""
+
+    timeout: float
+    _deadline: float | None = None
+
+    @abstractmethod
+    def ask(self, attempt: Callable[["Node"], T], flaw_of: Callable[[T], float] | None = None) -> T:
+        """Runs a request with its checks. A list goes on to its next node if they raise an error.
+
+        It also goes on if the answer's flaw is not 0, and then settles for the smallest flaw.
+        """
+
+    def latest_block(self, verified: tuple[int, int] = (0, 0)) -> tuple[int, int]:
+        """The epoch and height that a current proof must reach. A list advances to `verified`."""
+        return 0, 0
+
+    def move_on(self, waiting_since: float | None = None) -> bool:
+        """Prefers another node, at once or after a long wait. True if the wait has seen a move."""
+        return False
+
+    def retrying(self, seconds: float) -> Self:
+        """The same node for one write: requests are repeated while it is down, until a deadline."""
+        node = copy(self)
+        node._deadline = time.monotonic() + seconds
+        return node
+
+    def view(
+        self,
+        path: str,
+        body: bytes | None = None,
+        flaw_of: Callable[[dict[str, Any]], float] | None = None,
+    ) -> dict[str, Any]:
+        def attempt(node: Node) -> dict[str, Any]:
+            view = _json_object(node.fetch(path, JSON_BYTES_MAX, body))
+            if view is None:
+                raise ClientError("CLIENT_ANSWER_MALFORMED", f"{path} is not a JSON object")
+            return view
+
+        return self.ask(attempt, flaw_of)
+
+    def _repeat(self, request: Callable[[float], T]) -> T:
+        if self._deadline is None:
+            return request(self.timeout)
+        last: AnwansiError | None = None
+        while (left := self._deadline - time.monotonic()) > 0:
+            try:
+                return request(min(left, self.timeout))
+            except (ApiError, ClientError) as error:
+                if not is_transient(error):
+                    raise
+                left = max(0, self._deadline - time.monotonic())
+                # A request that the deadline has cut short says less than the one before it.
+                last = error if left > 0 or last is None else last
+                time.sleep(min(left, max(error.retry_after_seconds, RETRY_PAUSE_SECONDS)))
+        cause = "" if last is None else f" (last error: {last.code}: {last.message})"
+        raise TableError("TABLE_WRITE_TIMEOUT", f"the write has no outcome yet{cause}") from last
+
+
+class Node(Source):
     def __init__(
         self, url: str, token: str | None, timeout: float, tls: ssl.SSLContext | None = None
     ) -> None:
@@ -51,36 +116,12 @@ class Node:
                 warnings.warn(text, stacklevel=3)
         # The address of the last connection, in a list that the copies of this object share.
         self._reached: list[object] = [None]
-        self._deadline: float | None = None
 
-    def retrying(self, seconds: float) -> Self:
-        """The same node for one write: requests are repeated while it is down, until a deadline."""
-        node = copy(self)
-        node._deadline = time.monotonic() + seconds
-        return node
+    def ask(self, attempt: Callable[["Node"], T], flaw_of: Callable[[T], float] | None = None) -> T:
+        return attempt(self)
 
     def fetch(self, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
-        if self._deadline is None:
-            return self._exchange(path, bytes_max, body, self.timeout)
-        last: AnwansiError | None = None
-        while (left := self._deadline - time.monotonic()) > 0:
-            try:
-                return self._exchange(path, bytes_max, body, min(left, self.timeout))
-            except (ApiError, ClientError) as error:
-                if not _is_transient(error):
-                    raise
-                left = max(0, self._deadline - time.monotonic())
-                # A request that the deadline has cut short says less than the one before it.
-                last = error if left > 0 or last is None else last
-                time.sleep(min(left, max(error.retry_after_seconds, RETRY_PAUSE_SECONDS)))
-        cause = "" if last is None else f" (last error: {last.code}: {last.message})"
-        raise TableError("TABLE_WRITE_TIMEOUT", f"the write has no outcome yet{cause}") from last
-
-    def view(self, path: str, body: bytes | None = None) -> dict[str, Any]:
-        view = _json_object(self.fetch(path, JSON_BYTES_MAX, body))
-        if view is None:
-            raise ClientError("CLIENT_ANSWER_MALFORMED", f"{path} is not a JSON object")
-        return view
+        return self._repeat(lambda timeout: self._exchange(path, bytes_max, body, timeout))
 
     def _connect(self, ends: float) -> socket.socket:
         """Unlike `socket.create_connection`, it leaves time for each address of the host."""
@@ -148,6 +189,18 @@ class Node:
         return content
 
 
+def staleness(time_ms: int) -> float:
+    """The flaw of a chain time, which is 0 if it is near this computer's clock."""
+    return max(0, abs(1_000 * time.time() - time_ms) - STALE_MS)
+
+
+def current_status(source: Source) -> dict[str, Any]:
+    def flaw_of(status: dict[str, Any]) -> float:
+        return staleness(number_in(status, "final", "timeMs")) + (status.get("sync") != "synced")
+
+    return source.view("/v1/status", flaw_of=flaw_of)
+
+
 def number_in(view: object, *path: str) -> int:
     """Reads a whole number, which the API writes as a string if it can have 64 bits."""
     for name in path:
@@ -211,9 +264,9 @@ def _error_of(status: int, content: bytes) -> AnwansiError:
     return error
 
 
-def _is_transient(error: AnwansiError) -> bool:
+def is_transient(error: AnwansiError) -> bool:
     if isinstance(error, ApiError):
         is_overload = error.code in ("API_OVERLOADED", "POOL_FULL")
         return is_overload or (error.is_retryable and error.status in TRANSIENT_STATUSES)
     is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
-    return error.code in TRANSIENT_CODES and not is_untrusted
+    return error.code in (*TRANSIENT_CODES, BEHIND_CODE) and not is_untrusted

@@ -43,6 +43,7 @@ class Order:
         try:
             return self._send()
         except AnwansiError:
+            self.write.reader.node.move_on()
             # The order can exist despite a refusal: the node may lie, or another call has sent it.
             with suppress(AnwansiError):
                 found = self._await_receipt()
@@ -53,10 +54,12 @@ class Order:
 
     def follow(self, earliest_ms: int, latest_ms: int) -> Entry | None:
         """None proves that no order with the tag was made between these chain times."""
+        began = time.monotonic()
         while (fate := self._fate(earliest_ms, latest_ms)) == "open":
             if isinstance(found := self._await_receipt(), Entry):
                 return found
             time.sleep(PAUSE_SECONDS)
+            self.write.reader.node.move_on(began)
         return fate if isinstance(fate, Entry) else None
 
     def _send(self) -> Entry:
@@ -84,6 +87,7 @@ class Order:
         """Bids again while the node lacks the order, because a node can restart or evict a bid."""
         if (refusal := self._submit(transaction)) is not None:
             raise refusal
+        began = time.monotonic()
         while not isinstance(found := self._await_receipt(), Entry):
             fate = self._fate(min(self.deadlines) - LIFE_MS_MAX, max(self.deadlines))
             if isinstance(fate, Entry):
@@ -94,6 +98,8 @@ class Order:
             time.sleep(PAUSE_SECONDS)
             if found == "unknown":
                 transaction.raise_price()
+            # A node may have swallowed the transaction, even if it says that the order is waiting.
+            if self.write.reader.node.move_on(began) or found == "unknown":
                 refusal = self._submit(transaction) or refusal
                 # After any other refusal, an earlier bid may still be ordered until it expires.
                 if refusal and refusal.code == "TABLE_OTHER_PROGRAM":
@@ -104,7 +110,9 @@ class Order:
     def _submit(self, transaction: Transaction) -> AnwansiError | None:
         """Returns the node's refusal, which proves nothing."""
         try:
-            view = self.write.reader.node.view("/v1/transactions", transaction.signed())
+            view = self.write.reader.node.view(
+                "/v1/transactions", transaction.signed(), lambda view: bool(view.get("reason"))
+            )
         except ApiError as error:
             if error.status != 422:
                 raise

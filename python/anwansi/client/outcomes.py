@@ -11,6 +11,7 @@ from ..checker.values import Refused, Type, data, struct
 from ..errors import AnwansiError
 from .batch import Batch
 from .errors import TableError, wrong_answer
+from .node import Node
 from .reader import Entry, Reader
 
 OUTCOME_BYTES_MAX = 4 * 2**20
@@ -52,9 +53,10 @@ class Applied:
 
 def result_of(reader: Reader, batch: Batch, receipt: Entry, repeated: bool) -> Applied:
     record = receipt.value.record
+    source = reader.node.retrying(FETCH_SECONDS)
     try:
-        outcomes = _fetch_outcomes(reader.retrying(FETCH_SECONDS), batch, receipt.value)
-    except (AnwansiError, Refused):
+        outcomes = source.ask(lambda node: _fetch_outcomes(node, reader, batch, receipt.value))
+    except AnwansiError:
         outcomes = None
     return Applied(record.version + 1, outcomes, repeated, receipt.proof)
 
@@ -67,18 +69,21 @@ def failure_of(receipt: Entry) -> TableError:
     return error
 
 
-def _fetch_outcomes(reader: Reader, batch: Batch, order: Any) -> list[Outcome] | None:
+def _fetch_outcomes(node: Node, reader: Reader, batch: Batch, order: Any) -> list[Outcome] | None:
     record, root = order.record, getattr(order, "outcomes", None)
     path = f"orders/{record.writer.hex()}/{record.tag}"
     if root is not None:
-        given = OUTCOMES.read(reader.fetch(f"{path}/outcomes", OUTCOMES.bytes_max))
+        try:
+            given = OUTCOMES.read(reader.fetch(node, f"{path}/outcomes", OUTCOMES.bytes_max))
+        except Refused:
+            raise wrong_answer("outcomes that cannot be read") from None
         lines, ends = _lines(batch.lines), _lines(given.outcomes)
         if len(ends) != len(lines) or outcome_root(lines, ends) != root:
             raise wrong_answer("outcomes that do not match the receipt")
         return list(map(_transaction_outcome, batch.keys, lines, ends))
     refusals = b""
     if record.refusals is not None:
-        refusals = reader.fetch(f"{path}/refusals", REFUSAL_BYTES_MAX)
+        refusals = reader.fetch(node, f"{path}/refusals", REFUSAL_BYTES_MAX)
         if blob_cid(refusals) != record.refusals:
             raise wrong_answer("refusals that do not match the receipt")
     return step_outcomes(batch.keys, refusals)

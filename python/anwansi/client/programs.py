@@ -6,7 +6,7 @@ from io import BytesIO
 
 from ..checker.proofs import blob_cid
 from .errors import ClientError
-from .node import Node
+from .node import Node, Source
 
 PROGRAM_BYTES_MAX = 4 * 2**20
 CUSTOM_SECTION = 0
@@ -14,7 +14,11 @@ EXPORT_SECTION = 7
 DEFINITION_MARK = b"anwansi.definition"
 
 
-def fetch_program(node: Node, cid: bytes) -> bytes:
+def fetch_program(source: Source, cid: bytes) -> bytes:
+    return source.ask(lambda node: _program_from(node, cid))
+
+
+def _program_from(node: Node, cid: bytes) -> bytes:
     name = "b" + b32encode(cid).decode().lower().rstrip("=")
     program = node.fetch(f"/v1/blobs/{name}?fetch=true", PROGRAM_BYTES_MAX)
     if blob_cid(program) != cid:

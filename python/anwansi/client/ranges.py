@@ -20,6 +20,7 @@ from ..checker.trie import (
 from ..checker.values import Refused, encode
 from .batch import checked_key
 from .errors import TableError, wrong_answer
+from .node import Node
 from .reader import Entry, Reader
 
 ROW_COUNT_MAX = 16_384
@@ -43,19 +44,35 @@ def read_range(
     if limit is not None and not (type(limit) is int and 1 <= limit <= ROW_COUNT_MAX):
         raise TableError("TABLE_RANGE", f"the limit of a range is from 1 to {ROW_COUNT_MAX}")
     head = head or reader.head()
-    root, separator = head.value.root, getattr(head.value, "separator", None)
+    separator = getattr(head.value, "separator", None)
     if separator is None:
         raise TableError("TABLE_NO_SEPARATOR", "a range needs a table with a separator")
     if separator not in prefix or not start.startswith(prefix):
         reason = f"the prefix must contain {separator!r}, and the starting key must begin with it"
         raise TableError("TABLE_RANGE", reason)
+    return reader.node.ask(
+        lambda node: _range_from(node, reader, head, prefix, start, is_after, limit)
+    )
 
+
+def _range_from(
+    node: Node,
+    reader: Reader,
+    head: Entry,
+    prefix: str,
+    start: str,
+    is_after: bool,
+    limit: int | None,
+) -> tuple[dict[str, Any], bool, Entry]:
+    root, separator = head.value.root, head.value.separator
     pieces: list[Any] = []
     keys: list[str] = []
     for _ in range(ANSWER_COUNT_MAX):
         rest = (keys[-1], True) if keys else (start, is_after)
         query = _query(separator, prefix, *rest, count=(limit or ROW_COUNT_MAX) - len(keys))
-        answer = reader.fetch(f"versions/{head.value.version}/witness", ANSWER_BYTES_MAX, query)
+        answer = reader.fetch(
+            node, f"versions/{head.value.version}/witness", ANSWER_BYTES_MAX, query
+        )
         try:
             _, stubs, rows = matched(root, answer)
         except (Refused, UnicodeError):
@@ -84,13 +101,19 @@ def read_range(
 
 def read_rows(reader: Reader, head: Entry, keys: Sequence[str]) -> list[Any]:
     """The value of each key at one version, or None if it is absent (Z114)."""
+    return reader.node.ask(lambda node: _rows_from(node, reader, head, keys))
+
+
+def _rows_from(node: Node, reader: Reader, head: Entry, keys: Sequence[str]) -> list[Any]:
     missing = {key: path_of(checked_key(key), head.value.separator) for key in keys}
     found: dict[str, Any] = {}
     wrong = wrong_answer("a witness that does not show the requested rows")
     while missing:
         paths = map(bytes_of, missing.values())
         query = encode([[path, path[:-1] + b"\1", [0, 0, 0], 1] for path in paths])
-        answer = reader.fetch(f"versions/{head.value.version}/witness", ANSWER_BYTES_MAX, query)
+        answer = reader.fetch(
+            node, f"versions/{head.value.version}/witness", ANSWER_BYTES_MAX, query
+        )
         try:
             _, stubs, rows = matched(head.value.root, answer)
             found |= {key_of(row.line): json.loads(value_in(row.line)) for row in rows}

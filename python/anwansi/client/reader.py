@@ -11,8 +11,8 @@ from ..checker.proofs import uint64
 from ..checker.table import audited_table, checked_policy, proved_entry
 from ..checker.values import types
 from ..signatures import signed_by
-from .errors import ApiError, TableError, wrong_answer
-from .node import Node
+from .errors import ApiError, ClientError, TableError, wrong_answer
+from .node import BEHIND_CODE, Node, Source, staleness
 
 ORDER_WAIT_SECONDS = 10
 CODE_OF_CHECK = {
@@ -38,10 +38,15 @@ class Entry:
     def time_ms(self) -> int:
         return int(self.state.carried.final.timeMs)
 
+    @property
+    def block(self) -> tuple[int, int]:
+        """Times and heights alone can go back when an epoch ends (Q29)."""
+        return self.state.carried.final.epoch, self.state.carried.final.height
+
 
 @dataclass(frozen=True)
 class Reader:
-    node: Node
+    node: Source
     trust: Any
     network: bytes
     table: bytes
@@ -49,9 +54,9 @@ class Reader:
     def retrying(self, seconds: float) -> Self:
         return replace(self, node=self.node.retrying(seconds))
 
-    def fetch(self, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
+    def fetch(self, node: Node, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
         try:
-            return self.node.fetch(f"/v1/tables/{self.table.hex()}/{path}", bytes_max, body)
+            return node.fetch(f"/v1/tables/{self.table.hex()}/{path}", bytes_max, body)
         except ApiError as error:
             if error.code == "API_TABLE_UNKNOWN":
                 raise self._unknown() from error
@@ -71,21 +76,28 @@ class Reader:
     def row(self, key: str) -> tuple[Any, Entry]:
         """The row's value or None, and the head with the row's proof."""
         path = f"row?proof=true&key={quote(key, safe='')}"
-        data = self.fetch(path, types["table proof"].bytes_max)
-        proof = self._table_proof(data, b"table/" + self.table)
-        about = proof.about
-        if about.kind not in ("row", "trieRow") or about.key != key:
-            raise wrong_answer("a proof of another row")
-        [(_, value)] = proof.rows
-        return json.loads(value or "null"), Entry(proof.entry, proof.state, data)
+
+        def attempt(node: Node) -> Entry:
+            data = self.fetch(node, path, types["table proof"].bytes_max)
+            proof = self._table_proof(data, b"table/" + self.table)
+            if proof.about.kind not in ("row", "trieRow") or proof.about.key != key:
+                raise wrong_answer("a proof of another row")
+            return Entry(proof, proof.state, data)
+
+        found = self._latest(attempt)
+        [(_, value)] = found.value.rows
+        return json.loads(value or "null"), replace(found, value=found.value.entry)
 
     def entry(self, key: bytes) -> Entry:
-        data = self.node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
-        state = _verified(audited, data, self.trust)
-        if not isinstance(state, StateProof):
-            raise wrong_answer("a file that is not a state proof")
-        self._check_subject(state, key)
-        return Entry(state.carried.value, state, data)
+        def attempt(node: Node) -> Entry:
+            data = node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
+            state = _verified(audited, data, self.trust)
+            if not isinstance(state, StateProof):
+                raise wrong_answer("a file that is not a state proof")
+            self._check_subject(state, key)
+            return Entry(state.carried.value, state, data)
+
+        return self._latest(attempt)
 
     def entries_after(self, time_ms: int, *keys: bytes) -> list[Entry] | None:
         """Proves entries in order, after a chain time. None if a proof is too old."""
@@ -106,10 +118,15 @@ class Reader:
 
     def await_receipt(self, writer: bytes, tag: int) -> Entry | Literal["waiting", "unknown"]:
         """Waits a while for an order to end. The two strings are only the node's claims."""
-        wait_ms = int(1_000 * min(ORDER_WAIT_SECONDS, self.node.timeout / 2))
+        return self.node.ask(lambda node: self._receipt_from(node, writer, tag))
+
+    def _receipt_from(
+        self, node: Node, writer: bytes, tag: int
+    ) -> Entry | Literal["waiting", "unknown"]:
+        wait_ms = int(1_000 * min(ORDER_WAIT_SECONDS, node.timeout / 2))
         path = f"/v1/tables/{self.table.hex()}/orders/{writer.hex()}/{tag}?waitMs={wait_ms}"
         try:
-            data = self.node.fetch(path, types["table proof"].bytes_max)
+            data = node.fetch(path, types["table proof"].bytes_max)
         except ApiError as error:
             if error.status == 404:
                 return "unknown"
@@ -120,7 +137,22 @@ class Reader:
         proof = self._table_proof(data, self.order_key(writer, tag))
         if proof.about.kind != "order":
             raise wrong_answer("a proof that is not the receipt of an order")
-        return Entry(proof.value, proof.state, data)
+        receipt = Entry(proof.value, proof.state, data)
+        self.node.latest_block(receipt.block)
+        return receipt
+
+    def _latest(self, prove: Callable[[Node], Entry]) -> Entry:
+        # Concurrent calls keep advancing it, and this one need not include those.
+        needed = self.node.latest_block()
+
+        def attempt(node: Node) -> Entry:
+            if (entry := prove(node)).block < needed:
+                raise ClientError(BEHIND_CODE, f"{node.url} lacks a block that was verified before")
+            return entry
+
+        entry = self.node.ask(attempt, lambda entry: staleness(entry.time_ms))
+        self.node.latest_block(entry.block)
+        return entry
 
     def _table_proof(self, data: bytes, key: bytes) -> Any:
         proof = _verified(audited_table, data, self.trust)

@@ -1,9 +1,9 @@
-"""The public interface: a client of one node, and the tables that it opens."""
+"""The public interface: a client of one or more nodes, and the tables that it opens."""
 
 import re
 import secrets
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
@@ -21,8 +21,9 @@ from .errors import ClientError, TableError, demand
 from .events import Event, EventPage, read_events
 from .ids import START_MARGIN_MS, IdWrite, now_ms
 from .indexes import CollectionRow, IndexPage, checked_name, read_page, read_row
-from .keys import Account, read_account, read_token
-from .node import Node, code_in
+from .keys import Account, CheckedSigner, Signer, read_account, read_token
+from .node import STALE_MS, Node, code_in
+from .node_list import ListedNode, NodeList
 from .outcomes import Applied
 from .programs import entries_of, fetch_program, is_definition
 from .ranges import read_range
@@ -31,7 +32,6 @@ from .transaction import MESSAGE_FUEL_MAX, Write
 from .versions import POLL_SECONDS, Versions, no_definition
 
 ID_BYTES_MAX = 200
-STALE_MS = 20_000
 # A follower would otherwise never notice a node that keeps serving one old version.
 FOLLOW_AGE_MS_MAX = 300_000
 
@@ -66,26 +66,36 @@ class Client:
 
     `trust` is the path of a trust file, or "dev" for a development network, whose public account
     is the default key. `timeout` limits each request, in seconds. `ssl_context` replaces
-    Python's default settings for HTTPS.
+    Python's default settings for HTTPS. `signer` takes the place of `key_file`.
+
+    `url` can be a list of nodes, each a URL or a dict with `url` and its own `token_file`. The
+    client then moves on from a node that is down, behind or lying.
     """
 
     def __init__(
         self,
-        url: str,
+        url: str | Sequence[str | ListedNode],
         *,
         trust: Trust | str | PathLike[str],
         key_file: str | PathLike[str] | None = None,
         token_file: str | PathLike[str] | None = None,
         timeout: float = 30,
         ssl_context: SSLContext | None = None,
+        signer: Signer | None = None,
     ) -> None:
         _check_seconds(timeout)
         self._trust = trust if isinstance(trust, Trust) else Trust.load(trust)
-        self._account = None if key_file is None else read_account(Path(key_file))
-        token = None if token_file is None else read_token(Path(token_file))
-        self._node = Node(url, token, timeout, ssl_context)
+        demand(signer is None or key_file is None, "give either a `signer` or a `key_file`")
+        self._account: Signer | None = None if signer is None else CheckedSigner(signer)
+        if key_file is not None:
+            self._account = read_account(Path(key_file))
+        nodes = []
+        for listed in _listed_nodes(url, token_file):
+            token = None if (path := listed.get("token_file")) is None else read_token(Path(path))
+            nodes.append(Node(listed["url"], token, timeout, ssl_context))
+        self._node = nodes[0] if len(nodes) == 1 else NodeList(nodes, timeout)
         # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
-        self._network = self._trust.network or _dev_network(self._node)
+        self._network = self._trust.network or self._node.ask(_dev_network)
         self._is_dev = self._trust.network is None or are_dev_seats(self._trust.checkpoint["seats"])
         if self._account is None and self._is_dev:
             self._account = Account(tagged("dev", "account", 0))
@@ -101,9 +111,9 @@ class Client:
             owner = self._own_account().public_key
         return Table(self, tagged("table", self._network, owner, name))
 
-    def _own_account(self) -> Account:
+    def _own_account(self) -> Signer:
         if self._account is None:
-            raise ClientError("ACCOUNT_KEY_NEEDED", "this network needs a `key_file`")
+            raise ClientError("ACCOUNT_KEY_NEEDED", "this network needs a `key_file` or a `signer`")
         return self._account
 
 
@@ -289,6 +299,19 @@ class Table:
             "stale_warning": warning,
             "proof": head.proof,
         }
+
+
+def _listed_nodes(url: object, token_file: str | PathLike[str] | None) -> list[ListedNode]:
+    if isinstance(url, str):
+        return [{"url": url, "token_file": token_file}]
+    given = url if isinstance(url, Sequence) else []
+    nodes: list[Any] = [node if isinstance(node, dict) else {"url": node} for node in given]
+    demand(len(nodes) > 0, "expected a URL, or a list of at least one node")
+    demand(token_file is None, "give each node of a list its own `token_file`")
+    for node in nodes:
+        is_valid = isinstance(node.get("url"), str) and node.keys() <= {"url", "token_file"}
+        demand(is_valid, "a node is a URL, or a dict with `url` and `token_file`")
+    return nodes
 
 
 def _dev_network(node: Node) -> bytes:

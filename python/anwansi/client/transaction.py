@@ -1,16 +1,20 @@
 """Builds and signs the transaction of an order, with the library's fuel, budget and price."""
 
 import secrets
+import threading
+import time
+import warnings
 from dataclasses import dataclass
 from typing import Any
 
 from ..checker.orders import places_and_fee
 from ..checker.proofs import message
 from ..checker.values import encode
+from ..errors import printable
 from .batch import Batch
 from .errors import TableError, wrong_answer
-from .keys import Account
-from .node import number_in
+from .keys import Signer
+from .node import current_status, number_in
 from .programs import entries_of, fetch_program
 from .reader import Entry, Reader
 
@@ -22,6 +26,11 @@ ROUND_COUNT_MAX = 8
 LIFE_MS = 30_000
 # The numbers of the action `table`, and of its change `order`.
 TABLE_ACTION, ORDER_CHANGE = 8, 6
+SPACE_WARNING_SECONDS = 3_600
+
+# For each network, because a back end may make a client for each request.
+_next_space_warning: dict[bytes, float] = {}
+_space_lock = threading.Lock()
 
 
 @dataclass(frozen=True)
@@ -29,7 +38,7 @@ class Write:
     """What one call asks for. `programs` has the known entry points, and is shared by all calls."""
 
     reader: Reader
-    account: Account
+    account: Signer
     batch: Batch
     entry: str | None
     fuel: int | None
@@ -55,7 +64,9 @@ class Transaction:
         budget = _budget(write, head, unit, large[0] if large else None)
         fields = [tag, write.batch.lines, fuel, ROUND_COUNT_MAX, head.value.program, write.expected]
         self.actions = [[TABLE_ACTION, [[ORDER_CHANGE, [reader.table, *fields, budget, *large]]]]]
-        status = reader.node.view("/v1/status")
+        status = current_status(reader.node)
+        warn_about_space(reader.network, status)
+        self._signatures: dict[int, bytes] = {}
         self.nonce = secrets.randbits(64)
         self.latest_ms = number_in(status, "final", "timeMs") + LIFE_MS
         # A transaction pays for each started 500 of its weight (F21). The limit is the library's.
@@ -75,12 +86,25 @@ class Transaction:
         network, account = self.write.reader.network, self.write.account
         terms = [self.nonce, self.latest_ms, self.price, self.actions]
         transaction = [network, account.public_key, *terms, max(self.price, self.price_max)]
-        signature = account.sign(message("transaction", network, encode(transaction)))
-        return bytes(encode([transaction, signature]))
+        if self.price not in self._signatures:
+            content = message("transaction", network, encode(transaction))
+            self._signatures[self.price] = account.sign(content)
+        return bytes(encode([transaction, self._signatures[self.price]]))
 
 
-def _account_view(write: Write) -> dict[str, Any]:
-    return write.reader.node.view(f"/v1/accounts/{write.account.public_key.hex()}")
+def warn_about_space(network: bytes, status: dict[str, Any]) -> None:
+    match status:
+        case {"tableSpace": {"warning": str(warning)}}:
+            with _space_lock:
+                if time.monotonic() < _next_space_warning.get(network, 0):
+                    return
+                _next_space_warning[network] = time.monotonic() + SPACE_WARNING_SECONDS
+            warnings.warn(f"the node reports: {printable(warning[:600])}", stacklevel=2)
+
+
+def _account_view(write: Write, needed: int = 0) -> dict[str, Any]:
+    path = f"/v1/accounts/{write.account.public_key.hex()}"
+    return write.reader.node.view(path, flaw_of=lambda view: number_in(view, "tokens") < needed)
 
 
 def _check_accepted(write: Write, head: Any) -> None:
@@ -143,7 +167,7 @@ def _budget(write: Write, head: Entry, unit: int, fuel_max: int | None) -> int:
     if write.budget is not None:
         least = ample = write.budget
     needed = least + places_and_fee(size, fuel_max is not None, unit)[1] + 256 * unit
-    tokens = number_in(_account_view(write), "tokens")
+    tokens = number_in(_account_view(write, needed), "tokens")
     if tokens < needed:
         raise TableError("TRANSACTION_TOKENS", f"the account has {tokens} tokens, needs {needed}")
     return min(ample, least + (tokens - needed) // 2)

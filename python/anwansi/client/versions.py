@@ -75,6 +75,7 @@ class Versions:
                 return OpenedVersion(version, head.time_ms, self._reader, head)
             if time.monotonic() >= ends:
                 raise TableError("TABLE_READ_STALE", f"the node serves {flaw}")
+            self._reader.node.move_on()
             time.sleep(POLL_SECONDS)
 
 

@@ -486,7 +486,87 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     expect(await page.outcome(request)).toMatchObject({ status: 'done', reply });
   });
 
-  test('uses a key file, a token and a trust file', async () => {
+  /** One client for a proxy with each list of lies. The lists can be changed later. */
+  async function listOf(...lies: NodeLie[][]) {
+    const scene = sceneOf(6, 'wallets', clients.Python, clients.Python);
+    const [bids, misdirected] = [new Set<string>(), [] as string[]];
+    const url = await Promise.all(
+      lies.map(async (own) => {
+        const token = hex(randomBytes(32));
+        own.unshift((path, _, request) => {
+          if (request!.authorization !== `Bearer ${token}`) misdirected.push(path);
+          if (isSubmission(path)) bids.add(hex(request!.body));
+          return undefined;
+        });
+        const proxy = await lyingProxy(sites[6]!.url, own);
+        stops.unshift(proxy.stop);
+        return { url: proxy.url, token_file: saved(token, token) };
+      }),
+    );
+    const { id, table, pay } = scene;
+    const run = async (method: string, given: Fields) => {
+      const fields = { client: { url, trust: 'dev' }, table, handle: id, arguments: given };
+      const result = await driver.call<Fields>(method, fields);
+      expect(misdirected).toEqual([]);
+      return result;
+    };
+    const payOnce = (number: number, timeout?: number) =>
+      run('apply', { id: `${id}-${number}`, messages: [pay(1)], timeout });
+    return { ...scene, run, payOnce, bids, read: async () => (await run('get', { key: id })).value };
+  }
+  const dies: NodeLie = async () => 'hang up' as const;
+  const swallows: NodeLie = (path) => (isSubmission(path) ? Response.json({}) : undefined);
+
+  test.concurrent.each<[string, NodeLie[]]>([
+    ['is down', [dies]],
+    ['hangs', [(path) => (isSubmission(path) ? new Promise(() => {}) : undefined)]],
+    ['swallows a transaction', [swallows]],
+    ['pretends that an order waits', [swallows, (path) => (isReceipt(path) ? new Response('') : undefined)]],
+    ['refuses falsely', [(path) => (isSubmission(path) ? problem(422, 'TRANSACTION_TOKENS') : undefined)]],
+    ['reports a false time', [reportsTime(1)]],
+    ['alters the state', [flipsByte(/\/state\//, 4)]],
+    ['alters programs', [flipsByte(/\/blobs\//, 4)]],
+    ['alters outcomes', [flipsByte(/outcomes$/, 5)]],
+    ['alters rows', [flipsByte(/\/row\?/, 4)]],
+    ['alters ranges', [flipsByte(/witness$/, 5)]],
+  ])('leaves a node that %s, and sends the same bytes to the next', async (_, lies) => {
+    const { run, payOnce, read, bids } = await listOf(lies, []);
+    expect((await run('range', { prefix: 'ü/' })).rows).toEqual({ [rows[2]!.key]: rows[2]!.value });
+    expect(await read()).toBeNull();
+    expect(await payOnce(1)).toMatchObject({ outcomes: [{ reply: { cents: 1 } }] });
+    expect(await read()).toEqual({ cents: 1 });
+    expect(bids.size).toBe(1);
+  });
+
+  test.concurrent('pays once while each node dies in turn, and is in doubt if all do', async () => {
+    const lies: NodeLie[][] = [[], [], []];
+    const { payOnce, read } = await listOf(...lies);
+    for (const [at, own] of lies.entries()) {
+      own.push(async (path, forward) => {
+        if (isSubmission(path)) await forward().then(() => own.push(dies));
+        return undefined;
+      });
+      await payOnce(at);
+      expect(await read()).toEqual({ cents: at + 1 });
+      own.splice(1);
+    }
+    for (const own of lies) own.push(dies);
+    await failsWith(payOnce(0, 1), 'TABLE_WRITE_TIMEOUT', true);
+  });
+
+  test.concurrent('reads its own write past a node that lags, and fails if all lag', async () => {
+    const lies: NodeLie[][] = [[], []];
+    const { id, run, payOnce, read } = await listOf(...lies);
+    const old = Buffer.from((await run('get', { key: id })).proof as string, 'hex');
+    const lags: NodeLie = (path) => (path.includes('/row?') ? new Response(old) : undefined);
+    await payOnce(1);
+    for (const own of lies) own.push(lags);
+    await failsWith(read(), 'CLIENT_NODE_BEHIND');
+    lies[1]!.pop();
+    expect(await read()).toEqual({ cents: 1 });
+  });
+
+  test('uses a signer, a key file, a token and a trust file', async () => {
     const { node, tables, serve, genesis } = sites[6]!;
     const seed = new Uint8Array(randomBytes(32));
     const { publicKey } = nativeKeys(seed);
@@ -506,7 +586,10 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const write = { id: 'own', messages: [{ key: 'rich', message: { to: 'own', cents: 1 } }] };
     const apply = (changes: Fields) =>
       call(`${hex(tables.account)}/shared`, 'apply', write, { ...client, ...changes });
-    expect(await apply({})).toMatchObject({ repeated: false });
+    const signedBy = (used: string) => apply({ key_file: null, signer: [hex(seed), used] });
+    await failsWith(signedBy('ab'.repeat(32)), 'ACCOUNT_SIGNATURE_WRONG', true);
+    expect(await signedBy(hex(seed))).toMatchObject({ repeated: false });
+    expect(await apply({})).toMatchObject({ repeated: true });
     // The write has been applied, so no response of a node may say otherwise.
     await failsWith(apply({ token_file: null }), 'API_UNAUTHORIZED', true);
     await failsWith(apply({ key_file: saved('other', 'ab'.repeat(32)) }), 'TABLE_NOT_WRITER');

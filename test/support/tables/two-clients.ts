@@ -59,6 +59,7 @@ export function pythonClient({ call }: PythonDriver): ComparedClient {
 export type NodeLie = (
   path: string,
   forward: (path?: string) => Promise<Response>,
+  request?: { readonly authorization: string | undefined; readonly body: Uint8Array },
 ) => Promise<Response | 'hang up' | undefined> | Response | undefined;
 
 export function lyingProxy(url: string, lies: readonly NodeLie[]): Promise<ScriptedServer> {
@@ -68,7 +69,7 @@ export function lyingProxy(url: string, lies: readonly NodeLie[]): Promise<Scrip
     const init = request.method === 'POST' ? { method: 'POST', headers, body } : {};
     const forward = (path = request.url) => fetch(`${url}${path}`, init);
     for (const lie of lies) {
-      const answer = await lie(request.url!, forward);
+      const answer = await lie(request.url!, forward, { authorization: request.headers.authorization, body });
       if (answer !== undefined) return answer;
     }
     return forward();
