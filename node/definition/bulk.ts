@@ -99,7 +99,8 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
   const claim = sent ?? checkedClaim(state, operation, message);
 
   const rules = state.collections.get(name)!;
-  const before = rules.storedEntries(id, row);
+  // An index function gets a copy, because it may change its argument.
+  const before = rules.hasIndexes ? rules.storedEntries(id, sorted(row)) : [];
   const context = {
     id,
     row,
@@ -143,7 +144,7 @@ function reindex(state: StepState, row: unknown, message: Record<string, unknown
   if (key.startsWith(`${name}.`)) return typeof row === 'string' && !isInSlices(row) ? row : null;
   const id = idOfKey(name as string, key);
   if (id === null) return row;
-  if (isInSlices(id)) moveEntries(id, [], rules.entriesFor(id, row), send);
+  if (isInSlices(id)) moveEntries(id, [], rules.entriesFor(id, sorted(row)), send);
   // If all rows came from an edit, there is no state that round 1 could reach.
   if (!state.hasSentSlices) send(indexStatePrefix + name, { from, to });
   state.hasSentSlices = true;

@@ -1,6 +1,7 @@
 /** Reads earlier versions from a mirror, without a node. Nothing in the database is believed without a proof. */
 import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
+import { textEnd } from '../../protocol/json.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
 import { InvalidRow } from '../../protocol/table/row.ts';
 import { isTrieRoot } from '../../protocol/table/trie/node.ts';
@@ -36,7 +37,13 @@ type StoredChange = {
 
 export const damaged = (what: string): TableError => new TableError('MIRROR_DAMAGED', what);
 const unknown = (what: string): TableError => new TableError('TABLE_VERSION_UNKNOWN', what);
-const lineOf = ({ key, value }: StoredChange): string => `["${key}",${value}]`;
+
+/** The root covers only the line, so the boundary between its key and its value must not have moved. */
+function lineOf({ key, value }: StoredChange): string {
+  const line = `["${key}",${value}]`;
+  if (textEnd(line, 1) !== key.length + 3) throw damaged('a key is not escaped correctly');
+  return line;
+}
 
 export async function rowCount(database: MirrorDatabase, prefix: string): Promise<number> {
   const sql = `select count(*) as count from ${prefix}_rows`;

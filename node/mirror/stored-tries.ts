@@ -32,7 +32,7 @@ const lineBytesMax = rowValueBytesMax + 8 * rowKeyBytesMax;
 export const allBuckets: readonly number[] = Array.from({ length: bucketCount }, (_, at) => at);
 
 export type FoundTrie = { readonly versions: TrieVersions; readonly version: StoredTrie };
-type SeparatorStore = { readonly versions: TrieVersions; flushedEnd: number };
+type SeparatorStore = { readonly versions: TrieVersions; flushed: { end: number; bytes: number } };
 
 /** The store has one separator for each table, so each separator counts as a table. */
 const tableOf = (separator: string | null): Uint8Array => utf8(`:${separator ?? ''}`);
@@ -70,7 +70,7 @@ export class StoredTries {
     }
     const versions = await this.#opened.store.open(tableOf(separator), separator);
     if (!this.#bySeparator.has(separator))
-      this.#bySeparator.set(separator, { versions, flushedEnd: 0 });
+      this.#bySeparator.set(separator, { versions, flushed: { end: 0, bytes: 0 } });
     return versions;
   }
 
@@ -137,8 +137,11 @@ export class StoredTries {
       versions.renew(kept.version);
       await relocateVersion(versions, root, this.signal);
       // The store deletes files only after a flush.
-      if (versions.segments.end < own.flushedEnd + versions.segments.segmentBytes) continue;
-      own.flushedEnd = versions.segments.end;
+      const { end, segmentBytes } = versions.segments;
+      const bytes = kept.version.top?.bytes ?? 0;
+      const hasShrunk = bytes < own.flushed.bytes / 2;
+      if (end < own.flushed.end + segmentBytes && !hasShrunk) continue;
+      own.flushed = { end, bytes };
       await store.flush(tableOf(separator), 0);
     }
   }

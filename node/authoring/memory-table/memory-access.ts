@@ -62,6 +62,7 @@ function latestVersion({ view, version, clock, createdMs, sandbox }: MemoryState
     scope: { table: hex(zeroAddress), createdMs },
     rowCount: view.top?.rows ?? 0,
     open: async () => view,
+    proveRange: noProof,
     withProgram: (use) => use(sandbox),
   };
 }
@@ -153,7 +154,6 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
     apply: (batch, options) =>
       inTurn(() => applyToRows(state, writer, batch, options), options.signal),
     outcome: (request) => inTurn(() => outcomeIn(latestVersion(state), request)),
-    proveRange: noProof,
     close: () => inTurn(async () => undefined),
   };
 }

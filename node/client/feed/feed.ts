@@ -92,11 +92,13 @@ export async function* followFeed(
                 (!position && options.snapshot) || positionOf(latest),
               )
             : await nextStep(parts, position!, latest);
+          // This can fail, so the position must not have moved yet.
+          const separator = step.kind === 'failed' ? null : await replica.separatorAt(step);
           skips = false;
           gapCount = 0;
           position = { version: step.version, root: step.root, next: step.next };
           if (step.kind === 'failed') continue;
-          yield { ...step, separator: await replica.separatorAt(position) };
+          yield { ...step, separator };
           await replica.keepOnly(position);
         }
       } catch (error) {

@@ -25,6 +25,7 @@ export type OpenedVersion = ReadPoint & {
   readonly rowCount: number;
   /** Everything that it shows is checked against the version's root. */
   readonly open: TrieOpener;
+  readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** Lends a sandbox with the program that is installed at this version. */
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
 };
@@ -56,6 +57,5 @@ export type TableAccess = {
     options: TicketedOptions & { readonly each?: unknown },
   ) => Promise<SentBatch>;
   readonly outcome: (request: SignedRequest, options: OutcomeOptions) => Promise<RequestOutcome>;
-  readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   readonly close: () => Promise<void>;
 };

@@ -92,8 +92,9 @@ function collectionOf(
     proveGroup: async (index: string, group: IndexGroup) => {
       // A list rejects an index that is unknown, incomplete or without groups.
       const firstRow = listRows({ name, indexes, refuse }, index, { group, limit: 1 });
-      await answerReads(await openRecent(access), firstRow);
-      return access.proveRange(groupPrefix(name, index, group));
+      const opened = await openRecent(access);
+      await answerReads(opened, firstRow);
+      return opened.proveRange(groupPrefix(name, index, group));
     },
     get: async (id: string, recency?: RecencyOptions) => {
       const opened = await openRecent(access, recency);

@@ -6,6 +6,7 @@ import { separator } from '../../definition/keys.ts';
 import { isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
+import { provedRange } from '../tables/read/range.ts';
 import { provedRow } from '../tables/read/read.ts';
 import { remoteTrie } from '../tables/read/trie-version.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
@@ -23,7 +24,8 @@ function noDefinition(name: string): TableError {
 }
 
 async function openLatest(session: TableSession, table: Uint8Array): Promise<OpenedVersion> {
-  const { head, blockTimeMs } = await provedRow(session, table, '-');
+  const latest = await provedRow(session, table, '-');
+  const { head, blockTimeMs } = latest;
   const { name, program, createdMs } = head;
   if (program === null || createdMs === undefined || head.separator !== separator)
     throw noDefinition(name);
@@ -33,6 +35,7 @@ async function openLatest(session: TableSession, table: Uint8Array): Promise<Ope
     scope: { table: hex(table), createdMs },
     rowCount: head.rows,
     open: remoteTrie(session.ask, table, head),
+    proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
     withProgram: async (use) => {
       const { bytes } = await programOf(session, program);
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
@@ -105,7 +108,6 @@ export async function networkAccess(
       if (outcome.status !== 'unknown') advance(outcome.version);
       return outcome;
     },
-    proveRange: async (prefix) => (await tables.range(address, prefix)).proof,
     close: writer.close,
   };
 }

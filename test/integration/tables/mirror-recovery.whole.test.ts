@@ -285,6 +285,14 @@ describe('a lasting outage', () => {
   });
 });
 
+test('a start finds a part of a value that was moved into its key', async () => {
+  await site.tables.create('moved', { rows: [{ key: 'a', value: ['x', 1] }], separator: '/' });
+  const file = newFile();
+  await once(file, {}, 'moved');
+  await execute(file, `update moved_rows set key = 'a",["x', value = '1]'`);
+  await expect(once(file, {}, 'moved')).rejects.toMatchObject({ code: 'MIRROR_DAMAGED' });
+});
+
 test('each start names its SQL tables, and warns if another table has the usual names', async () => {
   const file = newFile();
   const environment = { ANWANSI_DATA_DIR: directory, ANWANSI_API: site.url };

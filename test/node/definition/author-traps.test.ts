@@ -47,6 +47,28 @@ test('an index function always sees fields in the same order', async () => {
   expect([await countAt('1,S'), await countAt('2,S')]).toEqual([0, 1]);
 });
 
+test('an index function that changes its argument changes no row', async () => {
+  const debts = defineData({
+    rows: {
+      debts: collection(v.object({ parties: v.array(v.string()) }), {
+        byParties: { group: ({ parties }) => parties.sort().join() },
+      }),
+    },
+  });
+  const table = await memoryTable(
+    defineTable(debts, {
+      load: debts.import({ into: 'debts', allow: () => true }),
+      keep: debts.bulk({ over: 'debts', allow: () => true, run: ({ row }) => row }),
+    }),
+  );
+  const value = { parties: ['zoe', 'ama'] };
+  for (const _ of [1, 2]) await table.load([{ id: 'a', value }]);
+  await table.keep();
+  await table.$as('stranger').$reindex({ collection: 'debts' });
+  const { rows } = await table.$rows.debts.list('byParties', { group: 'ama,zoe' });
+  expect(rows).toEqual([{ id: 'a', value }]);
+});
+
 test('an import refuses only the row that an index cannot take', async () => {
   const table = await memoryTable(definition);
   const rows = [1, 1.5].map((bin) => ({ id: `${bin}`, value: box(bin) }));

@@ -61,12 +61,16 @@ function tooLarge({ prefix, limit }: KeyRange, bound: string): TableError {
   );
 }
 
-/** @throws TableError TABLE_NO_SEPARATOR, TABLE_RANGE, TABLE_RANGE_TOO_LARGE */
+/**
+ * @param at - A proof of any row, whose version is read. Default: the latest version.
+ * @throws TableError TABLE_NO_SEPARATOR, TABLE_RANGE, TABLE_RANGE_TOO_LARGE
+ */
 export async function provedRange<Value>(
   session: ReadSession,
   table: Uint8Array,
   prefix: string,
   options: RangeOptions = {},
+  at?: Awaited<ReturnType<typeof provedRow>>,
 ): Promise<Freshness & RowRange<Value>> {
   const range = rangeOf(prefix, options);
   const {
@@ -74,7 +78,7 @@ export async function provedRange<Value>(
     proof: headProof,
     blockTimeMs,
     staleWarning,
-  } = await provedRow(session, table, '-');
+  } = at ?? (await provedRow(session, table, '-'));
   const { version, root, separator = null } = head;
   const flaw = rangeFlaw(range, separator);
   if (flaw !== null)

@@ -2,7 +2,7 @@
 // those. It applies edits to a table of which it has all rows, or none. A mirror's replica does the same
 // on disk, where its files stay bounded.
 // Method: compare with maps of rows. The node is a source in memory whose answers end early.
-import { readdirSync, statSync, truncateSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
@@ -241,7 +241,15 @@ test('on disk, deletes replaced rows, and notices damaged files', async () => {
   expectChanges(changes, new Map(), rows);
   expect([sent.bytes, tries.damageBehind(new Error('another cause'))]).toEqual([0, null]);
 
+  const fileCount = files().length;
+  const few = { version: 1, root: await tries.add([['["0/1",1]']], '/') };
+  const kept = files().map((file) => [file, readFileSync(file)] as const);
   for (const file of files()) truncateSync(file);
   const error = await (async () => [...changes])().catch((thrown: unknown) => thrown);
   expect(tries.damageBehind(error)).toMatchObject({ code: 'MIRROR_UNREACHABLE' });
+
+  // A table that shrinks frees its files, although it writes little.
+  for (const [file, bytes] of kept) writeFileSync(file, bytes);
+  await replica.keepOnly(few);
+  expect([fileCount > 2, files().length <= 2]).toEqual([true, true]);
 });
