@@ -391,3 +391,18 @@ describe.concurrent.each(readers)('%s behind a lying node', (_, open) => {
     expect(await oldestRead(writer, { maxAgeMs: Date.now() - recordedMs })).toBeGreaterThan(old);
   });
 });
+
+test('the proof of a group is of the version whose age was checked', async () => {
+  let old: Promise<ArrayBuffer> | undefined;
+  let honestCount = Infinity;
+  const url = await proxied(async (path, forward) => {
+    if (!path.includes('/row?')) return undefined;
+    old ??= forward().then((response) => response.arrayBuffer());
+    return honestCount-- > 0 ? undefined : new Response(await old);
+  });
+  const { add, $rows } = await openTable(notesDefinition, at(url, 'notes'));
+  await add({ id: 'latest-note', note: { topic: 'proved', rank: 1 } });
+  honestCount = 1;
+  const proof = await $rows.notes.proveGroup('byTopic', 'proved');
+  expect(Buffer.from(proof).includes('latest-note')).toBe(true);
+});
