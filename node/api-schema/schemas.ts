@@ -92,6 +92,20 @@ const clockSchema = z.object({
   text: z.string().nullable(),
 });
 
+const tableSpaceSchema = z.object({
+  /** The total size of all tables. */
+  usedBytes: z.number().int(),
+  /** The permanent limit on that size. */
+  limitBytes: z.number().int(),
+  /** The recent growth; null until the node has measured it for a day. */
+  bytesPerDay: z.number().int().nullable(),
+  /** Days until the limit is reached; null if the growth is zero or not known. */
+  daysLeft: z.number().int().nullable(),
+  /** A complete sentence if the space is running out; otherwise null. */
+  warning: z.string().nullable(),
+});
+export type TableSpace = z.infer<typeof tableSpaceSchema>;
+
 export const statusSchema = z
   .object({
     protocol: z.literal('anwansi/1'),
@@ -127,6 +141,8 @@ export const statusSchema = z
       .optional(),
     /** Warnings that do not stop the node; missing in older nodes. */
     warnings: z.array(reasonSchema).optional(),
+    /** The space for all tables; missing in older nodes. */
+    tableSpace: tableSpaceSchema.optional(),
     openJobs: z.number().int(),
     /** Estimated time for the pending work; 0 on an idle network, missing in older nodes. */
     backlogMs: z.number().int().optional(),

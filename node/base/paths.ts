@@ -39,6 +39,8 @@ export type OperatorPaths = {
   readonly refused: string;
   /** Recent measurements of the disk, for the forecast of when it will be full. */
   readonly diskUsage: string;
+  /** Recent measurements of the size of all tables. */
+  readonly tableUsage: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -99,6 +101,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     peers: join(data, 'peers.txt'),
     refused: join(data, 'refused.txt'),
     diskUsage: join(data, 'disk-usage.json'),
+    tableUsage: join(data, 'table-usage.json'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     tokens: join(data, 'tokens'),

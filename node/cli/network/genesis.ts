@@ -13,6 +13,7 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
 import { defaultFee } from '../../program/fuel.ts';
@@ -25,6 +26,8 @@ import { checkAbsent, checkTarget, writeNew, writeTarget } from '../frame/write-
 /** The only version of the rules that accepts jobs from anyone without a fee. */
 const freeRules = 1;
 const defaultEpoch = '1d';
+/** The most that a genesis allows. The members of a closed network are known, so disks can be the limit. */
+const closedTableBytes = 2 ** 50;
 const defaultFiles = { genesis: 'genesis.cbor', trust: 'trust.json' } as const;
 
 export const genesisNew = defineCommand({
@@ -100,7 +103,7 @@ export const genesisNew = defineCommand({
       kind: 'integer',
       placeholder: 'BYTES',
       parse: byteCount,
-      describe: `Maximum total size of all tables; 0 allows no rows (from rules 4 on; default: ${defaultTableBytes / 2 ** 30} GiB).`,
+      describe: `Permanent limit on the total size of all tables; 0 allows no rows (from rules 4 on; default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
       min: 0,
       max: 2 ** 50,
     },
@@ -137,8 +140,10 @@ export const genesisNew = defineCommand({
     const epochs = readEpochs({ ...values, rules });
     const admits = values.admit || (values.closed && 'epochMs' in epochs);
     if (admits) checkAdmits(values.admit ? '--admit' : '--closed', rules, 'epochMs' in epochs);
-    const { tableBytes } = values;
-    if (tableBytes !== undefined && !featuresOf(rules).tables)
+    const hasTables = featuresOf(rules).tables;
+    const tableBytes =
+      values.tableBytes ?? (values.closed && hasTables ? closedTableBytes : undefined);
+    if (tableBytes !== undefined && !hasTables)
       throw usageError(
         `--table-bytes is not possible with rules ${rules}`,
         'Tables need rules 4: add --rules 4, or leave it out.',
@@ -203,6 +208,7 @@ export const genesisNew = defineCommand({
       );
     if (values.contracts === 'fees')
       for (const note of await supplyNotes(genesis)) output.note(note);
+    if (hasTables) output.note(tableSpaceNote(genesis));
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)
       output.warn(
@@ -260,6 +266,14 @@ async function supplyNotes(genesis: Genesis): Promise<readonly string[]> {
 }
 
 const ampleTokens = (genesis: Genesis): bigint => 10n ** 14n * machinePrice({ genesis });
+
+/** What a transfer with one leg adds to a table of the example `ledger2`. */
+const transferBytes = 272;
+
+function tableSpaceNote({ tableBytes = defaultTableBytes }: Genesis): string {
+  const days = tableBytes / transferBytes / (100 * 86_400);
+  return `all tables together can hold ${spaceText(tableBytes)}, which a ledger fills in ${daysText(days)} at 100 transfers a second; --table-bytes sets this limit, and it can never be raised`;
+}
 
 function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
   const funded = new Set(accounts.filter(({ tokens }) => tokens > 0n).map(({ key }) => hex(key)));

@@ -4,6 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { catchUpText } from '../../api-schema/catch-up-text.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
 import type { NameView } from '../../api-schema/name-view.ts';
+import { tableSpaceText } from '../../api-schema/table-space-text.ts';
 import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
 import { writeOnce, writeWhole } from '../../base/files.ts';
 import { operatorPaths } from '../../base/paths.ts';
@@ -145,6 +146,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,
+    ...(status.tableSpace ? [`tables    ${tableSpaceText(status.tableSpace)}`] : []),
     ...(status.historyStart ? [`history   from height ${status.historyStart}`] : []),
     ...(status.snapshot
       ? [`snapshot  downloading height ${status.snapshot.height}: ${status.snapshot.percent}%`]

@@ -4,6 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { instantMs } from '../../base/printed-values.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
+import { spaceWarner } from '../../client/tables/low-space.ts';
 import type { ChangedRows } from '../../client/tables/read/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
@@ -86,7 +87,8 @@ export function withTables(
       trust: values.trust === undefined ? undefined : trust,
       executor: () => sandboxFor(context),
     });
-    const session = { ...opened, explainsRefusals: true };
+    const warnOfSpace = spaceWarner(context.output.warn);
+    const session = { ...opened, explainsRefusals: true, warnOfSpace };
     const tables = tableAccountOf(session);
     await work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';

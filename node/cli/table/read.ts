@@ -367,8 +367,9 @@ const status = defineCommand({
   arguments: { table },
   options: tableOptions,
   run: (context, values) =>
-    withTables(context, values, 'report', async ({ tables, table }) => {
+    withTables(context, values, 'report', async ({ tables, table, session }) => {
       const view = await tables.status(table);
+      session.warnOfSpace?.(await session.node.status({ signal: context.signal }));
       const holdings = await tables.holdings(table).catch((error: unknown) => {
         if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
         context.output.warn(`its holders are not known: ${error.message}`);

@@ -29,7 +29,10 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   readonly executor?: (() => Promise<FiledExecutor>) | undefined;
   /** Called at most once an hour while the account's tokens are running out. Default: `console.warn`. */
   readonly onLowBalance?: ((warning: string) => void) | undefined;
-  /** Called once if a table should be converted, or an edit bypasses a definition. Default: `console.warn`. */
+  /**
+   * Called once if a table should be converted, or an edit bypasses a definition, and at most once an
+   * hour while the space for tables is running out. Default: `console.warn`.
+   */
   readonly onAdvice?: ((advice: string) => void) | undefined;
 };
 

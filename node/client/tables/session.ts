@@ -22,6 +22,7 @@ import { askAnyNode } from '../http/any-node.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
+import type { SpaceWarner } from './low-space.ts';
 import { asWriteError } from './write/write-error.ts';
 
 /** See `write/order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -71,6 +72,7 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /** Passes on each text only once. */
   readonly advise?: (advice: string) => void;
+  readonly warnOfSpace?: SpaceWarner;
   /** Set if `signal` belongs to one call. Work that calls share must not end with that call. */
   readonly parent?: TableSession | undefined;
 };
@@ -122,9 +124,11 @@ export async function orderAction(
 ): Promise<bigint> {
   // The session's genesis is used, because the proofs about this change are checked against it.
   const { node, genesis, signal } = session;
+  const status = await node.status({ signal });
+  session.warnOfSpace?.(status);
   const outcome = await transactOn(
     { ...session, actions: [action] },
-    { genesis, status: await node.status({ signal }), beforeSend },
+    { genesis, status, beforeSend },
   );
   if (outcome.state === 'ordered') return outcome.price;
   const error = new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));

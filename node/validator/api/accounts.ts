@@ -24,17 +24,19 @@ import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
+import { orderName } from './order-waiters.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 import { finalFreshness, reasonOf } from './status-view.ts';
 
 /** The routes of accounts and transactions. */
-export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Route[] {
+export function accountRoutes({ node, log }: ApiParts, backlog: Backlog): readonly Route[] {
   return [
     route(routes.account, ({ params }) => json(accountView(node, unhex(params.key)!))),
     route(routes.submitTransaction, async ({ request, body }) => {
+      const arrivedMs = performance.now();
       const signed = signedTransactionCodec.decode(await body());
       const id = transactionId(signed.transaction);
-      const { actions, latestMs } = signed.transaction;
+      const { account: writer, actions, latestMs } = signed.transaction;
       if (node.transaction(id) === null) checkRecipients(node, actions);
       // Seat changes and evidence are accepted under any load.
       const isNewWork =
@@ -53,6 +55,12 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
       const isMissing = verdict.verdict === 'reject' && verdict.code === batchMissingCode;
       if (isMissing && (await node.fetchInputs(signed))) verdict = await submit();
       if (verdict.verdict !== 'accept') throw refused(verdict);
+      for (const action of actions) {
+        if (action.kind !== 'table' || action.change.kind !== 'order') continue;
+        const { table, tag } = action.change;
+        const ms = performance.now() - arrivedMs;
+        log({ kind: 'order', order: orderName({ table, writer, tag }), ms });
+      }
       const location = urlOf(routes.transaction, { params: { id: hex(id) } });
       return json(transactionView(node, id), 202, { location });
     }),

@@ -22,6 +22,8 @@ export type ApiEvent =
     }
   | { readonly kind: 'unexpected'; readonly route: string; readonly reason: unknown }
   | { readonly kind: 'submitted'; readonly job: string }
+  /** An order was accepted, `ms` after its request arrived. */
+  | { readonly kind: 'order'; readonly order: string; readonly ms: number }
   | { readonly kind: 'receipt'; readonly job: string; readonly bytes: number }
   | { readonly kind: 'streams'; readonly open: number }
   /** Connections that violated HTTP, or exceeded the limit. */
@@ -51,6 +53,8 @@ export type ApiParts = Omit<GuardOptions, 'openToLocal'> & {
   readonly directory?: AddressDirectory;
   /** The name statements of validators. Default: none. */
   readonly names?: () => readonly SignedName[];
+  /** The recent growth of all tables, in bytes per day; null if it is not known. */
+  readonly tableGrowth?: () => number | null;
   readonly findings: () => Promise<readonly Finding[]>;
   readonly duties: PageOf<DutyView>;
   /** Returns a proof of a key's presence or absence in the last final state. */

@@ -7,6 +7,7 @@ import type { Peer } from '../../api-schema/schemas.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, guardedApp } from './app.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
+import { countOrders, describeLedger, type LedgerMetricsParts } from './ledger-metrics.ts';
 import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
 import { hearingOf, statusOf } from './status-view.ts';
@@ -19,8 +20,7 @@ export type Measure = {
   readonly read: () => number | Promise<number>;
 };
 
-export type MetricsParts = {
-  readonly node: AnwansiNode;
+export type MetricsParts = LedgerMetricsParts & {
   readonly software: string;
   readonly peers: () => readonly Peer[];
   readonly measures: readonly Measure[];
@@ -46,6 +46,7 @@ export function createMetrics(parts: MetricsParts): Metrics {
   const defaults = { register: registry, eventLoopUtilizationTimeout: 1_000 };
   if (parts.process) collectDefaultMetrics(defaults);
   describeNode(parts, registry);
+  describeLedger(parts, registry);
   countDamagedPages(parts.node, registry);
   countExcesses(parts, registry);
   for (const { name, help, read } of [...pageMeasures(parts.node), ...parts.measures]) {
@@ -56,8 +57,18 @@ export function createMetrics(parts: MetricsParts): Metrics {
       collect: async () => gauge.set(await read()),
     });
   }
-  const unwatch = parts.node.watch(countJobs(registry));
-  return { registry, heard: countAnswers(registry), stop: unwatch };
+  const countJob = countJobs(registry);
+  const countAnswer = countAnswers(registry);
+  const orders = countOrders(registry);
+  const unwatch = parts.node.watch((event) => {
+    countJob(event);
+    orders.follow(event);
+  });
+  const heard = (event: ApiEvent): void => {
+    countAnswer(event);
+    orders.heard(event);
+  };
+  return { registry, heard, stop: unwatch };
 }
 
 function describeNode({ node, software, peers }: MetricsParts, registry: Registry): void {

@@ -11,7 +11,8 @@ type AwaitedOrder = Pick<BatchEvent, 'table' | 'writer' | 'tag'>;
 /** Resolves when the order ends, the time is over, or the signal fires. */
 export type OrderWaiter = (order: AwaitedOrder, ms: number, signal: AbortSignal) => Promise<void>;
 
-const nameOf = ({ table, writer, tag }: AwaitedOrder): string => hex(table) + hex(writer) + tag;
+export const orderName = ({ table, writer, tag }: AwaitedOrder): string =>
+  hex(table) + hex(writer) + tag;
 
 export function orderWaiter(node: Pick<AnwansiNode, 'watch'>): OrderWaiter {
   const waiters = new Map<string, Set<() => void>>();
@@ -22,12 +23,12 @@ export function orderWaiter(node: Pick<AnwansiNode, 'watch'>): OrderWaiter {
       if (final.kind !== 'final') return;
       for (const event of final.events?.flat() ?? [])
         if (event.kind === 'order-ended')
-          for (const wake of waiters.get(nameOf(event)) ?? []) wake();
+          for (const wake of waiters.get(orderName(event)) ?? []) wake();
     });
   return (order, ms, signal) =>
     new Promise((resolve) => {
       if (ms <= 0 || signal.aborted || count === orderWaiterCountMax) return resolve();
-      const name = nameOf(order);
+      const name = orderName(order);
       const own = waiters.get(name) ?? new Set();
       const wake = (): void => {
         clearTimeout(timer);

@@ -14,12 +14,14 @@ import {
   type JobView,
   type Status,
   stallMs,
+  type TableSpace,
 } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { awaitedQuorum, seatsText, spanText } from '../../base/text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { type ClockComparison, clockWord } from '../runtime/stats/clocks.ts';
 import { rulesAheadText } from './readiness-view.ts';
+import { tableSpaceOf } from './table-space-view.ts';
 
 /**
  * How many views a certified block may be ahead of the final one while its body is being fetched.
@@ -34,6 +36,8 @@ export type HostInformation = {
   readonly peers: number;
   /** Multiaddrs on which peers reach this node. */
   readonly addresses: readonly string[];
+  /** The recent growth of all tables, in bytes per day. */
+  readonly tableGrowth?: number | null;
 };
 
 /** Maximum number of addresses in the status. */
@@ -45,7 +49,7 @@ const addressCountMax = 64;
  */
 export function statusOf(
   node: AnwansiNode,
-  { software, peers, addresses }: HostInformation,
+  { software, peers, addresses, tableGrowth = null }: HostInformation,
   now: number = Date.now(),
 ): Status {
   const { rules, seat, startedAt } = node;
@@ -59,6 +63,7 @@ export function statusOf(
   const { sync, reason } = syncView(node, now, hearing, clock);
   const openJobs = new StateCursor(map).open().length;
   const catchUp = sync === 'stalled' ? null : catchUpOf(node, clock, openJobs);
+  const tableSpace = tableSpaceOf(node, tableGrowth);
   return {
     protocol: 'anwansi/1',
     software,
@@ -84,7 +89,9 @@ export function statusOf(
       damageWarning(node),
       haltWarning(node),
       restoreWarning(node),
+      spaceWarning(tableSpace),
     ].filter((one) => one !== null),
+    tableSpace,
     openJobs,
     ...(node.history.start() > 1 && { historyStart: node.history.start() }),
     ...(snapshot && { snapshot }),
@@ -246,6 +253,10 @@ export function restoreWarning(node: AnwansiNode): Reason | null {
 export function rulesWarning(node: AnwansiNode): Reason | null {
   const text = rulesAheadText(node);
   return text === null ? null : { ...reasonOf('NETWORK_RULES_AHEAD'), meaning: `${text}.` };
+}
+
+function spaceWarning({ warning }: TableSpace): Reason | null {
+  return warning === null ? null : { ...reasonOf('TABLES_NEARLY_FULL'), meaning: warning };
 }
 
 /** The damage that the node has found on its disk since it started; null if there is none. */

@@ -15,7 +15,8 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
   const { node, software } = parts;
   const status = (): Status => {
     const peers = parts.peers().filter((peer) => peer.connected).length;
-    const host = { software, peers, addresses: parts.addresses() };
+    const tableGrowth = parts.tableGrowth?.() ?? null;
+    const host = { software, peers, addresses: parts.addresses(), tableGrowth };
     return { ...statusOf(node, host), backlogMs: backlog.ms() };
   };
   return [

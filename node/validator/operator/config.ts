@@ -160,6 +160,22 @@ export const configSchema = z.strictObject({
   }),
   metrics: z.strictObject({
     port: port.default(defaultPorts.metrics).describe('Port of the metrics, on loopback.'),
+    accounts: z
+      .array(
+        z
+          .string()
+          .regex(
+            /^[\w.-]{1,64}=[0-9a-f]{64}$/,
+            'expected NAME=KEY, with a public key of 64 hexadecimal digits in lower case',
+          ),
+      )
+      .max(64)
+      .refine(
+        (all) => new Set(all.map((one) => one.split('=')[0])).size === all.length,
+        'expected a different name for each account',
+      )
+      .default([])
+      .describe('Accounts whose balances the metrics show, each as NAME=KEY.'),
   }),
   collections: z.strictObject({
     serve: z

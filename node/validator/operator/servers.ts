@@ -9,12 +9,14 @@ import { epochOf } from '../api/epoch-view.ts';
 import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
 import type { GuardOptions } from '../api/request-guard.ts';
 import { startApi } from '../api/server.ts';
+import { tableSpaceOf } from '../api/table-space-view.ts';
 import { memberFindings, refusalFinding } from './closed-network.ts';
 import { growthFinding, measureDisk, watchDisk } from './disk-forecast.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
+import { tableSpaceFinding, watchTableGrowth } from './table-growth.ts';
 
 const { version } = JSON.parse(
   readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
@@ -54,7 +56,17 @@ const apiServer: ServerStart = async (parts) => {
   };
   const exceeded = () => network.usage().exceeded;
   const measures = [disk, diskFull, held, ...(fleet?.measures ?? [])];
-  const metrics = createMetrics({ node, software, peers, measures, exceeded, process: true });
+  const growth = await watchTableGrowth(paths.tableUsage, node, log);
+  const metrics = createMetrics({
+    node,
+    software,
+    peers,
+    measures,
+    exceeded,
+    tableGrowth: growth.bytesPerDay,
+    accounts: config.metrics.accounts,
+    process: true,
+  });
   measuring.set(parts, { metrics, token });
   const app = createApi({
     node,
@@ -65,9 +77,11 @@ const apiServer: ServerStart = async (parts) => {
     addresses: network.addresses,
     directory: network.directory,
     names: network.validatorNames.list,
+    tableGrowth: growth.bytesPerDay,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
       growthFinding(await forecast.daysLeft(), config.history.keep_days),
+      tableSpaceFinding(tableSpaceOf(node, growth.bytesPerDay())),
       ...(isClosed ? memberFindings(peers()) : []),
       ...(parts.gate?.refusedKeys().map((one) => refusalFinding(one, canVote())) ?? []),
       ...settings.findings(),
@@ -93,7 +107,8 @@ const apiServer: ServerStart = async (parts) => {
     log: logEvent,
   });
   const stopSampling = forecast.start();
-  return { name: 'api', address, stop: () => stopSampling().then(stop) };
+  const stopGrowth = growth.start();
+  return { name: 'api', address, stop: () => stopSampling().then(stopGrowth).then(stop) };
 };
 
 const metricsServer: ServerStart = async (parts) => {

@@ -38,6 +38,7 @@ export async function basisFor(
 async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {
   const { node, signal, genesis } = session;
   const status = await node.status({ signal });
+  session.warnOfSpace?.(status);
   if (!featuresOf(rulesOf(status, genesis)).orders) return null;
   const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
   const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
