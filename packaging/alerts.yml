@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They expect a scrape job with the name anwansi.
+# Alert rules for Prometheus. They expect the scrape jobs anwansi for nodes, and anwansi-mirror for mirrors.
 groups:
   - name: anwansi
     rules:
@@ -60,3 +60,34 @@ groups:
         expr: increase(anwansi_table_pages_damaged_total[1h]) > 0
         annotations:
           summary: The node found damaged table pages and fetches them again. Check its disk.
+      - alert: AnwansiTableSpaceLow
+        expr: anwansi_table_space_full_days < 90 or anwansi_table_space_used_bytes > 0.9 * anwansi_table_space_limit_bytes
+        for: 15m
+        annotations:
+          summary: The space for tables is running out, and cannot be raised. See `anwansi explain TABLES_NEARLY_FULL`.
+      - alert: AnwansiOrdersWaiting
+        expr: anwansi_table_orders_waiting > 1000 or (anwansi_table_orders_waiting > 0 and sum without (outcome) (rate(anwansi_table_orders_finished_total[5m])) == 0)
+        for: 5m
+        annotations:
+          summary: Orders pile up, or none finishes. `anwansi table status` shows what a table waits for.
+      - alert: AnwansiOrdersFailing
+        expr: sum without (outcome) (rate(anwansi_table_orders_finished_total{outcome="failed"}[5m])) > 0.1 * sum without (outcome) (rate(anwansi_table_orders_finished_total[5m]))
+        for: 10m
+        annotations:
+          summary: More than a tenth of the orders fail. Their writers get the reasons.
+      - alert: AnwansiWritesSlow
+        expr: histogram_quantile(0.95, rate(anwansi_table_write_seconds_bucket[5m])) > 10
+        for: 10m
+        annotations:
+          summary: More than 5% of the writes take over 10 seconds. Check the load, and whether a validator is offline.
+      # 210,000 tokens pay for about 10,000 writes at the default fee.
+      - alert: AnwansiBalanceLow
+        expr: anwansi_account_tokens < 210000 or predict_linear(anwansi_account_tokens[1d], 7 * 86400) < 0
+        for: 30m
+        annotations:
+          summary: The account {{ $labels.account }} is low on tokens, or will run out within a week. Use `anwansi account send`.
+      - alert: AnwansiMirrorBehind
+        expr: anwansi_mirror_lag_seconds > 120 or up{job="anwansi-mirror"} == 0
+        for: 5m
+        annotations:
+          summary: The mirror is more than two minutes behind, or is not running. See its output.

@@ -83,7 +83,7 @@ function unknownIn(rules: string, exported: string): string[] {
     const labels = [...text.matchAll(/(\w+)(?==")|(?<=(?:by|without) \()(\w+)/g)].map(
       ([label]) => label,
     );
-    const rest = text.replace(/\{.*?\}|\[.*?\]|\b(by|without) \(.*?\)/g, '');
+    const rest = text.replace(/\{.*?\}|\[.*?\]|\b(by|without) \(.*?\)|\b(and|or)\b/g, '');
     const names = [...rest.matchAll(/\b[a-z_]\w*\b(?! *\()/g)].map(([name]) => name);
     const own = series.filter(([, name]) => names.includes(name!));
     return [
@@ -94,8 +94,9 @@ function unknownIn(rules: string, exported: string): string[] {
 }
 
 test('the command printed by `node init` starts a node that exports every metric the alerts use', async () => {
-  // Prometheus itself adds `up` for each node.
-  const exported = `up{job="anwansi"} 1\n${await startBy(startLine)}`;
+  const own = await startBy(startLine, { ANWANSI_METRICS_ACCOUNTS: `shop=${'0'.repeat(64)}` });
+  // Prometheus itself adds `up` for each node. prometheus.long.test.ts has a real mirror.
+  const exported = `up{job="anwansi"} 1\nanwansi_mirror_lag_seconds 1\n${own}`;
   expect(alerts!.match(/expr:/g)!.length).toBeGreaterThan(4);
   expect(unknownIn(alerts!, exported)).toEqual([]);
   const wrong = alerts!.replace('anwansi_peers', 'anwansi_pears').replace('job=', 'jobs=');

@@ -31,6 +31,7 @@ export type Start = {
   network?: object;
   api?: object;
   blobs?: object;
+  metrics?: object;
   nodeOptions?: string[];
   /** The command line of another release. */
   script?: string;
@@ -89,6 +90,7 @@ export function newConsortium() {
       network,
       api,
       blobs = {},
+      metrics,
       nodeOptions = [],
       script = currentScript,
     }: Start = {},
@@ -99,7 +101,7 @@ export function newConsortium() {
     const settings = {
       network: { listen: [firm.address], peers: addresses, ...network },
       api: { port: firm.apiPort, ...api },
-      metrics: { port: firm.metricsPort },
+      metrics: { port: firm.metricsPort, ...metrics },
       blobs,
     };
     writeFileSync(path(name, 'config.toml'), stringify(settings));
@@ -130,13 +132,13 @@ export function newConsortium() {
       await until(`${name} advances`, async () => (await height(name)) > before + 1);
   };
   /** Creates the genesis, with tokens for the founders, jobs.key and other.key. */
-  const found = async (flags: string) => {
+  const found = async (flags: string, tokens = 1_000_000_000) => {
     const keys: string[] = [];
     for (const name of founders) keys.push((await init(name)).key);
     for (const file of ['jobs.key', 'other.key'])
       keys.push((await json('a', `account new --key-file ${file}`)).key);
     const validators = founders.map((name) => `${name}/validator.json`).join(' ');
-    const accounts = keys.map((key) => `${key}=1000000000`).join(' ');
+    const accounts = keys.map((key) => `${key}=${tokens}`).join(' ');
     return cli(
       'a',
       `genesis new --validator ${validators} --account ${accounts} --least-bond 10 ${flags}`,
