@@ -84,7 +84,7 @@ const kinds: Readonly<Record<string, FileKind>> = {
   'store/CURRENT': { outcome: corrupt, usual: ['deletion'] },
   '{store,tables,journal}/{LOCK,LOG,LOG.old,owner.pid,flushed}': serves,
   '{blobs/draft,scratch/*,outputs,lanes}/*': serves,
-  '{pid,peers.txt,ready-rules,unused,validator.json,disk-usage.json}': serves,
+  '{pid,peers.txt,ready-rules,unused,validator.json,disk-usage.json,table-usage.json}': serves,
   '{tokens,expelled}/*': serves,
   'keys/lock-*': serves,
   'keys/seat.key': { outcome: fromBackup('KEY_MALFORMED KEY_MISSING') },
