@@ -16,7 +16,7 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
   const { place, firms, path, start, advances, found, remove } = newConsortium();
   const terminal = new Terminal(place);
   onTestFinished(() => remove().finally(terminal.close));
-  await found('--closed');
+  await found('--closed', 200_000_000_000);
   await Promise.all(founders.map((name) => start(name)));
   await advances(...founders);
   const env = Object.assign(terminal.env, {

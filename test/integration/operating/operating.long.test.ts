@@ -77,8 +77,9 @@ describe.skipIf(!cable.real)('the manual', () => {
     writeFileSync(path('b/payroll.csv'), 'dept,pay\nsales,10\nsales,20\n');
     for (const { machine, running, line } of steps) {
       const command = wordsOf(line, path()).slice(0, 2).join(' ');
+      const owned = line.replace('OWNER', () => shown[`${machine} account new`]!.key!);
       if (running) await start(machine, line);
-      else if (command !== 'genesis new') shown[`${machine} ${command}`] = await on(machine, line);
+      else if (command !== 'genesis new') shown[`${machine} ${command}`] = await on(machine, owned);
       else {
         for (const one of 'abcd')
           copyFileSync(shown[`${one} node init`]!.validator!, path(`a/${one}.json`));
@@ -93,6 +94,10 @@ describe.skipIf(!cable.real)('the manual', () => {
       }
     }
     expect([...nodes.keys()]).toEqual([...'abcd']);
+    const { seats }: EpochView = (await on('a', 'anwansi node status')).epoch;
+    expect(seats.map(({ owner }) => owner)).toEqual(
+      [...'abcd'].map((one) => shown[`${one} account new`]!.key),
+    );
     expect(shown['b job forget']).toMatchObject({ confirmed: true });
     expect(shown['b verify pay.receipt']).toMatchObject({ verdict: 'verified' });
   });
@@ -120,7 +125,8 @@ describe.skipIf(!cable.real)('the manual', () => {
     // The command that a node prints is enough to hear from all four seats.
     const lost = await start('e', /join: (.*)$/m.exec(nodes.get('a')!.out())![1]!);
     await lost.says('a new validator must be admitted');
-    for (const machine of 'abc') await on(machine, `anwansi node admit ${publicKey}`);
+    for (const machine of 'abc')
+      await on(machine, `anwansi node admit ${publicKey} --key-file owner.key`);
     await lost.says('"seatsHeard":4');
     await on('e', ofPage('offer').replace('2f…', owner));
     await on('e', ofPage('join'));
@@ -135,7 +141,7 @@ describe.skipIf(!cable.real)('the manual', () => {
     lost.child.kill('SIGKILL');
     await spare.says('this node votes with its seat');
     await on('f', ofPage('leave'));
-    await on('a', ofPage('entrust').replace('2f…', owner));
+    await on('a', `${ofPage('entrust').replace('2f…', owner)} --key-file owner.key`);
     await spare.says('the seat has ended');
     const epoch: EpochView = (await on('a', ofPage('status'))).epoch;
     expect(epoch.seats.map((seat) => seat.owner === owner)).toEqual([true, false, false, false]);
