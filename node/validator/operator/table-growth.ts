@@ -29,7 +29,8 @@ export type TableSample = z.infer<typeof sampleSchema>;
  * @param samples - Oldest first.
  */
 export function growthPerDay(samples: readonly TableSample[]): number | null {
-  const [first, last] = [samples[0], samples.at(-1)];
+  const first = samples[0];
+  const last = samples.at(-1);
   if (first === undefined || last === undefined || last.atMs - first.atMs < dayMs) return null;
   const spanMs = last.atMs - first.atMs;
   const omittedMsMax = Math.min(dayMs, spanMs / 2);

@@ -109,7 +109,8 @@ describe.skipIf(lacksPrometheus)('Prometheus', () => {
     await advances(...founders);
     await cli('a', 'table create pay --program ledger2 --key-file jobs.key');
 
-    const [mirrorPort, port] = [await freePort(), await freePort()];
+    const mirrorPort = await freePort();
+    const port = await freePort();
     const mirror = startAnwansi(
       `table mirror pay pay.db --key-file jobs.key --metrics-port ${mirrorPort}`.split(' '),
       { place, environment: { ANWANSI_DATA_DIR: path('a'), ANWANSI_API: client('a').url } },
