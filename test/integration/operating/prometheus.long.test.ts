@@ -86,6 +86,7 @@ function promtool(alert: string, histories: readonly History[], isFiring: boolea
   return spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
 }
 
+// Outside CI, Prometheus may not be installed.
 describe.skipIf(lacksPrometheus)('Prometheus', () => {
   test.each(Object.entries(alertCases))('%s', (alert, { firing, quiet }) => {
     for (const ran of [promtool(alert, firing, true), promtool(alert, quiet, false)])
