@@ -54,7 +54,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/validator/network/'],
   [
     /^#job-host$/,
-    'node/(client/(jobs/library|verify|tables/tables|tables/read/statements|attest/attestation)|mirror/stored-tries).ts',
+    'node/(client/jobs/library|client/verify|client/tables/tables|client/tables/read/statements|client/attest/attestation|mirror/stored-tries).ts',
   ],
   [/^#python-tools$/, 'node/client/verify.ts'],
   [/^classic-level$/, 'node/validator/storage/'],

@@ -230,7 +230,7 @@ test('on disk, deletes replaced rows, and notices damaged files', async () => {
   // Half of the rows never change, so their chunks have to be moved.
   for (let turn = 1; turn < 40; turn++) {
     const edit = largeRows(turn % 10, 6_000);
-    at = { version: 1, root: ((await runEdit(replica, at, edit)) as typeof at).root };
+    at = { version: 1, root: Object(await runEdit(replica, at, edit)).root };
     rows = edited(rows, edit);
     await replica.keepOnly(at);
   }
