@@ -33,16 +33,19 @@ export function forgetMessage(
   return signedMessage('forget', network, concatBytes(nonce, ...jobs));
 }
 
-export function signForget(
+export async function signForget(
   jobs: readonly Uint8Array[],
-  keys: SeatKeys,
+  keys: {
+    readonly publicKey: Uint8Array;
+    readonly sign: (message: Uint8Array) => Uint8Array | Promise<Uint8Array>;
+  },
   network: Uint8Array,
-): Uint8Array {
+): Promise<Uint8Array> {
   const fields = { jobs, nonce: crypto.getRandomValues(new Uint8Array(nonceBytes)) };
   return forgetCodec.encode({
     ...fields,
     submitter: keys.publicKey,
-    signature: keys.sign(forgetMessage(fields, network)),
+    signature: await keys.sign(forgetMessage(fields, network)),
   });
 }
 

@@ -10,7 +10,12 @@ import {
 } from 'node:crypto';
 import { concatBytes, hex, sameBytes, unhex } from '../../protocol/bytes.ts';
 import type { HashFunction } from '../../protocol/crypto/hash.ts';
-import { seatSecrets, validPublicKey, verifySignature } from '../../protocol/crypto/signature.ts';
+import {
+  fromSeed,
+  seatSecrets,
+  validPublicKey,
+  verifySignature,
+} from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import { vrfProver, vrfVerify } from '../../protocol/crypto/vrf.ts';
 import { type Recent, recent } from '../../protocol/lru.ts';
@@ -147,13 +152,13 @@ export function nativeKeys(seed: Uint8Array): SeatKeys {
   const secrets = seatSecrets(seed);
   const signer = ofCurrentLibrary(() => library.signer(secrets.signing));
   const prover = ofCurrentLibrary(() => library.prover(secrets.vrf));
-  return {
+  return fromSeed({
     publicKey: publicKeyOf(secrets.signing),
     vrfPublicKey: publicKeyOf(secrets.vrf),
     sign: (message) => signer()(message),
     vrfProve: (input) => prover()(input),
     keyedHash: (bytes) => plain(createHmac('sha256', secrets.salt).update(bytes).digest()),
-  };
+  });
 }
 
 /** Makes a value once for each library, because a node uses its keys before it installs the faster one. */

@@ -56,6 +56,7 @@ export {
   publishAddress,
 } from './accounts/addresses.ts';
 export { IdentifierError, type IdentifierKind } from './accounts/identifiers.ts';
+export { type AccountKeys, AccountSignerError } from './accounts/signer.ts';
 export {
   type TransactionOutcome,
   type TransactionRequest,

@@ -130,11 +130,26 @@ export const portableSuite: CryptoSuite = {
   vrfVerify,
 };
 
+/** The public key of each `sign` that was derived from a seed. */
+const seedSigners = new WeakMap<object, Uint8Array>();
+
+/** Records that these keys were derived from a seed, for {@link hasSeed}. */
+export function fromSeed(keys: SeatKeys): SeatKeys {
+  seedSigners.set(keys.sign, keys.publicKey);
+  return keys;
+}
+
+/** Whether `sign` and `publicKey` come from the same seed, so that signatures need no check. */
+export function hasSeed(keys: { readonly publicKey: Uint8Array; readonly sign: object }): boolean {
+  const publicKey = seedSigners.get(keys.sign);
+  return publicKey !== undefined && publicKey === keys.publicKey;
+}
+
 /** The keys of a seat, from its 32-byte seed, in plain JavaScript. */
 export function portableKeys(seed: Uint8Array): SeatKeys {
   const secrets = seatSecrets(seed);
   const { publicKey, sign } = signer(secrets.signing);
   const { publicKey: vrfPublicKey, prove: vrfProve } = vrfProver(secrets.vrf);
   const keyedHash = (bytes: Uint8Array) => hmacSha256(secrets.salt, bytes);
-  return { publicKey, vrfPublicKey, sign, vrfProve, keyedHash };
+  return fromSeed({ publicKey, vrfPublicKey, sign, vrfProve, keyedHash });
 }

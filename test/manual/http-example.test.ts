@@ -68,7 +68,7 @@ async function recomputed(given: ExampleValues): Promise<ExampleValues> {
     },
   ];
   const status = { transactionPrice, openJobs: 0, final: { timeMs: Number(timeMs) } };
-  const bid = createBidder({ actions, keys }, genesis, status).first.transaction;
+  const bid = createBidder({ actions, account: keys.publicKey }, genesis, status).first;
   const transaction = { ...bid, nonce: BigInt(nonce!) };
   const signature = keys.sign(transactionMessage(transaction));
   const entry = orderEntryCodec.decode(state.value!);

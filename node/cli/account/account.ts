@@ -9,6 +9,7 @@ import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { agentPrefix } from '../frame/saved-options.ts';
 import { checkTarget } from '../frame/write-files.ts';
 import {
   accountKey,
@@ -27,8 +28,13 @@ export const accountNew = defineCommand({
   options: {
     keyFile: { kind: 'target', placeholder: 'FILE', describe: 'New file for the secret key.' },
   },
-  run: async ({ output }, values) => {
+  run: async (context, values) => {
     const file = namedKeyFile(values.keyFile);
+    if (file.startsWith(agentPrefix))
+      throw usageError(
+        'ssh-agent cannot create a key',
+        'Create one with `ssh-keygen -t ed25519`, and add it with `ssh-add`.',
+      );
     await checkTarget(file);
     if (!(await makeKey(file)))
       throw catalogued(
@@ -36,20 +42,26 @@ export const accountNew = defineCommand({
         `${file} already exists and was not changed`,
         `Name another file, or print its public key: anwansi account key --key-file ${shellWord(file)}`,
       );
-    const key = hex((await keysIn(file)).publicKey);
-    output.note(`created ${file}; keep it secret and back it up. Public key:`);
-    output.result({ key, file }, key);
+    const key = hex((await keysIn(file, context)).publicKey);
+    context.output.note(`created ${file}; keep it secret and back it up. Public key:`);
+    context.output.result({ key, file }, key);
   },
 });
 
 export const accountPublicKey = defineCommand({
   name: 'account key',
   summary: 'Print the public key of a key file. Works offline.',
-  examples: [['anwansi account key --key-file owner.key', 'For `--to`, and for a genesis.']],
+  examples: [
+    ['anwansi account key --key-file owner.key', 'For `--to`, and for a genesis.'],
+    [
+      'anwansi account key --key-file ssh-agent:owner',
+      'The key in ssh-agent with this comment. Every --key-file takes this form.',
+    ],
+  ],
   options: { keyFile: { ...keyFile, describe: 'Key of an account, or keys/seat.key of a node.' } },
-  run: async ({ output }, values) => {
-    const key = hex((await keysIn(namedKeyFile(values.keyFile))).publicKey);
-    output.result({ key }, key);
+  run: async (context, values) => {
+    const key = hex((await keysIn(namedKeyFile(values.keyFile), context)).publicKey);
+    context.output.result({ key }, key);
   },
 });
 

@@ -1,6 +1,5 @@
 /** Parses the options that name an account or an amount of tokens, and reads the account's keys. */
 
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
@@ -10,11 +9,13 @@ import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { defaultPriceLimitFactor } from '../../base/defaults.ts';
 import { wholeNumber } from '../../base/printed-values.ts';
 import { savedBytes } from '../../base/saved-text.ts';
+import type { AccountKeys } from '../../client/accounts/signer.ts';
 import { readAccountKey } from '../../validator/operator/keys.ts';
 import type { accountOptions } from '../connection/account-options.ts';
 import type { NodeValues } from '../connection/connect.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { agentPrefix } from '../frame/saved-options.ts';
 
 /** The option of every command that pays for a transaction. */
 export const priceLimit = {
@@ -37,9 +38,17 @@ export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development n
 /** The prefix of a printed address, which keeps it from being mistaken for a key. */
 export const addressPrefix = 'address:';
 
-/** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
-export async function keysIn(file: string): Promise<SeatKeys> {
-  return nativeKeys(await readAccountKey(file));
+/**
+ * The keys that `--key-file` names.
+ * @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED; CliError ACCOUNT_SIGNER_FAILED
+ */
+export async function keysIn(
+  file: string,
+  { environment }: Pick<Context, 'environment'>,
+): Promise<AccountKeys> {
+  if (!file.startsWith(agentPrefix)) return nativeKeys(await readAccountKey(file));
+  const { agentKeys } = await import('./ssh-agent.ts');
+  return agentKeys(file.slice(agentPrefix.length), environment.SSH_AUTH_SOCK);
 }
 
 /**
@@ -85,11 +94,11 @@ export function parseTokens(text: string | undefined, option = '--tokens'): bigi
 export async function ownKeys(
   genesis: Genesis,
   file: string | undefined,
-  { output }: Pick<Context, 'output'>,
-): Promise<SeatKeys> {
-  if (file !== undefined) return keysIn(file);
+  context: Pick<Context, 'output' | 'environment'>,
+): Promise<AccountKeys> {
+  if (file !== undefined) return keysIn(file, context);
   if (isDevGenesis(genesis)) {
-    output.detail('a development network: the public account dev0 pays');
+    context.output.detail('a development network: the public account dev0 pays');
     return nativeKeys(devAccountSeed(0));
   }
   throw new CliError({

@@ -1,8 +1,8 @@
 /** Submits a transaction for a command, and prints its outcome. */
 import type { Action } from '../../../protocol/account/transaction.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { codeEntry } from '../../base/codes.ts';
+import type { AccountKeys } from '../../client/accounts/signer.ts';
 import type { TransactionOutcome } from '../../client/accounts/transaction.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Context } from '../frame/command.ts';
@@ -21,7 +21,7 @@ type OrderOptions = {
  */
 export async function orderActions(
   client: Client,
-  keys: SeatKeys,
+  keys: AccountKeys,
   actions: readonly Action[],
   context: Context,
   { priceLimit, otherwise = '' }: OrderOptions = {},

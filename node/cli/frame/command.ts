@@ -10,7 +10,7 @@ import { wholeNumber } from '../../base/printed-values.ts';
 import type { Context } from './context.ts';
 import { usageError } from './error.ts';
 import type { NamedFile } from './files.ts';
-import { type SavedName, type SavedOption, savedOptions } from './saved-options.ts';
+import { namesAgentKey, type SavedName, type SavedOption, savedOptions } from './saved-options.ts';
 
 export type { Context };
 
@@ -211,8 +211,9 @@ export function defineCommand<const A extends Arguments, const O extends Options
       for (const [name, option] of optionSpecs) {
         const { kind } = option;
         const none = isList(kind) ? [] : undefined;
-        values[name] =
-          kind === 'flag' ? options[name] === true : resolved(option, options[name] ?? none);
+        const value: unknown = options[name] ?? none;
+        if (kind === 'flag') values[name] = value === true;
+        else values[name] = namesAgentKey(name, value) ? value : resolved(option, value);
       }
       const specs = [
         ...argumentSpecs.map(([name, argument]) => ({ name, what: name, ...argument })),
@@ -306,6 +307,7 @@ async function settleFiles(
   for (const spec of specs) {
     const { name, what, kind } = spec;
     const value = values[name];
+    if (namesAgentKey(name, value)) continue;
     if (kind === 'target' && value === '-') {
       if (spec.orOutput !== true)
         throw usageError(

@@ -71,7 +71,15 @@ export async function savedOptions(
   });
 }
 
+/** A `--key-file` with this prefix names a key in `ssh-agent`, and is not a path. */
+export const agentPrefix = 'ssh-agent:';
+
+export function namesAgentKey(option: string, value: unknown): boolean {
+  return option === 'keyFile' && typeof value === 'string' && value.startsWith(agentPrefix);
+}
+
 function isPath(name: SavedName, value: string): boolean {
+  if (namesAgentKey(name, value)) return false;
   return name !== 'api' && name !== 'dialect' && !(name === 'trust' && value === 'dev');
 }
 

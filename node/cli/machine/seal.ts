@@ -4,6 +4,7 @@ import { priceLimit } from '../account/keys.ts';
 import { accountOptions } from '../connection/account-options.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { namesAgentKey } from '../frame/saved-options.ts';
 import { acting, parseValue } from './machine.ts';
 
 export const machineSeal = defineCommand({
@@ -27,6 +28,11 @@ export const machineSeal = defineCommand({
   },
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
+      if (namesAgentKey('keyFile', values.keyFile))
+        throw usageError(
+          'a context is sealed with a secret from the account’s seed, and ssh-agent has no seed',
+          'Use an account that has a key file, from `anwansi account new`.',
+        );
       const sealed = parseValue(values.context);
       if (values.as === undefined) throw usageError('missing --as', 'Add --as NAME.');
       if (typeof sealed !== 'object' || sealed === null || Array.isArray(sealed))

@@ -1,7 +1,6 @@
 /** Submits the votes in a receipt or proof as evidence, if they are for an epoch that has not begun. */
 
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
@@ -13,6 +12,7 @@ import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
+import type { AccountKeys } from '../../client/accounts/signer.ts';
 import { rulesOf } from '../../client/http/catch-up.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
@@ -25,7 +25,7 @@ export type Accuser = {
   readonly client: Client;
   readonly context: Context;
   readonly genesis: Genesis;
-  readonly owner: SeatKeys;
+  readonly owner: AccountKeys;
   readonly epoch: EpochView;
 };
 

@@ -91,7 +91,7 @@ export async function withSeats<T>(
 ): Promise<T> {
   const { keyFile } = values;
   const owner =
-    keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile);
+    keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile, context);
   if (owner === null)
     throw catalogued(
       'KEY_MISSING',
@@ -414,6 +414,12 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
   const when = joins === null ? 'now' : turnText(joins);
   const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
   context.output.result({ ...document, key, replaced: old.key, joins }, text);
+  if (old.key === hex(owner.publicKey))
+    context.output.warn(
+      `the old key ${shortened(old.key)} still owns the seat, so anyone who has it can take the seat back. ` +
+        `With that key, run \`anwansi node entrust --seat ${old.key} --to KEY\`. ` +
+        'That cancels a pending change of keys, so the new owner must then repeat this command',
+    );
   warnIfKeyDiffers(after, key, session);
 }
 

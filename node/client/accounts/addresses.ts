@@ -11,7 +11,7 @@ import {
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
-import { type Signer, verifySignature } from '../../../protocol/crypto/signature.ts';
+import { verifySignature } from '../../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
@@ -20,12 +20,13 @@ import type { Client } from '../http/http.ts';
 import { call } from '../http/json-request.ts';
 import { type Asking, transportOf } from '../http/transport.ts';
 import { checkOptions, type OptionNames } from '../options.ts';
+import { type AccountKeys, signAs } from './signer.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
 /** The options of {@link publishAddress}. */
 export type AddressOptions = Asking & {
-  readonly keys: Signer;
+  readonly keys: AccountKeys;
   /** Part of the address, so that one key can have several addresses. */
   readonly metadata?: Metadata;
   /** Multiaddrs and URLs. */
@@ -88,9 +89,9 @@ export async function publishAddress(
   const resource = resourceOf(keys.publicKey, metadata);
   const seenMs = Date.now();
   const record = { resource, places, replicas, seenMs, expiresMs: seenMs + forMs };
-  const body = withinLimits(() =>
-    signedAddressCodec.encode({ record, signature: keys.sign(addressMessage(network, record)) }),
-  );
+  const message = withinLimits(() => addressMessage(network, record));
+  const signature = await signAs(keys, message, signal);
+  const body = withinLimits(() => signedAddressCodec.encode({ record, signature }));
   const { peers } = await call(transportOf(node), routes.publishAddress, { body }, { signal });
   return { address: resourceAddress(resource), expiresMs: record.expiresMs, peers };
 }

@@ -7,16 +7,26 @@
  * - A *bid* is the transaction signed with one price. A higher one replaces it when the price rises.
  * - A node may restart and forget a pending transaction. The client then submits it again.
  * - A node may lie. A transaction counts as gone, and is signed again, only with a proof from `fate.ts`.
+ * - `signer.ts` asks the account's keys for a signature, and checks it.
  * - `identifiers.ts` rejects an id that was pasted in place of a public key.
  * - `addresses.ts` publishes and looks up signed address records.
  */
 
-import { type SignedTransaction, transactionHexId } from '../../../protocol/account/transaction.ts';
+import {
+  type SignedTransaction,
+  type Transaction,
+  transactionHexId,
+  transactionMessage,
+} from '../../../protocol/account/transaction.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
-import { type Bidder, type BidTerms, createBidder, lifeMs } from '../../api-schema/bids.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { type BidTerms, createBidder, lifeMs } from '../../api-schema/bids.ts';
+import type { AccountView } from '../../api-schema/schemas.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
+import { ClientError } from '../../program/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
@@ -26,6 +36,7 @@ import { nodeListOf } from '../http/transport.ts';
 import { accountSafeguards, checkOptions, networkFields, type OptionNames } from '../options.ts';
 import { type FateSource, provedFailure, provedFate, provedValue } from './fate.ts';
 import { checkActions } from './identifiers.ts';
+import { type AccountKeys, AccountSignerError, signAs } from './signer.ts';
 
 /** Polling interval in milliseconds. It starts at about the block time and then grows. */
 const pauseMs = { first: 100, most: 1_000 } as const;
@@ -42,6 +53,8 @@ const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 /** The request for {@link transact}. */
 export type TransactionRequest = BidTerms & {
   readonly node: Client;
+  /** Keys of the account (default: a public account of development networks). */
+  readonly keys?: AccountKeys | undefined;
   /** Stops waiting. A transaction that was submitted may still be ordered. */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -104,8 +117,8 @@ export function outcomeText({ id, state, unproved }: TransactionOutcome): string
 
 /**
  * Signs a transaction, submits it, and waits until it is final or can never be.
- * @throws ApiError with the code of a refusal, which is not proved; IdentifierError; ClientError; the
- *   signal's reason
+ * @throws ApiError with the code of a refusal, which is not proved; IdentifierError; ClientError;
+ *   AccountSignerError, only while no bid can be ordered; the signal's reason
  */
 export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
   checkOptions('transact', request, { ...accountOptionNames, actions: true }, transactSafeguards);
@@ -152,7 +165,7 @@ export async function transactOn<Found = never>(
   let { status } = options;
   for (let renewals = 0; ; renewals++) {
     if (!isUrgent) status = await awaitChainTime(node, { genesis, status, isWrite: true }, retrier);
-    const bidder = createBidder(request, genesis, status);
+    const bidder = await signingBidder(request, { genesis, status }, signal);
     const end = await follow(bidder, request, { ...options, status }, retrier);
     if ('found' in end) return end.found;
     const { isHeldUp, ...claim } = end;
@@ -164,6 +177,42 @@ export async function transactOn<Found = never>(
     if (!hadNoTime || outcome.reason !== lateCode || renewals >= countMax) return outcome;
     status = await node.status({ signal });
   }
+}
+
+type Bidder = {
+  readonly first: SignedTransaction;
+  readonly canRaise: boolean;
+  /** Null if `last` is high enough, has reached the limit, or is the last that the signer gave. */
+  readonly raise: (last: Transaction, account: AccountView) => Promise<SignedTransaction | null>;
+};
+
+/** @throws ClientError ACCOUNT_KEY_NEEDED; AccountSignerError */
+async function signingBidder(
+  { actions, keys: given, priceLimit }: TransactionRequest,
+  { genesis, status }: TransactionOptions,
+  signal: AbortSignal,
+): Promise<Bidder> {
+  if (given === undefined && !isDevGenesis(genesis))
+    throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
+  const keys = given ?? devAccount(0);
+  const bids = createBidder({ actions, priceLimit, account: keys.publicKey }, genesis, status);
+  const sign = async (transaction: Transaction): Promise<SignedTransaction> => ({
+    transaction,
+    signature: await signAs(keys, transactionMessage(transaction), signal),
+  });
+  let hasFailed = false;
+  const raise: Bidder['raise'] = async (last, account) => {
+    const next = hasFailed ? null : bids.raise(last, account);
+    try {
+      return next && (await sign(next));
+    } catch (error) {
+      if (!(error instanceof AccountSignerError)) throw error;
+      // The earlier bid can still be ordered, so the caller needs its outcome and not this error.
+      hasFailed = true;
+      return null;
+    }
+  };
+  return { first: await sign(bids.first), canRaise: bids.canRaise, raise };
 }
 
 /** Replaces a reported failure with what the node can prove. One proof covers all bids. */
@@ -313,7 +362,7 @@ function trackBids(
     const account = await node
       .account(current.transaction.account, { signal })
       .catch(nullIfFailed(signal));
-    const next = account && bidder.raise(current, account);
+    const next = account && (await bidder.raise(current.transaction, account));
     if (next !== null) announce(next);
     return next;
   };

@@ -30,7 +30,6 @@ import {
 import { checkControl } from '../../../protocol/attest/row-terms.ts';
 import { packSignatures } from '../../../protocol/attest/signatures.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import type { Signer } from '../../../protocol/crypto/signature.ts';
 import type { AdversaryName } from '../../../protocol/job/job.ts';
 import { type TableHead, tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
@@ -49,6 +48,7 @@ import {
   deriveStatement,
 } from '../../verifier/attest/statement.ts';
 import { fileKindOf } from '../../verifier/kinds.ts';
+import type { AccountKeys } from '../accounts/signer.ts';
 import { otherRowsWarnings } from '../tables/text.ts';
 import { collectSignatures, validSignatures } from './collect.ts';
 import { itemLists } from './item-lists.ts';
@@ -60,7 +60,7 @@ export type AttestTerms = SignersOptions & {
   /** For a row: the fields that follow its key. Default: the whole value, which must not be an object. */
   readonly fields?: string | readonly string[] | undefined;
   /** The account that asks. Default: a public account of development networks. */
-  readonly keys?: Signer | undefined;
+  readonly keys?: AccountKeys | undefined;
 };
 
 /** A signed result, in the forms that contracts and other services take. */

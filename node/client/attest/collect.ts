@@ -12,7 +12,7 @@ import { envelopeMessage, statementDigest } from '../../../protocol/attest/messa
 import { isEvmSignature, signedCount, signerQuorum } from '../../../protocol/attest/signatures.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
-import { type Signer, verifySignature } from '../../../protocol/crypto/signature.ts';
+import { verifySignature } from '../../../protocol/crypto/signature.ts';
 import { groupBy } from '../../../protocol/group-by.ts';
 import {
   attestBodyCodec,
@@ -23,6 +23,7 @@ import {
 import { routes } from '../../api-schema/routes/routes.ts';
 import { oneLine } from '../../base/text.ts';
 import { fileKindOf } from '../../verifier/kinds.ts';
+import { type AccountKeys, signAs } from '../accounts/signer.ts';
 import { download } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
 import type { SignersOptions } from './signers.ts';
@@ -54,7 +55,7 @@ export async function collectSignatures(
     signal,
     keys,
     holder,
-  }: SignersOptions & { readonly keys: Signer; readonly holder: string },
+  }: SignersOptions & { readonly keys: AccountKeys; readonly holder: string },
 ): Promise<readonly SeatSignatures[]> {
   const { statement, list } = file;
   const subject = subjectCodec.encode(file.subject);
@@ -65,7 +66,8 @@ export async function collectSignatures(
     subject: sha256(subject),
     job: fileKindOf(file.subject.proof) === 'table-proof' ? null : statement.source,
   };
-  const request = { ...asked, signature: keys.sign(attestRequestMessage(network, asked)) };
+  const signature = await signAs(keys, attestRequestMessage(network, asked), signal);
+  const request = { ...asked, signature };
   const post = {
     body: attestBodyCodec.encode({ request, subject }),
     answerMs: collectMsMax + 30_000,

@@ -20,7 +20,6 @@ import {
 } from '../../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
 import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle/blob.ts';
@@ -61,6 +60,7 @@ import {
 import { backgroundCid } from '../../base/background-hash.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
+import { type AccountKeys, signAs } from '../accounts/signer.ts';
 import { checkOptions, type OptionNames } from '../options.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
 import { ApiError, type ApiErrorDetail, isNotFound, isTransient, malformed } from './error.ts';
@@ -202,7 +202,7 @@ export type Client = StoreEndpoints & {
   /** Asks all nodes to delete the data of jobs. `keys` are those of their submitter. */
   readonly forget: (
     ids: readonly string[],
-    options: Asking & { readonly keys: SeatKeys; readonly network: Uint8Array },
+    options: Asking & { readonly keys: AccountKeys; readonly network: Uint8Array },
   ) => Promise<ForgetView>;
   /** Looks up an account and its balance by public key (not verified). */
   readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
@@ -428,9 +428,9 @@ function jobEndpoints(
         },
       ),
     forget: async (ids, { keys, network, ...asking }) => {
-      const body = signForget(
+      const body = await signForget(
         ids.map((id) => unhex(checkedId(id))!),
-        keys,
+        { publicKey: keys.publicKey, sign: (message) => signAs(keys, message, asking.signal) },
         network,
       );
       return signedReports(

@@ -1,12 +1,12 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
 import { awakeClock, wait } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
+import type { AccountKeys } from '../accounts/signer.ts';
 import { noQuorum } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import { awayMsMax } from '../http/retry.ts';
@@ -205,7 +205,7 @@ export type Renewal = {
 
 /** The key and callbacks for resubmission. */
 export type ResubmitOptions = {
-  readonly keys: SeatKeys;
+  readonly keys: AccountKeys;
   /** Called with the new job just before it is submitted. */
   readonly renewing: (renewal: Renewal) => void;
 };

@@ -2,7 +2,6 @@
 
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import {
   type AdversaryName,
   assumedAdversary,
@@ -40,6 +39,7 @@ import {
 import { programOutput } from '../../program/output.ts';
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
+import { type AccountKeys, signAs } from '../accounts/signer.ts';
 import { sharedAmongWorkers } from '../preflight/expected-workers.ts';
 import { chooseLimits } from '../preflight/fuel-limits.ts';
 import { type MeasuredJob, paidFields, paidTerms } from '../preflight/paid-combines.ts';
@@ -147,7 +147,7 @@ export type Submitter = {
   /** Files that the executor can read. */
   readonly files: Files;
   /** Keys of the paying account. */
-  readonly keys: SeatKeys;
+  readonly keys: AccountKeys;
 };
 
 /** Uploads program and input to a network and signs the job. */
@@ -281,7 +281,7 @@ export async function signUploaded(
     : unpaid;
   const backlogMs = Math.max(anchor.backlogMs ?? 0, uploaded.backlogMs ?? 0);
   const timed = underLoad(withOpening(job, gateway), { backlogMs }, gateway);
-  const named = signJob(withTransfer(timed, transfer, gateway.seats), gateway, keys);
+  const named = await signJob(withTransfer(timed, transfer, gateway.seats), gateway, keys, signal);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...warnings, ...feeNotes(job.fee, options.fee)];
   const remarks = { notes, reading: list?.reading ?? null, cutFault };
@@ -325,7 +325,7 @@ function mayShrink({ expectWorkers, supplied, unchecked, program }: JobOptions):
 export async function renewJob(
   before: PreparedJob,
   gateway: Gateway,
-  keys: SeatKeys,
+  keys: AccountKeys,
   signal: AbortSignal,
 ): Promise<PreparedJob> {
   const anchor = await gateway.anchor(signal);
@@ -334,7 +334,7 @@ export async function renewJob(
     nonce: freshNonce(),
     ...anchored(anchor, { fee: before.signed.job.fee, feeMax: before.feeMax }),
   };
-  const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
+  const named = await signJob(underLoad(job, anchor, gateway), gateway, keys, signal);
   return { ...before, ...named, renewals: before.renewals + 1 };
 }
 
@@ -353,11 +353,12 @@ export function defaultSpare(
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 
-function signJob(
+async function signJob(
   job: Job,
   { network }: Gateway,
-  keys: SeatKeys,
-): { readonly signed: SignedJob; readonly id: Uint8Array } {
+  keys: AccountKeys,
+  signal: AbortSignal,
+): Promise<{ readonly signed: SignedJob; readonly id: Uint8Array }> {
   const message = signedMessage('job', network as Digest, jobCodec.encode(job));
-  return { signed: { job, signature: keys.sign(message) }, id: jobId(job) };
+  return { signed: { job, signature: await signAs(keys, message, signal) }, id: jobId(job) };
 }

@@ -1,7 +1,6 @@
 /** Opens a session with a node from the options of the library, and converts its settings. */
 
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { type AdversaryName, adversaryName } from '../../../protocol/job/job.ts';
 import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
@@ -11,6 +10,7 @@ import { defaultLoss } from '../../base/defaults.ts';
 import { ClientError } from '../../program/error.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { type FiledExecutor, threadExecutor } from '../../sandbox/executor/thread.ts';
+import type { AccountKeys } from '../accounts/signer.ts';
 import type { Client } from '../http/http.ts';
 import { checkOptions, networkFields, type OptionNames } from '../options.ts';
 import { type TrustOption, trustOf } from '../trust-option.ts';
@@ -44,7 +44,7 @@ export type RunOptions = {
   /** Executes a few items and renders the result (default: in this thread). You close it. */
   readonly executor?: FiledExecutor | undefined;
   /** Keys of the account that pays (default: a public account of development networks). */
-  readonly keys?: SeatKeys | undefined;
+  readonly keys?: AccountKeys | undefined;
   /** What the receipt is audited against (default: the trust file of the node). */
   readonly trust?: TrustOption | undefined;
   /** Stops waiting. A job that was submitted continues. */

@@ -68,7 +68,9 @@ export function endpointMethods(
       const plain = endpointOf(address, target);
       const sealer = sealerOf(target);
       if (sealer === null)
-        throw new TypeError('sealing a context requires keys that implement keyedHash');
+        throw new TypeError(
+          'sealing a context requires keys that implement keyedHash, such as those of a seed',
+        );
       if (capabilityName(await draftUpdate(entry).take(target)) !== capabilityName(plain))
         throw new MachineError('MACHINE_NAME', `${target} is not one of your endpoints`);
       await keepOwn(name, { ...plain, context: await sealer.seal(context) });

@@ -1,6 +1,5 @@
 /** The state that all methods of an open account share: its keys, its outbox and its entries. */
 import { sameBytes, unhex } from '../../../protocol/bytes.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -27,10 +26,8 @@ const answerMsMax = 240_000;
 /** Maximum number of names whose capabilities are cached. */
 export const rememberedCountMax = 4_096;
 
-export type AccountRequest = Omit<TransactionRequest, 'actions'> & {
-  /** Sealed contexts need `keyedHash`. */
-  readonly keys?: Partial<SeatKeys> | undefined;
-};
+/** Sealed contexts need `keys` with `keyedHash`. */
+export type AccountRequest = Omit<TransactionRequest, 'actions'>;
 
 export type AccountSession = Awaited<ReturnType<typeof openSession>>;
 

@@ -1,4 +1,6 @@
 /** Keeps the seat's address in the state while its operator has attestations turned on. */
+
+import { transactionMessage } from '../../../protocol/account/transaction.ts';
 import { evmHex } from '../../../protocol/attest/abi.ts';
 import { addressEntry, publishedAddress } from '../../../protocol/attest/signer-list.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
@@ -33,9 +35,13 @@ export function addressKeeper({ node, signer, accounts, warn }: AttestHost): () 
       openJobs: cursor.open().length,
       final: final.header,
     };
-    const verdict = node.submitTransaction(
-      createBidder({ actions, keys }, node.rules.genesis, status).first,
+    const { first } = createBidder(
+      { actions, account: keys.publicKey },
+      node.rules.genesis,
+      status,
     );
+    const signature = keys.sign(transactionMessage(first));
+    const verdict = node.submitTransaction({ transaction: first, signature });
     // A transaction that fails in its block still costs its price, so each repetition waits longer.
     if (verdict.verdict === 'accept') pendingUntilMs = final.header.timeMs + lifeMs * ++attempts;
     else if (reported !== verdict.code) {

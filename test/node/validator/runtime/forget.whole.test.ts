@@ -56,18 +56,21 @@ const changed = (request: Uint8Array, fields: object) =>
   forgetCodec.encode({ ...forgetCodec.decode(request), ...fields });
 
 test.each([
-  ['another account', signForget([id], devAccount(1), network)],
+  ['another account', await signForget([id], devAccount(1), network)],
   [
     'a claimed submitter',
-    changed(signForget([id], devAccount(1), network), { submitter: owner.publicKey }),
+    changed(await signForget([id], devAccount(1), network), { submitter: owner.publicKey }),
   ],
-  ['a signature for another job', changed(signForget([network], owner, network), { jobs: [id] })],
-  ['a signature for another network', signForget([id], owner, id)],
+  [
+    'a signature for another job',
+    changed(await signForget([network], owner, network), { jobs: [id] }),
+  ],
+  ['a signature for another network', await signForget([id], owner, id)],
 ])('%s deletes nothing', async (_, request) => {
   const node = await nodeOf(0);
   await expect(answerForget(node, request)).rejects.toMatchObject({ code: 'JOB_OTHER_SUBMITTER' });
   expect(node.blobs.bytes()).toBe(6);
-  await answerForget(node, honest());
+  await answerForget(node, await honest());
   expect(node.blobs.bytes()).toBe(0);
 });
 
@@ -76,7 +79,7 @@ test.each([
   ['workers', { fleet: { clearCaches: () => {}, areCachesClear: async () => false } }, 0],
 ])('a node reports %s instead of confirming', async (state, more, bytes) => {
   const node = await nodeOf(0, more);
-  expect((await forgetEverywhere(node, honest(), [devSeat(0)], [])).nodes).toMatchObject([
+  expect((await forgetEverywhere(node, await honest(), [devSeat(0)], [])).nodes).toMatchObject([
     { state },
   ]);
   expect(node.blobs.bytes()).toBe(bytes);
@@ -84,7 +87,7 @@ test.each([
 
 test.each<[string, string, (peer: Parts, request: Uint8Array) => Promise<Uint8Array>]>([
   ['its own', 'confirmed', answerForget],
-  ['an earlier', 'no-answer', (peer) => answerForget(peer, honest())],
+  ['an earlier', 'no-answer', async (peer) => answerForget(peer, await honest())],
   [
     'a changed',
     'no-answer',
@@ -95,14 +98,15 @@ test.each<[string, string, (peer: Parts, request: Uint8Array) => Promise<Uint8Ar
   const peer = await nodeOf(1);
   const request = (_peer: string, _protocol: string, body: Uint8Array) => answer(peer, body);
   const node = await nodeOf(0, { network: { peers: () => ['peer'], request } });
-  const { nodes } = await forgetEverywhere(node, honest(), [0, 1].map(devSeat), []);
+  const { nodes } = await forgetEverywhere(node, await honest(), [0, 1].map(devSeat), []);
   expect(nodes).toMatchObject([{ state: 'confirmed', deletedBytes: 6 }, { state }]);
 });
 
 test('a node with blobs of unknown origin does not confirm a job that it does not know', async () => {
   const node = await nodeOf(0);
   const state = async () =>
-    (await forgetEverywhere(node, signForget([network], owner, network), [], [])).nodes[0]!.state;
+    (await forgetEverywhere(node, await signForget([network], owner, network), [], [])).nodes[0]!
+      .state;
   expect(await state()).toBe('confirmed');
   const jobData = createJobData(Object.assign(node.store, openMemoryStore()), node.blobs);
   await jobData.restore({} as never);
@@ -110,7 +114,7 @@ test('a node with blobs of unknown origin does not confirm a job that it does no
 });
 
 test('a client believes only what each validator has signed for its request', async () => {
-  const request = honest();
+  const request = await honest();
   const { nodes } = await forgetEverywhere(await nodeOf(0), request, [0, 1].map(devSeat), []);
   const [own, silent] = nodes;
   const seen = (node: object, asked = request) =>
@@ -120,7 +124,7 @@ test('a client believes only what each validator has signed for its request', as
     state: 'confirmed',
     deletedBytes: 6,
   });
-  expect(seen(own!, honest()).state).toBe('no-answer');
+  expect(seen(own!, await honest()).state).toBe('no-answer');
   for (const lie of [{}, { signed: own!.signed }, { key: null }])
     expect(seen({ ...silent, state: 'confirmed', ...lie }).state).toBe('no-answer');
 });
