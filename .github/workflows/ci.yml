@@ -28,7 +28,7 @@ jobs:
       # A share may have tests that create namespaces, mounts and TUN devices.
       options: --init ${{ matrix.part == 'share' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The compatibility tests run earlier releases from the history.
           fetch-depth: 0
@@ -42,7 +42,7 @@ jobs:
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/run ${{ matrix.part }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: timings-${{ strategy.job-index }}
@@ -53,10 +53,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
       - run: |
@@ -64,7 +64,7 @@ jobs:
           mkdir "$RUNNER_TEMP/client"
           npm pack --loglevel=warn --pack-destination "$RUNNER_TEMP/client"
           cp test/support/systems/client-smoke.mts "$RUNNER_TEMP/client"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: client
           path: ${{ runner.temp }}/client/
@@ -78,10 +78,10 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 20
     steps:
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: client
       - shell: bash

@@ -24,7 +24,7 @@ jobs:
       # The privileged group creates namespaces, mounts and TUN devices. Docker's AppArmor profile denies mounts.
       options: --init ${{ matrix.group == 'privileged' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The compatibility tests run earlier releases from the history.
           fetch-depth: 0
@@ -38,7 +38,7 @@ jobs:
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/long ${{ matrix.group }} ${{ matrix.shard }}/4
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: timings-${{ matrix.group }}-${{ matrix.shard }}
