@@ -3,7 +3,7 @@
 // Method: start a node with each of these command lines, changing only folders and ports. Compare its
 // metrics with the alert rules.
 // Needs: systemd
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -129,6 +129,18 @@ test('systemd recognizes every key in the unit file', ({ skip }) => {
   };
   if (!unknown(unit!.replace('OOMPolicy', 'OOMPolice'))) skip('there is no systemd-analyze');
   expect(unknown(unit!)).toBe(false);
+});
+
+test('systemd rates the exposure of the unit at 2.5 of 10 or less', ({ skip }) => {
+  const rate = (text: string) => {
+    const file = join(directory, 'anwansi.service');
+    writeFileSync(file, text);
+    return spawnSync('systemd-analyze', ['security', '--offline=true', '--threshold=25', file]);
+  };
+  const { error, status } = rate(unit!);
+  if (error) skip('there is no systemd-analyze');
+  expect(status).toBe(0);
+  expect(rate(unit!.replace('CapabilityBoundingSet=\n', '')).status).toBe(1);
 });
 
 test('on a terminal, the ready message fits in 80 columns', async () => {
