@@ -2,6 +2,7 @@
 // reports the bid that was really ordered.
 // Method: `transact` against a scripted node, with a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { lifeMs } from '../../../../node/api-schema/bids.ts';
 import { type TransactionRequest, transact } from '../../../../node/client/accounts/transaction.ts';
 import { ApiError } from '../../../../node/client/http/error.ts';
 import type { Client } from '../../../../node/client/http/http.ts';
@@ -21,7 +22,7 @@ afterEach(() => void vi.useRealTimers());
 const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 4 });
 const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }] as const;
 
-type Script = Pick<TransactionRequest, 'priceLimit'> & {
+type Script = Pick<TransactionRequest, 'priceLimit' | 'keys'> & {
   /** Null for a node that quotes no price. */
   readonly quote: bigint | null;
   readonly tokens?: bigint;
@@ -38,6 +39,7 @@ async function run({
   ordered = -1,
   forgets,
   priceLimit,
+  keys,
   minimum = 1n,
 }: Script) {
   const bids = new Map<string, Transaction>();
@@ -68,8 +70,8 @@ async function run({
       return view(id);
     },
   } as unknown as Client;
-  const outcome = transact({ node, actions, priceLimit });
-  await vi.advanceTimersByTimeAsync(15_000);
+  const outcome = transact({ node, actions, priceLimit, keys });
+  await vi.advanceTimersByTimeAsync(lifeMs + 15_000);
   return { outcome: await outcome, bids: [...bids.values()], submissions };
 }
 
@@ -89,6 +91,32 @@ test.each<[string, Script, bigint[]]>([
   for (const { priceMax } of bids)
     expect(priceMax).toBeLessThanOrEqual(script.priceLimit ?? 1_024n);
   expect(outcome).toMatchObject({ state: 'ordered', height: 7, price: prices.at(-1) });
+});
+
+const { publicKey, sign } = devAccount(0);
+
+test.each<[string, (message: Uint8Array) => Promise<Uint8Array>, bigint[]]>([
+  ['signs', async (message) => sign(message), [1n, 50n]],
+  ['refuses', () => Promise.reject(new Error('no')), [1n]],
+  ['never answers', () => new Promise(() => {}), [1n]],
+  ['returns a wrong signature for', async (message) => devAccount(1).sign(message), [1n]],
+])('reports the outcome if the signer %s the second bid', async (_, second, prices) => {
+  const signer = vi.fn(second).mockImplementationOnce(async (message) => sign(message));
+  const { outcome, bids } = await run({ quote: 50n, keys: { publicKey, sign: signer } });
+  expect(bids.map(({ price }) => price)).toEqual(prices);
+  expect(outcome).toMatchObject({ state: 'ordered', price: prices.at(-1) });
+  expect(signer).toHaveBeenCalledTimes(2);
+});
+
+test('gives up on a signer that never answers the first bid', async () => {
+  const status = async () => ({ final: { timeMs: 1 }, transactionPrice: '1' });
+  const node = { genesis: async () => genesis, status } as unknown as Client;
+  const failed = vi.fn();
+  transact({ node, actions, keys: { publicKey, sign: () => new Promise(() => {}) } }).catch(failed);
+  await vi.advanceTimersByTimeAsync(lifeMs - 1_000);
+  expect(failed).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(failed.mock.lastCall).toMatchObject([{ code: 'ACCOUNT_SIGNER_FAILED' }]);
 });
 
 test('repeats a pending bid in case it was evicted, but not at a node that never evicts', async () => {
