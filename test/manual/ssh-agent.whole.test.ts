@@ -22,7 +22,6 @@ afterAll(terminal.close);
 const { directory, temporary } = terminal.place;
 const socket = join(temporary, 'agent');
 terminal.env.SSH_AUTH_SOCK = socket;
-// In CI, the tests fail without Debian's package openssh-client.
 const lacksAgent = !process.env.CI && spawnSync('ssh', ['-V']).error !== undefined;
 
 async function run(line: string, exitCode = 0, variables: Record<string, string> = {}) {
@@ -42,6 +41,7 @@ async function refusal(name: string, variables?: Record<string, string>): Promis
 const addKey = (name: string, type: string, flags = '') =>
   terminal.run(`ssh-keygen -t ${type} -N '' -C ${name} -f ${name} && ssh-add ${flags} ${name}`);
 
+// It needs Debian's package openssh-client. In CI it fails without it.
 describe.skipIf(lacksAgent)('with a real agent', () => {
   const asOwner = '--key-file ssh-agent:owner';
   let network: TestNetwork;

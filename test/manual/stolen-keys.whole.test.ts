@@ -82,6 +82,7 @@ test('an owner’s stolen key loses its seat and its table', async () => {
   await terminal.follow([ofOwner!]);
   await fail('node entrust --seat 3 --to dev1 --key-file owner.key', 'SEAT_OF_ANOTHER');
   await fail('table configure $table --writers dev1 --key-file owner.key', 'TABLE_NOT_OWNER');
+  await fail(payment('theft', 'owner.key'), 'TABLE_NOT_WRITER');
 });
 
 test('a back end’s stolen key can no longer pay, and the new key can', async () => {

@@ -44,7 +44,7 @@ export const addressPrefix = 'address:';
  */
 export async function keysIn(
   file: string,
-  { environment }: Pick<Context, 'environment'>,
+  { environment }: Pick<Context, 'environment'> = { environment: process.env },
 ): Promise<AccountKeys> {
   if (!file.startsWith(agentPrefix)) return nativeKeys(await readAccountKey(file));
   const { agentKeys } = await import('./ssh-agent.ts');

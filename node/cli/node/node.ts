@@ -300,8 +300,7 @@ export const nodeDoctor = defineCommand({
     const { p2pPort: port = null } = values;
     const { keysIn } = await import('../account/keys.ts');
     const skip = ({ message }: Error): void => output.warn(`skipped the balance check: ${message}`);
-    const keys =
-      values.keyFile === undefined ? null : await keysIn(values.keyFile, context).catch(skip);
+    const keys = values.keyFile === undefined ? null : await keysIn(values.keyFile).catch(skip);
     const account = keys?.publicKey ?? null;
     const options = { directory, port, environment, account };
     const findings = await diagnose(client, options, context.signal);

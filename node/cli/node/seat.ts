@@ -417,7 +417,7 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
   if (old.key === hex(owner.publicKey))
     context.output.warn(
       `the old key ${shortened(old.key)} still owns the seat, so anyone who has it can take the seat back. ` +
-        `With that key, run \`anwansi node entrust --seat ${old.key} --to KEY\`. ` +
+        `With that key, now run \`anwansi node entrust --seat ${old.key} --to KEY\`. ` +
         'That cancels a pending change of keys, so the new owner must then repeat this command',
     );
   warnIfKeyDiffers(after, key, session);

@@ -179,7 +179,7 @@ export async function transactOn<Found = never>(
   }
 }
 
-type Bidder = {
+type SigningBidder = {
   readonly first: SignedTransaction;
   readonly canRaise: boolean;
   /** Null if `last` is high enough, has reached the limit, or is the last that the signer gave. */
@@ -191,7 +191,7 @@ async function signingBidder(
   { actions, keys: given, priceLimit }: TransactionRequest,
   { genesis, status }: TransactionOptions,
   signal: AbortSignal,
-): Promise<Bidder> {
+): Promise<SigningBidder> {
   if (given === undefined && !isDevGenesis(genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   const keys = given ?? devAccount(0);
@@ -201,7 +201,7 @@ async function signingBidder(
     signature: await signAs(keys, transactionMessage(transaction), signal),
   });
   let hasFailed = false;
-  const raise: Bidder['raise'] = async (last, account) => {
+  const raise: SigningBidder['raise'] = async (last, account) => {
     const next = hasFailed ? null : bids.raise(last, account);
     try {
       return next && (await sign(next));
@@ -250,7 +250,7 @@ const idOf = ({ transaction }: SignedTransaction): string => transactionHexId(tr
 
 /** Submits the bids of one nonce, until the node reports an end or the hook `until` finds one. */
 async function follow<Found>(
-  bidder: Bidder,
+  bidder: SigningBidder,
   request: TransactionRequest,
   options: TransactionOptions<Found>,
   retrier: Retrier,
@@ -344,7 +344,7 @@ type TrackedBids = {
 };
 
 function trackBids(
-  bidder: Bidder,
+  bidder: SigningBidder,
   { node, sending }: TransactionRequest,
   { beforeSend, afterSend, repeatMs = 0 }: TransactionOptions<unknown>,
   signal: AbortSignal,
