@@ -9,6 +9,7 @@ import { inputFileOptions } from './input-file.ts';
 import {
   countOption,
   fileOption,
+  type Opened,
   tableArgument,
   tableOptions,
   textOption,
@@ -102,8 +103,8 @@ export const tableCall = defineCommand({
     const { describeTable } = await import('../../client/typed/bulk-calls.ts');
     const { callers } = await import('./call-operations.ts');
     // Only the table knows whether the operation writes, and so whether it needs the user's key.
-    const call = (use: 'read' | 'write', known?: CallKind): Promise<void> =>
-      withTables(context, values, use, async ({ tables, table, session }) => {
+    const call = (use: 'read' | 'write', known?: CallKind): Promise<void> => {
+      const work = async ({ tables, table, session }: Opened): Promise<void> => {
         const address = tables.address(table);
         const access = await networkAccess(session, address, fuel);
         try {
@@ -120,7 +121,10 @@ export const tableCall = defineCommand({
         } finally {
           await access.close();
         }
-      });
+      };
+      // The first round has named the trust file.
+      return withTables(context, values, use, work, use === 'write' ? () => {} : undefined);
+    };
     await call('read');
   },
 });

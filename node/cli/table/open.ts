@@ -47,7 +47,7 @@ type TableValues = OptionValues<typeof tableOptions> &
     readonly table?: string;
   };
 /** `table` is the table argument in the form that the client library expects. */
-type Opened = {
+export type Opened = {
   readonly tables: TableAccount;
   readonly table: string;
   readonly genesis: Genesis;
@@ -63,6 +63,7 @@ export function withTables(
   values: TableValues,
   use: 'report' | 'read' | 'write',
   work: (opened: Opened) => Promise<void>,
+  noteTrust: (note: string) => void = context.output.note,
 ): Promise<void> {
   return askNode(values, context, async (node) => {
     const { signal } = context;
@@ -73,7 +74,7 @@ export function withTables(
     const { table: given = '' } = values;
     const { table, isOwn } = await tableOfWord(given, genesis);
     const needsKey = use === 'write' || isOwn;
-    const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context);
+    const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context, noteTrust);
     // Some changes are sent before any proof is read.
     if (use === 'write') checkNetwork(trust!, genesis);
     const opened = await openSession({
