@@ -154,7 +154,8 @@ describe('the tracker', () => {
   // Needs Python with the package cryptography.
   test.skipIf(lacksPython)('has a buyer who pays once, even after losing its cursor', async () => {
     writeFileSync(join(directory, 'buyer.key'), hex(buyerSeed), { mode: 0o600 });
-    const words = [fixture('tracker/app/buyer.py'), site.tracker.$address, 'buyer.key', '--once'];
+    const script = fixture('tracker/app/buyer.py');
+    const words = [script, site.url, site.tracker.$address, 'buyer.key', '--once'];
     expect(await run(pythonPath!, words)).toBe("{'paid': '119.12'}\n");
     expect(await run(pythonPath!, words)).toBe('');
     rmSync(join(directory, 'cursor'));
