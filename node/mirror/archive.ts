@@ -13,12 +13,12 @@ import type { VersionPages } from '../client/tables/read/version.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { StorageError } from '../validator/storage/error.ts';
 import { TableError } from '../verifier/tables/error.ts';
-import type { MirrorDatabase } from './database.ts';
+import { type MirrorDatabase, scanning } from './database.ts';
 import { findEntry, storedSeparator } from './schema.ts';
 import { StoredTries } from './stored-tries.ts';
 
 /** The number of rows that one query returns. */
-const readCount = 20_000;
+const readCount = 4_096;
 
 /** A row of `_versions`. PostgreSQL returns a time as a Date. */
 export type MirroredVersion = {
@@ -105,7 +105,7 @@ export async function rebuild(
     const added = await tries.add(lines, await storedSeparator(database, prefix, version));
     return sameBytes(added, cid) ? { trie: tries.view(cid) } : null;
   };
-  const built = await build(parseCid(root)).catch((error: unknown) => {
+  const built = await scanning(database, () => build(parseCid(root))).catch((error: unknown) => {
     if (error instanceof InvalidRow || error instanceof SyntaxError) return null;
     const isOfDisk = error instanceof StorageError || Object(error).code === 'TEMPORARY_FOLDER';
     if (error instanceof TableError || isOfDisk || !(error instanceof ProtocolError)) throw error;

@@ -11,6 +11,8 @@ import { type MirrorFile, mirrorFile, openForReading } from './sqlite-file.ts';
 /** A statement inserts a power of two of rows, up to this many, so that few distinct ones are prepared. */
 const insertedCountMax = 512;
 const lockMsMax = 10_000;
+/** SQLite's cache. Reading all rows in order would fill it without any gain. */
+const cacheKib = { usual: 131_072, scan: 2_048 };
 /** A mirror that is behind flushes its log at 256 MiB. At the default of 4 MiB, it would after each version. */
 const logPageCountMax = 65_536;
 
@@ -47,14 +49,17 @@ export async function openDatabase(
         ? openForReading(target, lockMsMax)
         : new (sqlite().DatabaseSync)(target, { timeout: lockMsMax });
     if (access === 'write') file.exec('pragma journal_mode = wal; pragma synchronous = normal');
-    file.exec(`pragma cache_size = -131072; pragma wal_autocheckpoint = ${logPageCountMax}`);
+    file.exec(
+      `pragma cache_size = -${cacheKib.usual}; pragma wal_autocheckpoint = ${logPageCountMax}`,
+    );
     const prepared = new Map<string, StatementSync>();
     const query = async <Row>(
       sql: string,
       values: readonly MirrorValue[] = [],
     ): Promise<readonly Row[]> => {
       try {
-        if (!prepared.has(sql)) prepared.set(sql, file.prepare(sql));
+        // SQLite applies some pragmas when it prepares them.
+        if (!prepared.has(sql) || sql.startsWith('pragma')) prepared.set(sql, file.prepare(sql));
         return prepared.get(sql)!.all(...(values as SQLInputValue[])) as Row[];
       } catch (cause) {
         throw failed(cause);
@@ -86,6 +91,15 @@ export async function forRows(
     );
     at += count;
   }
+}
+
+/** Runs work that reads a whole SQL table once. */
+export async function scanning<T>(database: MirrorDatabase, work: () => Promise<T>): Promise<T> {
+  if (database.dialect !== 'sqlite') return work();
+  await database.query(`pragma cache_size = -${cacheKib.scan}`);
+  const result = await work();
+  await database.query(`pragma cache_size = -${cacheKib.usual}`);
+  return result;
 }
 
 /** After an error, the caller closes the database, which rolls the transaction back. */

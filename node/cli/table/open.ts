@@ -74,7 +74,8 @@ export function withTables(
     const { table: given = '' } = values;
     const { table, isOwn } = await tableOfWord(given, genesis);
     const needsKey = use === 'write' || isOwn;
-    const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context, noteTrust);
+    const trust =
+      use === 'report' ? undefined : await chosenTrust(node, values.trust, context, noteTrust);
     // Some changes are sent before any proof is read.
     if (use === 'write') checkNetwork(trust!, genesis);
     const opened = await openSession({
