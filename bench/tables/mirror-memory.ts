@@ -30,7 +30,8 @@ function measureMirror(rowCount: number, effort: Effort): Promise<MirrorFigures>
       return (await mirror.catchUp((await owner.status(address)).version)).ms;
     };
     const copyMs = await catchUp();
-    const [mirrored, values]: [number[], number[]] = [[], []];
+    const mirrored: number[] = [];
+    const values: number[] = [];
     while (values.length < effort.runs(3)) {
       const { value: count, ms } = await take(() => keepUp(flight, roundMs, send));
       values.push((1_000 * count) / ms);

@@ -191,6 +191,7 @@ function* differences(
     const { left, right } = chunks.open(node);
     return [left, right];
   };
-  const [olds, nexts] = [halvesOf(old), halvesOf(next)];
+  const olds = halvesOf(old);
+  const nexts = halvesOf(next);
   for (const half of [0, 1] as const) yield* differences(chunks, olds[half], nexts[half]);
 }

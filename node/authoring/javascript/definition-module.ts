@@ -23,7 +23,9 @@ const generated: Readonly<Record<string, string>> = {
   'table/host': `import { runSigned } from 'anwansi:requests';
     export { programOfDefinition } from './program.ts';
     const compiled = globalThis[Symbol.for('anwansi:crypto')];
-    const [sha256, toHex, fromText] = [2, 3, 5];
+    const sha256 = 2;
+    const toHex = 3;
+    const fromText = 5;
     const convert = (operation, value) => compiled(operation, value, null, null);
     const hashJson = (text) => convert(toHex, convert(sha256, convert(fromText, text)));
     export const provided = { runSigned, hashJson };`,

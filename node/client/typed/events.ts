@@ -33,7 +33,7 @@ export type StreamEvent<Value> = {
 };
 export type StreamPage<Value> = ReadPoint & {
   readonly events: StreamEvent<Value>[];
-  /** The `after` of the next read, also if there are no events. */
+  /** The `after` of the next read, even if there are no events. */
   readonly cursor: string;
   readonly hasMore: boolean;
 };

@@ -250,7 +250,8 @@ describe.skipIf(lacksPython)('Python', () => {
 
   test('shares ids with JavaScript, and tells refusals from failures and unknown fates', async () => {
     const python = pythonTable();
-    const [input, createdMs] = [{ note: noteOf(2), id: 'é😀' }, Date.now()];
+    const input = { note: noteOf(2), id: 'é😀' };
+    const createdMs = Date.now();
     const call = (options: object) => python('call', { name: 'add', input, ...options });
     const once = { id: 'once', created_ms: createdMs };
     expect(await call(once)).toMatchObject({ reply: input.id, repeated: false });

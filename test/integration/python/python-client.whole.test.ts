@@ -489,7 +489,8 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   /** One client for a proxy with each list of lies. The lists can be changed later. */
   async function listOf(...lies: NodeLie[][]) {
     const scene = sceneOf(6, 'wallets', clients.Python, clients.Python);
-    const [bids, misdirected] = [new Set<string>(), [] as string[]];
+    const bids = new Set<string>();
+    const misdirected: string[] = [];
     const url = await Promise.all(
       lies.map(async (own) => {
         const token = hex(randomBytes(32));
@@ -512,7 +513,13 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     };
     const payOnce = (number: number, timeout?: number) =>
       run('apply', { id: `${id}-${number}`, messages: [pay(1)], timeout });
-    return { ...scene, run, payOnce, bids, read: async () => (await run('get', { key: id })).value };
+    return {
+      ...scene,
+      run,
+      payOnce,
+      bids,
+      read: async () => (await run('get', { key: id })).value,
+    };
   }
   const dies: NodeLie = async () => 'hang up' as const;
   const swallows: NodeLie = (path) => (isSubmission(path) ? Response.json({}) : undefined);
@@ -521,8 +528,14 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     ['is down', [dies]],
     ['hangs', [(path) => (isSubmission(path) ? new Promise(() => {}) : undefined)]],
     ['swallows a transaction', [swallows]],
-    ['pretends that an order waits', [swallows, (path) => (isReceipt(path) ? new Response('') : undefined)]],
-    ['refuses falsely', [(path) => (isSubmission(path) ? problem(422, 'TRANSACTION_TOKENS') : undefined)]],
+    [
+      'pretends that an order waits',
+      [swallows, (path) => (isReceipt(path) ? new Response('') : undefined)],
+    ],
+    [
+      'refuses falsely',
+      [(path) => (isSubmission(path) ? problem(422, 'TRANSACTION_TOKENS') : undefined)],
+    ],
     ['reports a false time', [reportsTime(1)]],
     ['alters the state', [flipsByte(/\/state\//, 4)]],
     ['alters programs', [flipsByte(/\/blobs\//, 4)]],

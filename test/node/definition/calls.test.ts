@@ -54,7 +54,8 @@ describe.each(['source', 'built'])('the %s program', (kind) => {
     const table = await open();
     const signer = table.$signer('ama');
     const sign = () => table.take.sign('x', { signer });
-    const [early, late] = [await sign(), await sign()];
+    const early = await sign();
+    const late = await sign();
     expect(await table.$submit(early)).toMatchObject({ refusal: 'no-row', isFinal: true });
     await table.put([{ id: 'x', value: { tag: null, rank: 0 } }]);
     expect(await table.$submit(early)).toMatchObject({ refusal: 'no-row', repeated: true });

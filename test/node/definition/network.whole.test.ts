@@ -20,7 +20,8 @@ test('a network has the same rows and indexes as the table in memory', async () 
   const table = await open('items');
   const memory = await itemsScene();
   await table.setSettings(memory.settings);
-  const [model, memoryModel] = [new Map(), new Map()];
+  const model = new Map();
+  const memoryModel = new Map();
   const load = Array.from({ length: 600 }, (_, at) => ({
     id: `i${at}`,
     value: { tag: 'b', rank: at },

@@ -69,7 +69,10 @@ export function lyingProxy(url: string, lies: readonly NodeLie[]): Promise<Scrip
     const init = request.method === 'POST' ? { method: 'POST', headers, body } : {};
     const forward = (path = request.url) => fetch(`${url}${path}`, init);
     for (const lie of lies) {
-      const answer = await lie(request.url!, forward, { authorization: request.headers.authorization, body });
+      const answer = await lie(request.url!, forward, {
+        authorization: request.headers.authorization,
+        body,
+      });
       if (answer !== undefined) return answer;
     }
     return forward();

@@ -195,7 +195,8 @@ test('on disk, fetches only the sections that differ', async () => {
   const { tries, replica } = onDisk(source);
   const old = largeRows(0);
   const next = edited(old, new Map([['0/7', '1']]));
-  const [from, to] = [await publish(old, '/'), await publish(next, '/')];
+  const from = await publish(old, '/');
+  const to = await publish(next, '/');
   expect(await tries.add([linesOf(old)], '/')).toEqual(from.root);
   expectChanges(await replica.compare(from, to), old, next);
   expect(sent.bytes).toBeLessThan(tries.view(to.root).top!.bytes / 4);

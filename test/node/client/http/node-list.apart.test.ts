@@ -125,7 +125,8 @@ test('many waiting writes cause one move', async () => {
 });
 
 test('one token for several nodes is rejected, as an option and in a file', async () => {
-  const [url, token] = ['http://localhost:1', 't'.repeat(32)];
+  const url = 'http://localhost:1';
+  const token = 't'.repeat(32);
   for (const options of [{ nodes: [{ url }], token }, { url: [url] }, { nodes: [] }])
     expect(() => createClient(options as never)).toThrow('nodes: [{ url, token }');
   const place = newPlace();
