@@ -90,7 +90,7 @@ async function scene(entries: readonly Entry[]) {
         (await journal.input(table, number)) ??
         Promise.reject({ code: 'API_TABLE_UNAVAILABLE' }),
     };
-    const session = { ask, signal } as TableSession;
+    const session = { node: {}, ask, signal } as TableSession;
     const source = {
       input: nodeSource(session, table).input,
       head: async () => ({ head, timeMs: 0, proof }),
