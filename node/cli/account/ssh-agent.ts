@@ -101,7 +101,7 @@ async function listKeys(socket: string): Promise<readonly AgentKey[]> {
       blob,
       type: type!.toString(),
       publicKey: Uint8Array.from(publicKey!),
-      fingerprint: `SHA256:${digest.replace(/=+$/, '')}`,
+      fingerprint: `SHA256:${digest.replaceAll('=', '')}`,
       comment: fields[2 * index + 1]!.toString(),
     };
   });

@@ -257,6 +257,7 @@ beforeAll(async () => {
     [paths.unused]: `${hex(table)}\n`,
     [paths.validator]: '{}\n',
     [paths.peers]: '\n',
+    [paths.tableUsage]: '[]',
     [paths.refused]: `${'ab'.repeat(32)} ${'cd'.repeat(32)}\n`,
     [join(paths.scratch, 'run-old', 'input')]: 'input',
     [join(directory, 'blobs', 'draft', 'unfinished')]: 'blob',

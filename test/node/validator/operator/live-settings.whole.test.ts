@@ -60,11 +60,11 @@ test('a change of any other setting is reported', async () => {
   const { write } = await watched();
   const samples = ['true', 'false', '1', '2', '600', '2000000000', '"debug"', '"localhost"'];
   const special = ['["203.0.113.7:1"]', '"anybody"', '"https://a.example"', '"tls://a:1"'];
-  const origins = '["https://a.example"]';
+  const lists = ['["https://a.example"]', `["backend=${first}"]`];
   for (const { key } of settings.filter((one) => !/^network\.(guests|refuse)$/.test(one.key))) {
     const causes: string[] = [];
     const cause = `a change of ${key} needs a restart`;
-    for (const value of [...samples, ...special, origins])
+    for (const value of [...samples, ...special, ...lists])
       if (!causes.includes(cause)) causes.push(...(await write(`${key} = ${value}`)));
     expect(causes).toContain(cause);
   }
