@@ -85,7 +85,7 @@ class Nodes(unittest.TestCase):
         sign = Mock(side_effect=[key.sign(b"a"), key.sign(b"b"), None, OSError()])
         signer = CheckedSigner(Mock(public_key=key.public_key, sign=sign))
         self.assertEqual(signer.sign(b"a"), key.sign(b"a"))
-        for code in ("ACCOUNT_SIGNATURE_WRONG", "XWRONG", "ACCOUNT_SIGNER_FAILED"):
+        for code in ("ACCOUNT_SIGNATURE_WRONG", "ACCOUNT_SIGNATURE_WRONG", "ACCOUNT_SIGNER_FAILED"):
             self.assertRaisesRegex(AnwansiError, code, signer.sign, b"a")
 
     def test_the_warning_about_space_comes_once_an_hour(self) -> None:
