@@ -45,6 +45,7 @@ const runTool = (name: string, script: string, ...words: string[]) => {
 };
 /** The contents of the installed package's folder. */
 const packed = [
+  'CHANGELOG.md',
   'CONTRIBUTING.md',
   'LICENSE',
   'README.md',

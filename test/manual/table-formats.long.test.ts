@@ -1,4 +1,4 @@
-// Goal: docs/reference/table-formats.md works as written, and the explorer shows tables of format 2.
+// Goal: the conversion in docs/compatibility.md works as written, and the explorer shows tables of format 2.
 // Method: the command line in real processes, and Chromium, against a development network with rules 6.
 // `SCREENSHOTS=FOLDER` saves pictures of the pages of a registry.
 import { cpSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { Terminal } from '../support/manual/terminal.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 import { until } from '../support/until.ts';
 
-const manual = 'docs/reference/table-formats.md';
+const manual = 'docs/compatibility.md';
 const terminal = new Terminal();
 afterAll(terminal.close);
 let api: string;
@@ -30,7 +30,14 @@ beforeAll(async () => {
 });
 
 test('the commands print what their comments say', async () => {
-  expect(await terminal.follow(manual)).toBe(5);
+  expect(await terminal.follow(manual)).toBe(3);
+});
+
+test('a program without transactions gets format 2 on request', async () => {
+  await terminal.paste(
+    `anwansi table create bank --from accounts.csv --key id --table-format 2   # version 1, 8 rows
+    anwansi table status bank   # format   2`,
+  );
 });
 
 // It needs Debian's chromium.
