@@ -1,5 +1,5 @@
-// Goal: the certificates guide works as it is written, and its wallet shows only what is proved.
-// Method: run the guide's blocks with free ports, and use the wallet in Chromium with a virtual passkey. Each
+// Goal: the README of `certificates` works as it is written, and the wallet shows only what is proved.
+// Method: run its blocks with free ports, and use the wallet in Chromium with a virtual passkey. Each
 // comment after a command must appear in its output. The gateway's lies are replaced responses.
 // `SCREENSHOTS=FOLDER` saves pictures of the wallet.
 import { readFileSync, symlinkSync } from 'node:fs';
@@ -17,11 +17,11 @@ import { until } from '../support/until.ts';
 const slow = { timeout: 100_000 };
 const esbuild = join(packageRoot, 'node_modules/.bin/esbuild');
 const steps = ['dev', 'create', 'configure', 'serve', 'setUp', 'issue', 'prove'] as const;
-const guide = 'docs/guides/certificates.md';
-const blocks = codeBlocks(guide, 'sh');
+const readme = 'programs/tables/certificates/README.md';
+const blocks = codeBlocks(readme, 'sh');
 
 // It needs Debian's chromium.
-describe.skipIf(chromiumPath === null)('the certificates guide', () => {
+describe.skipIf(chromiumPath === null)('the certificates example', () => {
   const terminal = new Terminal();
   const { at, env } = terminal;
   const ports: Record<string, string> = {};
@@ -83,7 +83,7 @@ describe.skipIf(chromiumPath === null)('the certificates guide', () => {
   beforeAll(async () => {
     expect(blocks).toHaveLength(steps.length);
     for (const port of ['8080', '8081']) ports[port] = `${await freePort()}`;
-    await terminal.startDev(withPorts(devFlags(guide)));
+    await terminal.startDev(withPorts(devFlags(readme)));
     Object.assign(env, { npm_config_offline: 'true', PORT: ports[8081] });
     symlinkSync(esbuild, at('node_modules/.bin/esbuild'));
     await terminal.paste(block('create') + block('configure'));
