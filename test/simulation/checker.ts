@@ -9,7 +9,7 @@ import { ballots } from './ballots.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { oaths, type Violate } from './oaths.ts';
 
-/** A violation: the invariant's name on the reliability page, and a description of what happened. */
+/** A violation: the invariant's name, and a description of what happened. */
 export type Violation = { readonly name: string; readonly detail: string };
 
 export type Finalized = Extract<Effect, { kind: 'finalize' }>;
