@@ -14,7 +14,7 @@ import { until } from '../support/until.ts';
 
 const terminal = new Terminal();
 afterAll(terminal.close);
-const [ofOwner, ofBackEnd, ofLedger, ofValidator, ofPartners, ofNewcomer] = blocksOf(
+const [ofOwner, ofBackEnd, ofValidator, ofPartners, ofNewcomer] = blocksOf(
   'docs/operating/stolen-keys.md',
 );
 const partners = [0, 1, 2].map((seat) => `seat-${seat}.key`);
@@ -88,7 +88,12 @@ test('an owner’s stolen key loses its seat and its table', async () => {
 test('a back end’s stolen key can no longer pay, and the new key can', async () => {
   expect((await succeed(payment('before', 'backend.key'))).out).toContain('settled');
   expect((await succeed('node token')).out).toContain('backend');
-  await terminal.follow([ofBackEnd!, ofLedger!]);
+  await terminal.follow([ofBackEnd!]);
+  // The program gives the old key further rights, which the owner hands over.
+  const message = { kind: 'handOver', account: 'issuer', writer: terminal.env.backend };
+  terminal.save('handover.jsonl', JSON.stringify({ key: 'change/theft-1', message }));
+  const handedOver = await succeed('table apply $table handover.jsonl --key-file new-owner.key');
+  expect(handedOver.out).toContain('"state":"applied"');
   await fail(payment('after', 'backend.key'), 'TABLE_NOT_WRITER');
   expect((await succeed('node token')).out).not.toContain('backend');
   expect((await succeed(payment('after', 'new-backend.key'))).out).toContain('settled');

@@ -183,6 +183,8 @@ test('the documented backup restores the settings, the tokens and the refusals',
     .match(/^\| `[^|]*/gm)!
     .join()
     .match(/[\w.-]+/g)!;
+  const archived = /--ignore-failed-read ([^>]*)/.exec(page)![1]!.match(/[\w.-]+/g)!;
+  expect(archived.sort()).toEqual(listed.sort());
   const lost = readdirSync(path('b')).filter((name) => !listed.includes(name));
   expect(lost).toContain('store');
   for (const name of lost) rmSync(path('b', name), { recursive: true });

@@ -35,7 +35,7 @@ const profile = (name: string, id: string): string =>
 
 describe('[[stores]]', () => {
   test("from the operator's manual are accepted", async () => {
-    const example = codeBlock('docs/operating/stores.md', 'toml');
+    const example = codeBlock('docs/reference/stores.md', 'toml');
     saved('lake.key', profile('default', 'ID'));
     const settings = await settled(saved('config.toml', example));
     expect(await allowedStores(settings!, '/')).toMatchObject([

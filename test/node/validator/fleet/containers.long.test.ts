@@ -136,7 +136,7 @@ describe.skipIf(lacksTools)('the container files', () => {
     expect(image).toContain(`\nUSER ${securityContext.runAsUser}\n`);
     expect(name.split(':')[1]).toBe(JSON.parse(read('package.json')).version);
     const made = new RegExp(`secret generic ${secret.secretName} --from-file=(.*)=(.*)`);
-    const [, key, file] = made.exec(read('docs/operating/fleets.md'))!;
+    const [, key, file] = made.exec(read('docs/reference/fleets.md'))!;
     cpSync(at(file!), at(`secret/${key}`));
     chmodSync(at(`secret/${key}`), secret.defaultMode);
     expect(volumeMounts[0].name).toBe(volume);

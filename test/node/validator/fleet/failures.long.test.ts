@@ -1,4 +1,4 @@
-// Goal: a fleet survives each worker or server failure as docs/operating/fleets.md describes, data of any size
+// Goal: a fleet survives each worker or server failure as docs/reference/fleets.md describes, data of any size
 // arrives intact, and a worker can do only what its NATS user permits.
 // Method: a real nats-server, with the seat and its workers in this process, using fake sandboxes.
 // Needs: nats

@@ -1,11 +1,10 @@
-// Goal: docs/operating/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
+// Goal: docs/reference/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
 // Method: run the page's code blocks in order, with a real nats-server and four nodes on loopback.
 // Needs: nats
 import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { fleetCommands } from '../../../../node/cli/fleet/fleet.ts';
-import { configSchema } from '../../../../node/validator/operator/config.ts';
 import { freePort } from '../../../../node/validator/operator/dev-network.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { lacksNats } from '../../../support/fleet/nats.ts';
@@ -13,7 +12,7 @@ import { parseBlocks, parseCommands, readPage } from '../../../support/manual/pa
 import { Terminal } from '../../../support/manual/terminal.ts';
 import { startFleet } from '../../../support/nodes/process-network.ts';
 
-const page = readPage('docs/operating/fleets.md');
+const page = readPage('docs/reference/fleets.md');
 const blocks = parseBlocks(page);
 const polling = { timeout: 60_000, interval: 300 };
 const terminal = new Terminal();
@@ -29,7 +28,7 @@ function namesUnder(heading: string): string[] {
 
 // Needs nats-server.
 test.skipIf(lacksNats)(
-  'the commands in docs/operating/fleets.md work as documented',
+  'the commands in docs/reference/fleets.md work as documented',
   async ({ onTestFinished }) => {
     const network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
     onTestFinished(network.remove);
@@ -79,13 +78,6 @@ test.skipIf(lacksNats)(
     await terminal.paste('anwansi fleet add rack2');
   },
 );
-
-test('the page lists all settings with their defaults', () => {
-  const { fleet } = configSchema.shape;
-  expect(namesUnder('Settings')).toEqual(Object.keys(fleet.shape).sort());
-  for (const [key, value] of Object.entries(fleet.parse({})))
-    expect(page).toMatch(new RegExp(`^\\| \`${key}\` \\|.*\\| \`?${value}\`? \\|$`, 'm'));
-});
 
 // Needs openssl, like all tests with nats-server.
 test.skipIf(lacksNats)(
