@@ -3,7 +3,7 @@
 // Needs: s3
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { blocksOf } from '../support/manual/page.ts';
+import { blocksOf, readPage } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 import { lacksS3, startS3 } from '../support/object-store/s3.ts';
 
@@ -15,14 +15,15 @@ test.skipIf(lacksS3)('jobs read a store, and a later job runs only the new file'
   const s3 = await startS3();
   onTestFinished(s3.stop);
   Object.assign(terminal.env, s3.environment);
-  terminal.adapt = (text) => text.replace(/anwansi (run|sql) .*/, '$& --nodes 4');
-  s3.write('lake/logs/a.log', 'to be or not to be\n');
-  s3.write('lake/logs/b.log', 'that is a question\n');
-  s3.write('lake/logs/.hidden', 'not this\n');
-  s3.write('lake/sales/2024.csv', 'city;total\r\nAccra;10,25\r\nKumasi;7\r\nAccra;2,25\r\n');
+  terminal.adapt = (text) => text.replace(/anwansi sql .*/, '$& --nodes 4');
+  const lines = readPage('programs/data/seattle-weather.csv').split('\n');
+  const year = (prefix: string) =>
+    `${lines.filter((line, at) => at === 0 || line.startsWith(prefix)).join('\n')}\n`;
+  s3.write('lake/weather/2014.csv', year('2014'));
+  s3.write('lake/weather/.hidden', year('2012'));
   const blocks = blocksOf('docs/guides/data-sets.md');
-  const nextDay = blocks.findIndex(({ text }) => text.includes('data update'));
-  expect(await terminal.follow(blocks.slice(0, nextDay))).toBe(2);
-  s3.write('lake/sales/2025.csv.gz', gzipSync('total,city\n2.5,Accra\n'));
-  expect(await terminal.follow(blocks.slice(nextDay))).toBe(2);
+  const nextYear = blocks.findIndex(({ text }) => text.includes('data update'));
+  expect(await terminal.follow(blocks.slice(0, nextYear))).toBe(1);
+  s3.write('lake/weather/2015.csv.gz', gzipSync(year('2015')));
+  expect(await terminal.follow(blocks.slice(nextYear))).toBe(2);
 });

@@ -1,79 +1,83 @@
-// Goal: the guides to commands, output files, Python and the library work as they are written.
-// Method: follow each page in a folder of its own, on one development network.
+// Goal: the guides to jobs and to the library work as they are written.
+// Method: follow the pages in one folder with the weather file, on one development network.
+// sql.whole.test.ts runs the queries of the tutorial and of the SQL guide.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { zipSync } from 'fflate';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hasWasiC } from '../../bench/jobs/real-commands.ts';
 import { pythonRelease } from '../../node/engines/python/release.ts';
-import { utf8 } from '../../protocol/bytes.ts';
 import { catGuest } from '../support/execution/wasi-guests.ts';
-import {
-  blocksOf,
-  codeBlock,
-  codeBlocks,
-  parseCommands,
-  readPage,
-} from '../support/manual/page.ts';
+import { blocksOf, codeBlock, readPage } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 
 const terminal = new Terminal();
 afterAll(terminal.close);
-beforeAll(() => terminal.startDev('--nodes 4 --data-dir net'));
-
-/** Each output that a page shows, with the last command above it. */
-const outputsOf = (page: string) =>
-  blocksOf(page).flatMap(({ text, output }) =>
-    output ? [{ shown: output.text, ...terminal.find(parseCommands(text).at(-1)!.text) }] : [],
-  );
+beforeAll(async () => {
+  await terminal.startDev('--nodes 4 --data-dir net');
+  await terminal.paste(codeBlock('docs/start/first-query.md', 'sh', 'cp '));
+});
 
 // It needs a C compiler for WASI.
-test.runIf(hasWasiC())('an existing command filters, counts and converts', async () => {
+test.runIf(hasWasiC())('a command filters and converts, and a chain is verified', async () => {
   const guide = 'docs/guides/wasi-commands.md';
-  terminal.enter('commands');
-  expect(await terminal.follow(guide)).toBe(5);
-  for (const { shown, out } of outputsOf(guide).slice(0, 3)) expect(out).toBe(shown);
+  expect(await terminal.follow(guide)).toBe(2);
+  expect(terminal.find('anwansi exec').out).toBe(blocksOf(guide)[1]!.output!.text);
+  expect(await terminal.follow('docs/guides/output-files.md')).toBe(2);
+  expect(readFileSync(terminal.at('march/2013.csv'), 'utf8')).toMatch(/^2013-03-.*,snow\n$/);
 });
 
-// It needs a C compiler for WASI.
-test.runIf(hasWasiC())('output files and a chain of jobs are verified', async () => {
-  terminal.enter('outputs');
-  expect(await terminal.follow('docs/guides/output-files.md')).toBe(6);
+test('the receipt of large outputs has their hashes, and detects a changed folder', async () => {
+  writeFileSync(terminal.at('cat.wasm'), catGuest);
+  for (const name of ['a', 'b', 'c'])
+    terminal.save(`large/${name}.log`, `${name.repeat(1023)}\n`.repeat(6000));
+  await terminal.paste(`anwansi exec cat.wasm --each large/ --out copy/ --receipt large.receipt
+    anwansi verify large.receipt --trust dev --out sums/
+    (cd copy && sha256sum -c ../sums/SHA256SUMS)   # c.log: OK
+    rm copy/a.log && echo more | tee -a copy/b.log > copy/notes.txt`);
+  const { printed } = await terminal.run(
+    'anwansi verify large.receipt --trust dev --output copy/',
+    5,
+  );
+  for (const fault of ['missing: a.log', 'changed: b.log', 'unexpected: notes.txt'])
+    expect(printed).toContain(fault);
 });
 
-test('Python scripts print what the guide shows', async () => {
+test('a Python script prints what the guide shows', async () => {
   const guide = 'docs/guides/python.md';
   expect(readPage(guide)).toContain(`pyodide@${pythonRelease.pyodide}`);
-  terminal.enter('python');
-  // This replaces a download. python-scripts.long.test.ts runs the real package.
-  const module = utf8('def markdown(text): return f"<h1>{text[2:].strip()}</h1>"');
-  writeFileSync(terminal.at('markdown.whl'), zipSync({ 'markdown/__init__.py': module }));
-  expect(await terminal.follow(guide)).toBe(4);
-  for (const { shown, printed } of outputsOf(guide))
-    expect(`\n${printed.replace(/^More: .*\n/m, '')}`).toContain(`\n${shown}`);
-  expect(terminal.find('verify python-').out).toContain('late[flight["origin"]] += 1');
+  expect(await terminal.follow(guide)).toBe(2);
+  expect(terminal.find('verify wet.receipt').out).toContain('wet[day["date"][:4]] += 1');
 });
 
-test('the library runs jobs, verifies a receipt, and sends tokens from another account', async () => {
+test('programs in TypeScript and Python add up the rain', async () => {
+  expect(await terminal.follow('docs/guides/job-programs.md')).toBe(3);
+});
+
+// It needs a Python with pandas and pyarrow.
+test.skipIf(!process.env.PANDAS_PYTHON)('a data frame goes in, and one comes out', async () => {
+  const guide = 'docs/guides/sql.md';
+  terminal.save('cell.py', `${codeBlock(guide, 'python')}print(hottest.date[0])`);
+  await terminal.paste(`"$PANDAS_PYTHON" cell.py   # 2014-08-11
+    ${/`(anwansi verify hottest.*?)`/.exec(readPage(guide))![1]}   # VERIFIED`);
+});
+
+test('the library runs jobs, sends tokens from another account, and verifies a receipt', async () => {
   const guide = 'docs/guides/library.md';
-  terminal.enter('library');
-  terminal.save('sales.csv', 'city,total\nAccra,12\nAccra,30\n');
   terminal.save('docs/a.md', 'copied');
-  writeFileSync(terminal.at('cmark.wasm'), catGuest);
-  const [, otherAccount, sendTokens] = codeBlocks(guide, 'js');
+  writeFileSync(terminal.at('cat.wasm'), catGuest);
   terminal.save(
     'jobs.mts',
     `import { writeFileSync } from 'node:fs';
-    import { transact } from 'anwansi/client';
+    import { devAccount, exec, transact } from 'anwansi/client';
     ${codeBlock(guide, 'ts')}
-    writeFileSync('sales.receipt', receipt);
-    ${otherAccount}
-    await writer.close();
+    writeFileSync('weather.receipt', receipt);
+    await exec('cat.wasm', { each: 'docs/', out: 'html/', extension: 'html', node });
     const keys = devAccount(1);
     const { publicKey } = devAccount(0);
-    { ${sendTokens} console.log(state); }`,
+    ${codeBlock(guide, 'js', 'transact')}
+    console.log(state);`,
   );
-  expect(await terminal.paste('node jobs.mts')).toMatch(/total: 42 .* 78498 .*\nordered\n/s);
+  expect(await terminal.paste('node jobs.mts')).toContain('[ { days: 26 } ]\nordered\n');
   expect(readFileSync(terminal.at('html/a.html'), 'utf8')).toBe('copied');
-  await terminal.run('cp ../net/trust.json .');
-  expect(await terminal.runScript(codeBlock('docs/guides/receipts.md', 'js'))).toMatch(/Accra.*42/);
+  await terminal.run('cp net/trust.json .');
+  expect(await terminal.runScript(codeBlock('docs/guides/receipts.md', 'js'))).toContain('[26]');
 });

@@ -10,11 +10,11 @@ import { findAssemblyScript } from '../../node/authoring/languages/assemblyscrip
 import { hasClang } from '../../node/authoring/languages/c.ts';
 import { engine } from '../../node/sandbox/executor/engine.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
-import { blocksOf, filesOf, parseBlocks, readPage } from '../support/manual/page.ts';
+import { blocksOf, parseBlocks, readPage } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 import { hasRust } from '../support/programs/rust.ts';
 
-const tutorial = 'docs/start/first-program.md';
+const guide = 'docs/guides/job-programs.md';
 /** In this order, since later pages use the files of earlier ones. */
 const references = 'javascript program-folder program-check assemblyscript wasm-abi fuel c rust';
 const pages = references.split(' ').map((name) => `docs/reference/${name}.md`);
@@ -28,9 +28,9 @@ const { place } = terminal;
 
 describe('the pages', () => {
   test('name each file in the text above it, so that the name shows when rendered', () => {
-    const page = [tutorial, ...pages].map(readPage).join('\n');
+    const page = [guide, ...pages].map(readPage).join('\n');
     const files = parseBlocks(page).filter(({ language, label }) => language !== 'sh' && label);
-    expect(files.length).toBeGreaterThanOrEqual(10);
+    expect(files.length).toBeGreaterThanOrEqual(8);
     for (const { language, label } of files) {
       const above = page.slice(0, page.indexOf(`\`\`\`${language} ${label}\n`));
       expect(above.split('\n\n').slice(-6).join('\n\n'), label).toContain(`\`${label}\``);
@@ -39,26 +39,21 @@ describe('the pages', () => {
 
   test('show the output that the commands really print', async () => {
     const blocks = pages.flatMap(blocksOf).filter(({ label }) => compilers[label] !== false);
-    expect(blocks.filter(({ label }) => label === 'exits 4')).toHaveLength(2);
-    terminal.save('access.log', filesOf(tutorial)['access.log']!);
-    expect(await terminal.follow(blocks)).toBe(5);
+    expect(blocks.filter(({ label }) => label === 'exits 4')).toHaveLength(1);
+    expect(await terminal.follow(blocks)).toBe(5 + (compilers.rust ? 1 : 0));
     const steps = terminal.history.filter(({ text }) => text.startsWith('anwansi '));
-    expect(steps.length).toBe(28 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
+    expect(steps.length).toBe(12 + (compilers.c ? 4 : 0) + (compilers.rust ? 3 : 0));
     const of = (part: string): string => terminal.find(part).printed;
-    expect(of('anwansi run longest')).toMatch(/^ten eleven twelve$/m);
-    expect(of('least.receipt')).toMatch(/^ten eleven twelve$/m);
-    expect(of('happy.receipt')).toMatch(/^14376$/m);
-    expect(of('"blok"')).toContain('PARAMETERS_REFUSED');
-    if (compilers.c) expect(of('anwansi run longest-c')).toMatch(/^ten eleven twelve$/m);
-    if (compilers.rust) expect(of('anwansi run statuses-rust')).toContain('"200": 2,\n  "404": 2,');
-    expect(of('anwansi verify')).toMatch(/^VERIFIED job/m);
-    const refuted = of('program check longest --input words.txt --seed 3');
-    expect(refuted).toMatch(/^REFUTED: commutative/m);
-    const passed = steps.findLast(({ text }) => text.includes('program check'))!.printed;
-    expect(passed).toMatch(/^no counterexample found/m);
-    expect(passed).not.toContain('REFUTED');
+    if (compilers.c) {
+      expect(of('program check longest-c')).toMatch(/^no counterexample found/m);
+      expect(of('anwansi run longest-c')).toMatch(/^ten eleven twelve$/m);
+    }
     expect(of('program bench')).toMatch(/^units of fuel +\d/m);
     expect(of('anwansi quote')).toMatch(/^an item +\d.* units of fuel/m);
+    await terminal.paste(
+      `anwansi run longest --input words.txt --params '{"least":"long"}' --nodes 4   # parameters/wrongParameters`,
+      8,
+    );
   });
 });
 

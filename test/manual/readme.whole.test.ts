@@ -1,10 +1,10 @@
-// Goal: the README's ledger and the recipe for notebooks run as they are pasted.
-// Method: run their blocks in a shell, against one development network.
+// Goal: the README's ledger runs as it is pasted.
+// Method: run its blocks in a shell, against one development network.
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
-import { codeBlock, codeBlocks } from '../support/manual/page.ts';
+import { codeBlock } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 
 const terminal = new Terminal();
@@ -27,13 +27,4 @@ test('an audit verifies with both programs after an upgrade', async () => {
     terminal.paste(`anwansi verify ${file} --trust dev --program bank --program primes`);
   await expect(verify('bank.audit')).rejects.toThrow('AUDIT_OTHER_PROGRAM');
   await expect(verify('bank.statement')).rejects.toThrow('only one program');
-});
-
-// It needs a Python with pandas and pyarrow.
-test.skipIf(!process.env.PANDAS_PYTHON)('a data frame goes in, and one comes out', async () => {
-  const page = 'docs/guides/notebooks.md';
-  const script = `${codeBlocks(page, 'python')[0]}\nprint(totals.day.dt.day.tolist(), totals.cents.tolist())`;
-  terminal.save('cell.py', script);
-  await terminal.paste('"$PANDAS_PYTHON" cell.py   # [1, 2] [2000, 450]');
-  await terminal.follow(page);
 });

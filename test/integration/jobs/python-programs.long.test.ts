@@ -203,12 +203,13 @@ describe('in the sandbox', () => {
 });
 
 describe('the commands', () => {
-  test('run the example of the tutorial on a folder with several items', async () => {
-    put('totals.py', filesOf('docs/start/first-program.md')['totals.py']!);
-    put('sales/a.csv', `site,amount,note\n${`north,0.10,${'x'.repeat(500)}\n`.repeat(3_000)}`);
-    put('sales/b.csv', 'amount,site,note\n20,south,\n');
-    const { document, err } = await anwansi('run totals.py --input sales/ --json -v');
-    expect(document.data?.result.text, err).toBe('north 300.00\nsouth 20.00');
+  test('run the example of the guide on a folder with several items', async () => {
+    put('rain.py', filesOf('docs/guides/job-programs.md')['rain.py']!);
+    const day = `2012-01-01,0.1,${'x'.repeat(500)}\n`;
+    put('days/a.csv', `date,precipitation,note\n${day.repeat(3_000)}`);
+    put('days/b.csv', 'precipitation,date,note\n20,2013-01-01,\n');
+    const { document, err } = await anwansi('run rain.py --input days/ --json -v');
+    expect(document.data?.result.text, err).toBe('2012 300.0 mm\n2013 20.0 mm');
     expect(document.data.work.items).toBeGreaterThan(1);
     expect(err).toContain('laws: no counterexample');
   });

@@ -577,27 +577,26 @@ test.runIf(isLong)(
   },
 );
 
-test.each([
-  'README.md',
-  'docs/guides/sql.md',
-  'docs/start/first-query.md',
-  'docs/start/verify-a-receipt.md',
-])('the examples in %s print the output shown', async (page) => {
-  const folder = mkdtempSync(join(directory, 'page-'));
-  symlinkSync(join(packageRoot, 'programs'), join(folder, 'programs'));
-  const run = blocksOf(page).filter(({ text, output }) => output || /^anwansi verify/.test(text));
-  expect(run.length).toBeGreaterThanOrEqual(2);
-  for (const { text, output } of run) {
-    const { exitCode, err, out } = await anwansi(wordsOf(text, folder), {
-      directory: folder,
-    });
-    expect(exitCode, err).toBe(0);
-    // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
-    // four.
-    for (const part of (output?.text ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
-      expect(out).toContain(part);
-  }
-});
+test.each(['README.md', 'docs/guides/sql.md', 'docs/start/first-query.md'])(
+  'the examples in %s print the output shown',
+  async (page) => {
+    const folder = mkdtempSync(join(directory, 'page-'));
+    symlinkSync(join(packageRoot, 'programs'), join(folder, 'programs'));
+    symlinkSync('programs/data/seattle-weather.csv', join(folder, 'seattle-weather.csv'));
+    const run = blocksOf(page).filter(({ text, output }) => output || /^anwansi verify/.test(text));
+    expect(run.length).toBeGreaterThanOrEqual(2);
+    for (const { text, output } of run) {
+      const { exitCode, err, out } = await anwansi(wordsOf(text, folder), {
+        directory: folder,
+      });
+      expect(exitCode, err).toBe(0);
+      // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
+      // four.
+      for (const part of (output?.text ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
+        expect(out).toContain(part);
+    }
+  },
+);
 
 test('a receipt has the dialect and the parameters, and a reader can require them', async () => {
   put('halves.csv', 'city,n\nLeipzig,7\nKumasi,9\n');

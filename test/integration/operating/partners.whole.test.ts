@@ -146,7 +146,10 @@ async function followRecipe(paid: string): Promise<void> {
   write('report.sql', "\ufeff-- monthly\r\nselect sum(total) from 'sales.csv';\r\n");
   write('other.sql', "select max(total) from 'sales.csv'");
   await cli(`sql --file report.sql --receipt report.receipt ${paid}`);
-  const recipe = codeBlock('docs/guides/receipts.md', 'sh', '$SUBMITTER');
+  const recipe = codeBlock('docs/guides/receipts.md', 'sh', '$SUBMITTER').replace(
+    'seattle-weather.csv',
+    'sales.csv',
+  );
   const verifyWith = (line: string, submitter = 'Acme Bank') => {
     const words = wordsOf(`SUBMITTER='${submitter}'\n${line}`, directory);
     return runWords(commands, words, { directory });

@@ -254,17 +254,14 @@ test.each([
   });
 });
 
-test('the first program in the documentation gives the documented output', async () => {
-  const root = new URL('../../../', import.meta.url);
-  const page = 'docs/start/first-program.md';
-  const text = codeBlock(page, 'js');
-  expect(text.trim().split('\n')).toHaveLength(13);
-  const first = openProgram(await build({ 'program.js': text }));
-  const value = textOf(mapItem(first, bytes(''), bytes(codeBlock(page, 'text')), fuel));
-  expect(textOf(render(first, bytes(''), bytes(value), fuel))).toBe(codeBlock(page, '').trimEnd());
-  // It is the `program new` template without its first comment line.
-  const template = new URL('programs/templates/js/source/program.js', root);
-  expect(readFileSync(template, 'utf8').split('\n').slice(1).join('\n')).toBe(text);
+test('the JavaScript template counts the statuses of an access log', async () => {
+  const template = new URL('../../../programs/templates/js/source/program.js', import.meta.url);
+  const first = openProgram(await build({ 'program.js': readFileSync(template, 'utf8') }));
+  const log = codeBlock('docs/reference/assemblyscript.md', 'text');
+  const value = textOf(mapItem(first, bytes(''), bytes(log), fuel));
+  expect(textOf(render(first, bytes(''), bytes(value), fuel))).toBe(
+    JSON.stringify({ 200: 1, 404: 1, 500: 1 }, null, 2),
+  );
 });
 
 test('a job can import anwansi:crypto', async () => {
