@@ -64,7 +64,7 @@ const firstWords: readonly FirstWord[] = [
   },
   {
     word: 'table',
-    summary: 'Keep millions of rows on the network, and change them in batches.',
+    summary: 'Keep millions of rows on the network, and change them with transactions.',
     load: async () => (await import('./table/table.ts')).tableCommands,
   },
   {

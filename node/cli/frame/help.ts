@@ -7,8 +7,11 @@ export const helpAllFlag = '--help-all';
 /** The four uses that the README begins with, each with a command line. */
 const mainUses = [
   ['Run a validator', 'anwansi node start --validator'],
-  ['Submit a transition', 'anwansi table apply bank pay.jsonl --receipt pay.receipt'],
-  ['Audit a Merkle proof', 'anwansi verify pay.receipt --trust trust.json'],
+  [
+    'Submit a transition',
+    `anwansi table call shop addInterest '{"year":2027}' --receipt a.receipt`,
+  ],
+  ['Audit a Merkle proof', 'anwansi verify a.receipt --trust trust.json'],
   ['Read the specification', 'anwansi spec'],
 ] as const;
 

@@ -98,7 +98,7 @@ function blockedError(error: TableError, path = 'its ticket'): Error {
 
 export const tableApply = defineCommand({
   name: 'table apply',
-  summary: 'Apply a batch of messages to a table atomically.',
+  summary: 'Send a batch of raw messages to a table’s program, or edit its rows directly.',
   examples: [
     ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],

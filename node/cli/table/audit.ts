@@ -32,9 +32,9 @@ export const tableAudit = defineCommand({
   summary:
     'Prove that every version after a given one came from the program, with no direct edits.',
   examples: [
-    ['anwansi table audit dev0/bank --since 1 --program bank', 'Allow only this program.'],
-    ['anwansi table audit bank --since 1 --save bank.audit', 'Keep the evidence for `verify`.'],
-    ['anwansi table audit bank --save bank.audit', 'Continue from the last run.'],
+    ['anwansi table audit dev0/shop --since 1 --program shop', 'Allow only this program.'],
+    ['anwansi table audit shop --since 1 --save shop.audit', 'Keep the evidence for `verify`.'],
+    ['anwansi table audit shop --save shop.audit', 'Continue from the last run.'],
   ],
   arguments: { table: tableArgument },
   options: {

@@ -37,10 +37,10 @@ function* eventsOf({ orders, changes, ...rest }: WatchedVersion): Generator<obje
 
 export const tableWatch = defineCommand({
   name: 'table watch',
-  summary: 'Print the messages and the changed rows of each new version as JSON Lines, verified.',
+  summary: 'Print the calls and the changed rows of each new version as JSON Lines, verified.',
   examples: [
-    ['anwansi table watch bank', 'Begins with a snapshot of all rows.'],
-    ['anwansi table watch bank --since 812 --once', 'What has happened since version 812.'],
+    ['anwansi table watch shop', 'Begins with a snapshot of all rows.'],
+    ['anwansi table watch shop --since 812 --once', 'What has happened since version 812.'],
   ],
   arguments: { table },
   options: {
@@ -80,11 +80,11 @@ export const tableMirror = defineCommand({
   summary: 'Keep the rows, their history and their proofs in a SQLite or PostgreSQL database.',
   examples: [
     [
-      'anwansi table mirror bank bank.db',
+      'anwansi table mirror shop shop.db',
       'Runs until you stop it, and continues when you start it again.',
     ],
     [
-      'anwansi table mirror bank postgres://mirror@db/books --once',
+      'anwansi table mirror shop postgres://mirror@db/books --once',
       'The password can be in PGPASSWORD.',
     ],
   ],

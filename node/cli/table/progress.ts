@@ -48,7 +48,7 @@ export function batchProgress(
     const show = (): void => {
       const elapsedMs = performance.now() - startedAt;
       display.show({
-        state: isWaiting ? 'waiting for earlier batches' : activity,
+        state: isWaiting ? 'waiting for earlier writes' : activity,
         elapsedMs,
         subtasks: { ...rows, name: 'rows' },
         stage: bulkRun !== null && elapsedMs >= shortWorkMs ? stageText(bulkRun) : undefined,

@@ -6,23 +6,10 @@ import { pipeline } from 'node:stream/promises';
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
-import {
-  retentionText,
-  type TableHoldingView,
-  type TableView,
-  type TransitionView,
-} from '../../api-schema/table-views.ts';
+import type { TransitionView } from '../../api-schema/table-views.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import type { ManyRows } from '../../client/tables/read/many-rows.ts';
-import {
-  batchText,
-  formatText,
-  howMany,
-  otherRowsWarnings,
-  redrawText,
-  stageText,
-  versionText,
-} from '../../client/tables/text.ts';
+import { howMany, otherRowsWarnings, versionText } from '../../client/tables/text.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
 import { keysOf } from '../account/keys.ts';
 import {
@@ -31,7 +18,7 @@ import {
   adminLogNote,
   readAdminChanges,
 } from '../connection/admin-log.ts';
-import { latestList, shortened } from '../connection/connect.ts';
+import { latestList } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
@@ -50,7 +37,6 @@ import {
   tableOptions,
   withTables,
 } from './open.ts';
-import { ownerLines } from './owners.ts';
 import {
   outcomeOptions,
   printOutcome,
@@ -60,6 +46,7 @@ import {
 } from './part-proofs.ts';
 import { rowShower, showOptions } from './private-fields.ts';
 import { showSplit } from './split-lines.ts';
+import { tableStatus } from './status.ts';
 import { printVersion, transitionLine } from './version-lines.ts';
 
 type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
@@ -71,10 +58,10 @@ const get = defineCommand({
   summary:
     'Print a row, or a range of rows, after checking its proof; null if there is no such row.',
   examples: [
-    ['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.'],
-    ['anwansi table get bank acct-0001 --statement ama.statement', 'For a customer.'],
-    ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
-    ['anwansi table get bank acct-0001 --mirror bank.db --at 2026-06-30T23:59Z', 'Offline.'],
+    ['anwansi table get shop accounts:ama --proof row.proof', 'For `anwansi verify`.'],
+    ['anwansi table get shop accounts:ama --statement ama.statement', 'For a customer.'],
+    ['anwansi table get shop accounts:ama --at 6', 'As it was in version 6.'],
+    ['anwansi table get shop accounts:ama --mirror shop.db --at 2026-06-30T23:59Z', 'Offline.'],
     ['anwansi table get registry ama/ --range --proof ama.proof', 'All rows with this prefix.'],
     ['anwansi table get deals deal-1 --group-key deal.key', 'With its private fields.'],
   ],
@@ -147,9 +134,9 @@ const exportRows = defineCommand({
   name: 'table export',
   summary: 'Export all rows of a version, verified against its root.',
   examples: [
-    ['anwansi table export bank', 'Lines of {"key":…,"value":…}.'],
-    ['anwansi table export bank --at before --out old.jsonl', 'The version before the latest.'],
-    ['anwansi table export bank --out bank.csv --bom', 'For Excel.'],
+    ['anwansi table export shop', 'Lines of {"key":…,"value":…}.'],
+    ['anwansi table export shop --at before --out old.jsonl', 'The version before the latest.'],
+    ['anwansi table export shop --out shop.csv --bom', 'For Excel.'],
   ],
   arguments: { table },
   options: {
@@ -253,22 +240,19 @@ function logLines(
     ...changes.map((one) => ({ height: one.height, text: `-  ${adminChangeLine(one)}` })),
     ...transitions.map((one) => ({ height: one.endedHeight, text: transitionLine(one) })),
   ].sort((a, b) => b.height - a.height);
-  return [
-    ...(transitions.length === 0 ? ['no transitions'] : []),
-    ...lines.map(({ text }) => text),
-  ];
+  return [...(transitions.length === 0 ? ['no writes'] : []), ...lines.map(({ text }) => text)];
 }
 
 const log = defineCommand({
   name: 'table log',
-  summary: 'List the transitions and administrative changes of a table, or fetch a receipt.',
+  summary: 'List the writes and administrative changes of a table, or fetch a receipt.',
   examples: [
-    ['anwansi table log bank', 'Includes failed batches, with the reason.'],
-    ['anwansi table log bank --at 7', 'Its messages, and its rows before and after.'],
-    ['anwansi table log bank --at 7 -v', 'Also its parts, and the validators that signed each.'],
-    ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
+    ['anwansi table log shop', 'Includes failed writes, with the reason.'],
+    ['anwansi table log shop --at 7', 'Its messages, and its rows before and after.'],
+    ['anwansi table log shop --at 7 -v', 'Also its parts, and the validators that signed each.'],
+    ['anwansi table log shop --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
     [
-      'anwansi table log bank --order day1.receipt --position 2 --proof reply.proof',
+      'anwansi table log shop --order day1.receipt --position 2 --proof reply.proof',
       'One transaction.',
     ],
   ],
@@ -324,61 +308,9 @@ const log = defineCommand({
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
       if (transitions.length > 0)
-        context.output.note('Columns: transition number, time, writer, batch, outcome');
+        context.output.note('Columns: number, time, writer, kind of write, outcome');
       context.output.detail('To see who computed one of them, add --at VERSION or --number N.');
       printResult(context, { transitions, admin, ...freshness }, logLines(transitions, admin));
-    }),
-});
-
-export function tableLines(view: TableView): readonly string[] {
-  const { run, writers } = view;
-  const unlisted = (view.waitingOrders ?? 0) - view.queue.filter(({ order }) => order).length;
-  const requestText = (one: TableView['queue'][number]): string =>
-    one.group ? batchText(one) : `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
-  return [
-    `table    ${view.name}, ${view.address}`,
-    ...ownerLines(view),
-    `writers  ${writers === null ? 'anybody' : [view.control ? 'the owners' : 'the owner', ...writers].join(', ')}`,
-    `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
-    `format   ${formatText(view)}`,
-    `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
-    `root     ${view.root}`,
-    ...(run === null
-      ? []
-      : [
-          `running  ${[requestText(run), stageText(run), redrawText(run)].filter(Boolean).join('; ')}`,
-        ]),
-    ...(run?.job ? [`job      ${run.job}`] : []),
-    ...view.queue.map((one) => `queued   ${requestText(one)}`),
-    ...(unlisted > 0 ? [`queued   and ${howMany(unlisted, 'more order')}`] : []),
-    ...(view.retention ? [`history  ${retentionText(view.retention, view.timeMs)}`] : []),
-  ];
-}
-
-function holdingLine({ seat, due, held }: TableHoldingView, { tableFormat }: TableView): string {
-  const has = held === null ? 'did not respond when asked about' : `has ${held} of`;
-  return `holder   seat ${seat} ${has} its ${howMany(due, tableFormat === 2 ? 'bucket' : 'page')}`;
-}
-
-const status = defineCommand({
-  name: 'table status',
-  summary: 'Show a table, its running and queued batches, and which validators store its rows.',
-  examples: [['anwansi table status bank', 'Asks each holder.']],
-  arguments: { table },
-  options: tableOptions,
-  run: (context, values) =>
-    withTables(context, values, 'report', async ({ tables, table, session }) => {
-      const view = await tables.status(table);
-      session.warnOfSpace?.(await session.node.status({ signal: context.signal }));
-      const holdings = await tables.holdings(table).catch((error: unknown) => {
-        if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
-        context.output.warn(`its holders are not known: ${error.message}`);
-        return null;
-      });
-      const holders = (holdings ?? [])
-        .filter(({ due }) => due > 0)
-        .map((one) => holdingLine(one, view));
-      printResult(context, { ...view, holdings }, [...tableLines(view), ...holders]);
     }),
 });
 
@@ -421,4 +353,4 @@ const list = defineCommand({
     }),
 });
 
-export const tableReadCommands = [get, exportRows, log, tableAudit, status, list];
+export const tableReadCommands = [get, exportRows, log, tableAudit, tableStatus, list];

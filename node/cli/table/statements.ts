@@ -91,9 +91,9 @@ export const tableStatements = defineCommand({
   name: 'table statements',
   summary: 'Write one signed statement for each row of a version. Each shows only its own row.',
   examples: [
-    ['anwansi table statements bank june', 'Run it again to continue after an interruption.'],
+    ['anwansi table statements shop june', 'Run it again to continue after an interruption.'],
     [
-      'anwansi table statements bank june --mirror bank.db --at 2026-06-30T23:59Z',
+      'anwansi table statements shop june --mirror shop.db --at 2026-06-30T23:59Z',
       'Do this early, because validators that start from a snapshot lack old blocks.',
     ],
   ],

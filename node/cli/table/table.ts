@@ -38,13 +38,14 @@ import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
 import { tableGroupKey } from './private-fields.ts';
 import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
-import { tableLines, tableReadCommands } from './read.ts';
+import { tableReadCommands } from './read.ts';
 import { tableStatements } from './statements.ts';
+import { tableLines } from './status.ts';
 
 const restore = defineCommand({
   name: 'table restore',
-  summary: 'Restore lost pages from an export. This is free, and changes no row.',
-  examples: [['anwansi table restore bank bank.jsonl', 'Use a file that `table export` wrote.']],
+  summary: 'Restore lost rows from an export. This is free, and changes no row.',
+  examples: [['anwansi table restore shop shop.jsonl', 'Use a file that `table export` wrote.']],
   arguments: {
     table: tableArgument,
     file: { kind: 'source', describe: 'The export, in any format of `table export`.' },
@@ -94,7 +95,8 @@ const create = defineCommand({
   writes: true,
   summary: 'Create a table, empty or with the rows of a CSV, JSON, Parquet or Excel file.',
   examples: [
-    ['anwansi table create bank --from accounts.csv --key id', 'With the program bank.'],
+    ['anwansi table create shop --program shop', 'With the program in that folder.'],
+    ['anwansi table create bank --from accounts.csv --key id', 'With the example program bank.'],
     ['anwansi table create copy --program none --from rows.jsonl', 'From an export.'],
   ],
   arguments: { name: { kind: 'text', describe: 'Your name for the table.' } },
@@ -185,9 +187,9 @@ const configure = defineCommand({
   writes: true,
   summary: 'Change your table’s program, writers or owners, or seal it.',
   examples: [
-    ['anwansi table configure bank --program bank', 'After you have built the folder again.'],
-    ['anwansi table configure bank --writers dev1 dev2', 'Replace the list of writers.'],
-    ['anwansi table configure bank --owners dev0 dev1 dev2 --threshold 2', 'Share the table.'],
+    ['anwansi table configure shop --program shop', 'After you have built the folder again.'],
+    ['anwansi table configure shop --writers dev1 dev2', 'Replace the list of writers.'],
+    ['anwansi table configure shop --owners dev0 dev1 dev2 --threshold 2', 'Share the table.'],
   ],
   arguments: { table },
   options: {
@@ -224,8 +226,8 @@ const configure = defineCommand({
 const cancel = defineCommand({
   name: 'table cancel',
   writes: true,
-  summary: 'Cancel a queued or running batch, as its sender or the table’s owner.',
-  examples: [['anwansi table cancel bank 4711', 'By the tag that `table status` shows.']],
+  summary: 'Cancel a queued or running bulk operation, as its sender or the table’s owner.',
+  examples: [['anwansi table cancel shop 4711', 'By the tag that `table status` shows.']],
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>
@@ -254,7 +256,7 @@ const remove = defineCommand({
   name: 'table delete',
   writes: true,
   summary: 'Delete your table with all its rows, and reclaim its deposit.',
-  examples: [['anwansi table delete bank', 'Its name can be used again.']],
+  examples: [['anwansi table delete shop', 'Its name can be used again.']],
   arguments: { table },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>

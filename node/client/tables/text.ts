@@ -32,9 +32,10 @@ export function stageText({
   orders,
   progress,
 }: NonNullable<TableView['run']>): string {
-  if (stage === 'storing') return `storing the new version: ${howMany(stored ?? 0, 'seat')} done`;
+  if (stage === 'storing')
+    return `storing the new version: ${howMany(stored ?? 0, 'validator')} done`;
   if (orders !== undefined)
-    return orders === 0 ? 'waiting to start' : `running ${howMany(orders, 'order')}`;
+    return orders === 0 ? 'waiting to start' : `running ${howMany(orders, 'write')}`;
   if (stage === 'step')
     return `round ${round}: running ${howMany(parts ?? 0, 'part')}${partsDoneText(progress)}`;
   return round === 0 ? 'dividing the work into parts' : `round ${round}: collecting the results`;
@@ -63,10 +64,13 @@ export function batchText({
   group,
   conversion,
 }: TableView['queue'][number] | TransitionView) {
-  if (group) return 'group of orders';
+  if (group) return 'group of transactions';
   if (conversion) return 'conversion to format 2';
-  const parts = [batch && howMany(batch.bytes, 'byte'), each && `each ${cutText(each, 60)}`];
-  return `${edit ? 'edit' : 'batch'} of ${parts.filter(Boolean).join(' and ')}`;
+  const parts = [
+    batch && `of ${howMany(batch.bytes, 'byte')}`,
+    each && `on every row: ${cutText(each, 60)}`,
+  ];
+  return `${edit ? 'edit' : 'bulk operation'} ${parts.filter(Boolean).join(' and ')}`;
 }
 
 /** @param failedCount - How many of the messages that `refused` counts are known to have failed instead. */

@@ -72,7 +72,7 @@ export function rowsOutcome({ version, root, rows, fromMs, untilMs }: ShownRows)
         text: currentText(fromMs, untilMs),
         details: [
           'it may have changed since',
-          'a batch that was running at that time may or may not be included',
+          'a write that was running at that time may or may not be included',
         ],
       },
     ],

@@ -262,7 +262,7 @@ function tableOutcome(
   const bulk = isConversion(record)
     ? 'converted the table to format 2 with the same rows'
     : 'applied this batch to the table atomically';
-  const applied = isGroup(record) ? 'ran this group of orders' : bulk;
+  const applied = isGroup(record) ? 'ran this group of transactions' : bulk;
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
     : `The network ${applied}, which created version ${record.version + 1}.`;

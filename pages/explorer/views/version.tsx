@@ -34,7 +34,7 @@ const shownCount = 50;
 
 /** The writer in the record of a group is no account. */
 export const senderOf = ({ group, writer }: TransitionView) =>
-  group ? 'a group of orders' : <Account id={writer} />;
+  group ? 'a group of transactions' : <Account id={writer} />;
 
 /** A record has only the total of all rounds. @param sentCount - The messages of writers, if they are known. */
 function summaryOf(one: TransitionView, sentCount?: number): string {

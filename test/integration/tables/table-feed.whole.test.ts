@@ -445,7 +445,8 @@ describe.each(isLong ? [1, 2] : [1])('one history in format %i', (format) => {
     expect({ ...history.versions[2], ...last }).toEqual(history.versions[3]);
     const lines = (await command('log bank')).out
       .split('\n')
-      .filter((line) => line.includes('group of orders'));
+      .filter((line) => line.includes('group of transactions'));
+    expect(lines).not.toEqual([]);
     expect(lines).toEqual(lines.map(() => expect.stringMatching(/Z {2}- +group/)));
   });
 

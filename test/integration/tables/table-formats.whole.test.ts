@@ -53,7 +53,7 @@ test('a separator makes a table of format 2, which its status shows', async () =
   await expectLines(
     [`${create} --table-format 1 --separator /`, 2, /a separator needs table format 2/],
     [`${create} --separator /`, 0, /version 1, 2 rows\n/],
-    ['table status split', 0, /format {3}2, with the separator "\/".* of its 1 bucket\n/s],
+    ['table status split -v', 0, /format {3}2, with the separator "\/".* of its 1 bucket\n/s],
     ['table convert split', 2, /already has format 2/],
   );
   expect(await tables.status('split')).toMatchObject({ tableFormat: 2, separator: '/', pages: 0 });

@@ -163,7 +163,7 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   const url = `${network.url}/v1/tables/${bank}`;
   expect((await fetch(`${url}/orders/${hex(tables.account)}/${tag}?waitMs=0`)).status).toBe(204);
   expect((await command('status', bank)).out).toMatch(
-    /queued {3}batch of .*\nqueued {3}and 26 more orders/,
+    /queued {3}bulk operation of .*\nqueued {3}and 26 more writes/,
   );
   expect((await command('cancel', bank, '1')).err).toContain('TABLE_NOT_WAITING');
   for (const one of [tag, (await tables.status(bank)).run!.tag])
@@ -180,7 +180,9 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   expect(applied.flatMap(({ refusals }) => refusals)).toEqual(Array(7).fill(refusal));
   for (const one of applied) expect(one).toMatchObject({ version: 2, order: { count: 41 } });
   expect([await cents('hot'), await cents('debited')]).toEqual([10, 990]);
-  expect((await command('log', bank)).out).toContain('group of orders  version 2: 73 messages');
+  expect((await command('log', bank)).out).toContain(
+    'group of transactions  version 2: 73 messages',
+  );
   const { number, batch } = (await tables.log(bank)).data[0]!;
   const log = await (await fetch(`${url}/transitions/${number}/batch`)).arrayBuffer();
   expect(formatCid(blobCid(new Uint8Array(log)))).toBe(batch!.cid);
