@@ -1,6 +1,5 @@
 /** Run the benchmarks that are named, or all; print their rows, and keep them if asked. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/base/heap.ts';
 import { type Benchmark, type Figures, fullEffort, quickEffort } from './support/benchmark.ts';
@@ -85,7 +84,7 @@ type Result = {
   readonly others: number;
 } & Figures;
 
-const readme = fileURLToPath(new URL('README.md', import.meta.url));
+const pages = ['README.md', 'experiments.md'].map((name) => new URL(name, import.meta.url));
 
 const usage = `Usage: npm run bench -- [NAME...] [--quick] [--json FILE] [--readme]
 
@@ -93,7 +92,7 @@ const usage = `Usage: npm run bench -- [NAME...] [--quick] [--json FILE] [--read
 
   --quick      Two repetitions of everything: to see that it runs.
   --json FILE  Keep the figures.
-  --readme     Write the figures into bench/README.md.`;
+  --readme     Write the figures into the pages in bench/.`;
 
 function chosen(names: readonly string[]): readonly string[] {
   const unknown = names.filter((name) => !Object.hasOwn(benchmarks, name));
@@ -139,12 +138,23 @@ async function runAll(names: readonly string[], quick: boolean): Promise<Report>
   };
 }
 
-async function runOne({ name, question, run }: Benchmark, quick: boolean): Promise<Result> {
+async function runOne(benchmark: Benchmark, quick: boolean): Promise<Result> {
+  const { name, question, details, run } = benchmark;
   const at = performance.now();
   const others = watchOthers();
   const found = await run(quick ? quickEffort : fullEffort);
   const figures = 'rows' in found ? found : { rows: found };
-  return { name, question, seconds: seconds(at), others: Number(others().toFixed(2)), ...figures };
+  const rows = figures.rows.map((row) =>
+    details?.test(row.what) ? { ...row, isDetail: true } : row,
+  );
+  return {
+    name,
+    question,
+    seconds: seconds(at),
+    others: Number(others().toFixed(2)),
+    ...figures,
+    rows,
+  };
 }
 
 function seconds(at: number): number {
@@ -155,29 +165,36 @@ function hostLine({ processors, model, memoryGiB, system, node, commit }: Host):
   return `${processors} processors (${model}), ${memoryGiB} GiB, ${system}, Node ${node}, commit ${commit}`;
 }
 
-function loadText({ seconds: took, others }: Result): string {
-  const busy = others > 0.2 ? ', so rely on the ratios' : '';
-  return `The run took ${took} s, and other processes used ${others} processors${busy}.`;
+const isBusy = ({ others }: Result): boolean => others > 0.2;
+
+function loadText(result: Result): string {
+  const advice = isBusy(result) ? ', so rely on the ratios' : '';
+  return `The run took ${result.seconds} s, and other processes used ${result.others} processors${advice}.`;
 }
 
 function resultText(result: Result): string {
   return `### ${result.name}\n\n${result.question} ${loadText(result)}\n\n${formatTable(result.rows)}`;
 }
 
-/** Replaces the figures of those benchmarks for which the page has a place. */
-function writeReadme({ machine, startedAt, quick, results }: Report): void {
+/** Replaces the figures of those benchmarks for which a page has a place, and their charts. */
+function writePages({ machine, startedAt, quick, results }: Report): void {
   const taken = `Taken ${startedAt.slice(0, 10)}${quick ? ' in a quick run' : ''}: ${hostLine(machine)}.`;
-  let text = readFileSync(readme, 'utf8');
   for (const result of results) {
     const { name, rows, chart } = result;
     const place = new RegExp(`(?<=<!-- figures: ${name} -->).*?(?=<!-- end -->)`, 's');
-    if (!place.test(text)) console.log(`bench/README.md has no place for the figures of ${name}.`);
+    const page = pages.find((one) => place.test(readFileSync(one, 'utf8')));
+    if (page === undefined) {
+      console.log(`No page has a place for the figures of ${name}.`);
+      continue;
+    }
     const table = formatTable(rows.filter(({ isDetail }) => !isDetail));
-    const image = chart === undefined ? '' : `![${result.question}](${name}.svg)\n\n`;
-    text = text.replace(place, () => `\n\n${image}${table}\n\n${taken} ${loadText(result)}\n\n`);
+    const figures = `\n\n${table}\n\n${taken}${isBusy(result) ? ` ${loadText(result)}` : ''}\n\n`;
+    writeFileSync(
+      page,
+      readFileSync(page, 'utf8').replace(place, () => figures),
+    );
     if (chart !== undefined) writeFileSync(new URL(`${name}.svg`, import.meta.url), chart);
   }
-  writeFileSync(readme, text);
 }
 
 const { values, positionals } = parseArgs({
@@ -195,5 +212,5 @@ else {
   const report = await runAll(positionals, values.quick);
   console.log(`\n${report.seconds} s in all; load ${report.loadAfter.toFixed(2)} at the end.`);
   if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(report, null, 2)}\n`);
-  if (values.readme) writeReadme(report);
+  if (values.readme) writePages(report);
 }

@@ -101,5 +101,6 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 export const python: Benchmark = {
   name: 'python',
   question: 'What does a Python script cost in the sandbox, against native CPython?',
+  details: /tiny script/,
   run,
 };

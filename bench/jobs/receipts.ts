@@ -194,5 +194,6 @@ function audit(bytes: Uint8Array, suite: CryptoSuite): void {
 export const receipts: Benchmark = {
   name: 'receipt',
   question: 'How large is a receipt, and how long does an audit take without executing anything?',
+  details: /M = 16:|256: audit, portable|as subtasks grow|bytes a subtask/,
   run,
 };

@@ -117,5 +117,6 @@ export const sqlJob: Benchmark = {
   name: 'sqlJob',
   question:
     'How long does SQL take from a CSV file to a verified result on four seats, against the sqlite3 shell that imports the file into memory and queries it?',
+  details: /as the file grows|^30 MB, p/,
   run,
 };

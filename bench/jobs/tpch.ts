@@ -113,5 +113,6 @@ export const tpch: Benchmark = {
   name: 'tpch',
   question:
     'How long do the 22 queries of TPC-H take from CSV files to verified results on four seats, against DuckDB on one thread from the same files?',
+  details: /of a query|as the scale grows|processor time/,
   run,
 };

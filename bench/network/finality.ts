@@ -107,5 +107,6 @@ async function delayedHops(effort: Effort): Promise<readonly Row[]> {
 export const finality: Benchmark = {
   name: 'finality',
   question: 'How long does one job take from submit to settled, and how many hops is that?',
+  details: /the same|: blocks|as seats grow|n = (7|13): hops/,
   run,
 };

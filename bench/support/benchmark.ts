@@ -24,7 +24,7 @@ export type Row = {
     readonly ratio: Spread;
   };
   readonly note?: string;
-  /** The row is printed, but left out of README.md. */
+  /** Set on the rows that match the `details` of their benchmark. */
   readonly isDetail?: boolean;
 };
 
@@ -40,6 +40,8 @@ export type Effort = {
 export type Benchmark = {
   readonly name: string;
   readonly question: string;
+  /** Matches the `what` of rows that are printed, but left out of the page. */
+  readonly details?: RegExp;
   readonly run: (effort: Effort) => Promise<readonly Row[] | Figures>;
   /** Stops what consecutive benchmarks with this same function share. It is called after the last. */
   readonly stopShared?: () => Promise<void>;

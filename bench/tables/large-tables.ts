@@ -64,13 +64,12 @@ async function checkAll(tables: readonly Pick<TableSite, 'check'>[]): Promise<vo
 }
 
 /** Each validator's peak includes the import. */
-async function memoryRows(what: string, site: TableSite): Promise<Row[]> {
-  const row = async (when: string, field: 'VmRSS' | 'VmHWM'): Promise<Row> => ({
-    what: `${what}: memory of each validator, ${when}`,
+async function memoryRow(what: string, site: TableSite): Promise<Row> {
+  return {
+    what: `${what}: memory of each validator, at its peak`,
     unit: 'MB',
-    figure: spread(await Promise.all(validatorsOf(site).map((pid) => memoryMb(pid, field)))),
-  });
-  return [await row('after the runs', 'VmRSS'), await row('at its peak', 'VmHWM')];
+    figure: spread(await Promise.all(validatorsOf(site).map((pid) => memoryMb(pid, 'VmHWM')))),
+  };
 }
 
 async function transferRate(site: TableSite, count = flight, ms = roundMs): Promise<number> {
@@ -124,9 +123,9 @@ async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): 
         measure: async () => flight * (await rateOf(1, roundMs / 2, block)),
       },
     ]);
-    const memory = await memoryRows(what, ours!);
+    const memory = await memoryRow(what, ours!);
     await checkAll([...sites, replicas]);
-    return [...rates, ...memory];
+    return [...rates, memory];
   } finally {
     await replicas.stop();
   }
@@ -167,6 +166,10 @@ async function processorRow(seats: number, effort: Effort): Promise<Row> {
   }
 }
 
+/**
+ * The load of `writersPayments` on `ledger`. Release 0.5 keeps 512 in flight, because more would only
+ * wait.
+ */
 export const writersLedger: Benchmark = {
   name: 'writersLedger',
   question: 'How many transfers does a large ledger complete?',
@@ -183,6 +186,7 @@ export const writersPayments: Benchmark = {
   stopShared: ledgers.stop,
 };
 
+/** The goal is a ratio of at least 0.9 against both lower loads. */
 export const writersOverload: Benchmark = {
   name: 'writersOverload',
   question: 'Do more transfers in flight lower the rate?',
@@ -198,6 +202,11 @@ export const writersOverload: Benchmark = {
   stopShared: ledgers.stop,
 };
 
+/**
+ * A transfer is one transaction in `ledger2`, and four steps in `ledger`. With a hot account, every
+ * transfer pays the same account. The goals are a ratio of at least 1 against `ledger`, where less
+ * than 0.7 is a failure, and at most 1.25 against the hot account.
+ */
 export const writersTransact: Benchmark = {
   name: 'writersTransact',
   question: 'How do transactions compare with steps, and what does one hot account cost?',
@@ -228,6 +237,10 @@ export const writersBank: Benchmark = {
   stopShared: own.stop,
 };
 
+/**
+ * Divides the processor time of validators and sandboxes, without the clients, by the transfers and
+ * the seats.
+ */
 export const writersSeats: Benchmark = {
   name: 'writersSeats',
   question: 'How much processor time does a transfer take as validators are added?',
@@ -238,6 +251,7 @@ export const writersSeats: Benchmark = {
   },
 };
 
+/** Imports rows in the order of their account numbers into a new network, until every holder has them. */
 export const writersImport: Benchmark = {
   name: 'writersImport',
   question: 'How long does an import take?',
@@ -258,6 +272,7 @@ const shared = sitePool();
 export const writersLargeBank: Benchmark = {
   name: 'writersLargeBank',
   question: 'How many transfers does a large table complete with a cheap program?',
+  details: /memory/,
   run: (effort) => againstPeers(shared, largeBank, effort),
   stopShared: shared.stop,
 };
@@ -323,6 +338,7 @@ export const writersBulk = onLargeBank(
   },
 );
 
+/** Times the whole command `anwansi sql`, which sums all balances of a new version. */
 export const writersQuery = onLargeBank(
   'writersQuery',
   'How long does a query over a table take in each format?',
@@ -344,6 +360,7 @@ export const writersQuery = onLargeBank(
     }),
 );
 
+/** The mirror is paused during each run, and then catches up, including the flush of SQLite's log. */
 export const writersMirror = onLargeBank(
   'writersMirror',
   'Does a mirror keep up with the full rate of format 2?',
@@ -384,6 +401,10 @@ async function restartMs(site: TableSite): Promise<number> {
   return (await take(() => until('every node serves the same version', isBack))).ms;
 }
 
+/**
+ * Kills one validator right after writes. The time runs from the start of its next process until all
+ * four nodes serve a verified row of the same version.
+ */
 export const writersRestart = onLargeBank(
   'writersRestart',
   'How soon does a validator serve rows again after a kill?',
@@ -412,7 +433,7 @@ export const writersHuge = onLargeBank(
     const rows = await alternate(`${names[0]}: transfers`, '/s', effort.runs(5), contenders);
     const smaller = { name: rowsText, values: [sites[1]!.importMs] };
     rows.push(paired(`${names[0]}: the import`, 'ms', [sites[0]!.importMs], smaller));
-    for (const [at, site] of sites.entries()) rows.push(...(await memoryRows(names[at]!, site)));
+    for (const [at, site] of sites.entries()) rows.push(await memoryRow(names[at]!, site));
     await checkAll(sites);
     return rows;
   },

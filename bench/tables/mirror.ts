@@ -212,6 +212,12 @@ export function* bankRows(count: number): Generator<TableRow> {
   for (let at = 0; at < count; at++) yield { key: `a${at}`, value: { cents: openingCents } };
 }
 
+/**
+ * Both mirrors are paused during the writes, and then catch up in turn. The followed bytes are all
+ * that the node sends, with HTTP headers. Rates vary too much to show the journal's cost, so that is
+ * the processor time to issue each receipt, read each log and append them. It needs Debian's
+ * `postgresql`.
+ */
 export const mirror: Benchmark = {
   name: 'mirror',
   question: 'Does a mirror keep up with a busy table?',

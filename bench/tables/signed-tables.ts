@@ -232,6 +232,7 @@ async function fuelRows(signedProgram: Uint8Array): Promise<Row[]> {
 export const writersSigned: Benchmark = {
   name: 'writersSigned',
   question: 'How many transfers does a table complete if each user signs their own?',
+  details: /a signed transfer/,
   run: (effort) =>
     withCleanup(async (cleanup, { directory }) => {
       const runs = effort.runs(5);

@@ -68,6 +68,10 @@ async function measure(
   ];
 }
 
+/**
+ * The pages come from a SQLite mirror, and no files are written. A validator's time is the mean of the
+ * four, and includes their ordinary work on blocks.
+ */
 export const statements: Benchmark = {
   name: 'statements',
   question: 'What do statements cost?',

@@ -114,6 +114,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   }
 }
 
+/** The slow holder is repeatedly suspended for 500 ms, and runs for 50 ms in between. */
 export const tableReads: Benchmark = {
   name: 'tableReads',
   question: 'How much does a slow holder delay the slowest reads of a table?',

@@ -39,6 +39,10 @@ async function peaksDuring(pids: readonly number[], work: Promise<unknown>) {
 
 const sites = sitePool();
 
+/**
+ * Compares each validator's peaks in the last third of five minutes of full load with those of the
+ * third before.
+ */
 export const writersSteady: Benchmark = {
   name: 'writersSteady',
   question: 'Do memory and disk use level off under steady writes?',

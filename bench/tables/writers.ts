@@ -132,13 +132,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   ];
   if (released) {
     const values = [await keptVersions(resolve(released))];
-    const compared = [
+    rows.push(
       row('10,000 rows: transfers', '/s', 'small', 'released, one `apply` each', 'oldRate'),
       paired('earlier versions', 'versions', versions, { name: 'released', values }),
       row('a large batch', 'ms', 'bulkMs', 'released', 'oldBulkMs'),
       row('one read', 'ms', 'readMs', 'released', 'oldReadMs'),
-    ];
-    rows.push(...compared.map((one) => ({ ...one, isDetail: true })));
+    );
   }
   if (lacksWideArea) {
     console.error('The wide-area figure is skipped: it needs root, iproute2 and a C compiler.');
@@ -151,6 +150,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   ];
 }
 
+/**
+ * Uses table format 1. One `apply` for each transfer gets the better of 128 and 256 in flight, and
+ * PBFT the better of 1,024 and 4,096 in a block. PBFT checks a signature for each transfer, so
+ * `writersBank` has the closer comparison. Written bytes are those of all validators, as the kernel
+ * counts them.
+ */
 export const writers: Benchmark = {
   name: 'writers',
   question: 'How many small transfers does one table complete?',

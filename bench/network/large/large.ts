@@ -42,7 +42,7 @@ function nodeRows(own: RoleCosts, released: NodeCosts | undefined): readonly Row
     { ...of('a block', 'blockMs'), note: `as a collector: ${formatNumber(own.collectorMs)} ms` },
     of('a short job', 'shortJobMs'),
     of('a job on all lanes', 'allLanesMs'),
-    { ...of('a second between blocks', 'idleMsPerSecond'), isDetail: true },
+    of('a second between blocks', 'idleMsPerSecond'),
   ];
 }
 
@@ -67,16 +67,15 @@ function curveRows({ seats, perLane, ratioAt, measured }: CostCurve): readonly R
       ),
       ...(at === 0 ? { note } : {}),
     })),
-    ...measured.map(({ workMs, ratio }) => ({
-      ...row(
+    ...measured.map(({ workMs, ratio }) =>
+      row(
         `${seats} seats, ${formatNumber(workMs)} ms of work, measured`,
         unit,
         ratio,
         'computed',
         ratioAt(workMs),
       ),
-      isDetail: true,
-    })),
+    ),
   ];
 }
 
@@ -127,5 +126,6 @@ async function run(effort: Effort): Promise<Figures> {
 export const large: Benchmark = {
   name: 'large',
   question: 'When is a job cheaper than on replicas, and what does a large network cost each node?',
+  details: /1 hour|measured|between blocks|one node of (64|256)|^(16|256) seats, 1 s/,
   run,
 };
