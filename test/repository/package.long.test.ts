@@ -16,11 +16,12 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import * as client from '../../node/client/index.ts';
 import * as core from '../../protocol/index.ts';
 import * as verify from '../../protocol/verify.ts';
-import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { startDev } from '../support/cli/dev-process.ts';
 import { codeBlock } from '../support/manual/page.ts';
 
 const execute = promisify(execFile);
@@ -121,6 +122,22 @@ describe('the command', () => {
     await program('new', '--lang', 'ts');
     await program('build');
     expect((await program('test')).stdout).toMatch(/^ok {4}few: /);
+  });
+
+  test('mirrors a table of format 2, and proves a row from the mirror', async () => {
+    const place = newPlace();
+    onTestFinished(place.remove);
+    const script = join(project, 'node_modules/.bin/anwansi');
+    const dev = await startDev('--nodes 4', { place, script });
+    onTestFinished(async () => void (await dev.stop()));
+    const table = (words: string) => run(script, 'table', ...words.split(' '));
+    write('rows.csv', 'id,cents\nama,5\njonas,7\n');
+    await table(
+      `create rows --program none --from rows.csv --key id --separator / --api ${dev.api}`,
+    );
+    await table(`mirror rows rows.db --once --api ${dev.api}`);
+    const { stdout } = await table('get rows jonas --mirror rows.db --trust dev');
+    expect(JSON.parse(stdout)).toMatchObject({ cents: 7 });
   });
 
   test('includes the files that it reads at run time', async () => {
