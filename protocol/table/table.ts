@@ -13,6 +13,7 @@
  *   share no rows, so they can run in any order and on any seats. Their values combine by union.
  * - *Holders* (`holders.ts`) are the seats that store a row.
  * - A *group* (`group.ts`) runs small batches, the *orders*, one after another in a single job.
+ * - A *transaction* is a message of an order that can read and write any rows, and has a reply.
  *
  * All work is written as generators, which ask their host for blobs and calls (`host.ts`). This file
  * chains them without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
