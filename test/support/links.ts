@@ -9,10 +9,10 @@ export const libraryReference = 'docs/reference/library.md';
 
 const withoutCode = (page: string): string => page.replace(/^```[\s\S]*?^```/gm, '');
 
-/** The anchors of a page, as GitHub derives them from its headings. */
+/** The anchors of a page: those that GitHub derives from its headings, and those of its rules. */
 function anchors(page: string): string[] {
-  return [...withoutCode(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
-    heading!
+  return [...withoutCode(page).matchAll(/^#+ (.*)$|<a id="(\w+)">/gm)].map(([, heading, id]) =>
+    (heading ?? id)!
       .toLowerCase()
       .replace(/[^\p{L}\p{N} _-]/gu, '')
       .replaceAll(' ', '-'),
@@ -26,7 +26,9 @@ const anchorsByFile = new Map<string, string[]>();
 export function brokenLinks(path: string, page: string): string[] {
   const prose = withoutCode(page).replace(/`[^`\n]*`/g, '');
   const own = anchors(page);
-  const links = [...prose.matchAll(/\]\((?!\w+:)([^)\s]+)\)/g)].map(([, link]) => link!);
+  const links = [...prose.matchAll(/(?:\]\(|^\[\w+\]: )(?!\w+:)([^)\s]+)(?:\)|$)/gm)].map(
+    ([, link]) => link!,
+  );
   return links.filter((link) => {
     const [file, anchor] = link.split('#');
     const target = join(root, dirname(path), file!);

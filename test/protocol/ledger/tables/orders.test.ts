@@ -361,7 +361,7 @@ test('the example of the specification has the numbers of the ledger', () => {
     new URL('../../../../spec/protocol/orders.md', import.meta.url),
     'utf8',
   );
-  const rows = [...page.matchAll(/^\| \d \| [AB]\d \|.*/gm)].map(([line]) =>
+  const rows = [...page.matchAll(/^\| \d \| `[AB]\d` \|.*/gm)].map(([line]) =>
     line.replaceAll('`', '').slice(2, -2).split(' | '),
   );
   const sent = new Map(
