@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 export const specFolder = fileURLToPath(new URL('../../spec/', import.meta.url));
 
-/** The texts of pages, by their paths from spec/. */
+/** The content of each page, by its path from spec/. */
 export type SpecPages = ReadonlyMap<string, string>;
 
 const notice = '<!-- Generated links. To update them, run: npm run docs -->';
