@@ -1,4 +1,4 @@
-# The NATS server of a fleet and its workers, on one Linux machine: see docs/operating/fleets.md.
+# The NATS server of a fleet and its workers, on one Linux machine: see docs/reference/fleets.md.
 # Keep it beside the folder of `anwansi fleet init` and `anwansi fleet add rack1`.
 name: anwansi-fleet
 

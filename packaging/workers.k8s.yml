@@ -1,4 +1,4 @@
-# Workers of a fleet in Kubernetes: see docs/operating/fleets.md. They only dial out, and need no Service.
+# Workers of a fleet in Kubernetes: see docs/reference/fleets.md. They only dial out, and need no Service.
 # kubectl create secret generic anwansi-worker --from-file=worker.toml=fleet/rack1.toml
 apiVersion: apps/v1
 kind: Deployment

@@ -32,7 +32,13 @@ const namedPages = {
   ],
   '0.5': ['docs/operating/joining-and-leaving.md#join', 'docs/operating/remote-api.md'],
   '0.6': ['docs/operating/keys-and-backup.md#resume-a-halted-network'],
-  '0.7': ['docs/guides/applications.md', 'docs/reference/definitions.md'],
+  '0.7': [
+    'docs/guides/applications.md',
+    'docs/guides/signed-requests.md',
+    'docs/reference/definitions.md',
+    'docs/reference/fleets.md',
+    'docs/reference/stores.md',
+  ],
 };
 
 const missing = (pages: readonly string[]): string[] =>

@@ -57,7 +57,7 @@ function checkedKind(
   if (!Object.hasOwn(kinds, kind))
     throw usageError(
       `${name} needs the signature of an end user`,
-      'Call it with the library. See docs/guides/applications.md.',
+      'Call it with the library. See docs/guides/signed-requests.md.',
     );
   const { title, takes } = kinds[kind as CallKind];
   for (const option of ['input', ...Object.keys(options)]) {

@@ -410,7 +410,7 @@ export function configTemplate(): string {
   }
   lines.push(
     '',
-    '# Object stores that jobs may read, each as [[stores]]: docs/operating/stores.md',
+    '# Object stores that jobs may read, each as [[stores]]: docs/reference/stores.md',
   );
   return `${lines.join('\n')}\n`;
 }
