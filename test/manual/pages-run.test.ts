@@ -29,7 +29,7 @@ test.each(['', '// follow(PAGE)', 'test.runIf(isLong)(name, () => {\n  follow(PA
   'a page is reported if its test is %j',
   (source) => {
     const page = 'docs/guides/mirror.md';
-    const others = sources.filter((text) => !text.includes(page));
+    const others = sources.map((text) => text.replaceAll(page, ''));
     expect(pagesNotRun([...others, source.replace('PAGE', `'${page}'`)])).toEqual([page]);
   },
 );

@@ -23,7 +23,6 @@ import { stream } from '../../../protocol/crypto/stream.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-import { codeBlock } from '../../support/manual/page.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-table-programs-'));
 const ends: (() => unknown)[] = [() => rmSync(directory, { recursive: true })];
@@ -270,8 +269,33 @@ test('job, machine and table programs cannot be used in place of one another', a
   );
 });
 
-test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
-  await project('signed', codeBlock('docs/reference/tables.md', 'ts', 'import { hexToBytes'));
+const signedStep = `import { hexToBytes, utf8ToBytes, verifyEd25519 } from 'anwansi:crypto';
+
+type Account = { cents: number; orders: number };
+type Order = { to: string; cents: number; signature: string };
+
+export function step(row: Account | null, order: Order, { table, key, from, send, refuse }: Step): Account {
+  const { cents, orders } = row ?? { cents: 0, orders: 0 };
+  if (from.key !== null) return { cents: cents + order.cents, orders };
+  if (!Number.isInteger(order?.cents) || order.cents <= 0 || order.cents > cents) return refuse('wrong amount');
+  // With the table and the count of orders in it, a signature counts once.
+  if (!isSigned(key, JSON.stringify([table, orders, order.to, order.cents]), order.signature))
+    return refuse('wrong signature');
+  send(order.to, { cents: order.cents });
+  return { cents: cents - order.cents, orders: orders + 1 };
+}
+
+function isSigned(key: string, text: string, signature: string): boolean {
+  try {
+    return verifyEd25519(hexToBytes(signature), utf8ToBytes(text), hexToBytes(key));
+  } catch {
+    return false; // not hexadecimal, or of another length
+  }
+}
+`;
+
+test('a step accepts a signed order once and refuses forged ones', async () => {
+  await project('signed', signedStep);
   const [own, other] = [1, 2].map((fill) => new Uint8Array(32).fill(fill));
   const key = hex(ed25519.getPublicKey(own!));
   const order = (count: number, secret = own!, table = '0'.repeat(64)) => {
