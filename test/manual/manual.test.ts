@@ -45,7 +45,15 @@ describe('flags in the manual', async () => {
     '--version',
   ];
   /** Flags of other tools that the manual mentions outside their command lines. */
-  const foreignFlags = ['--allow-git', '--fuzz', '--git-dir', '--global', '--loglevel', '--userns'];
+  const foreignFlags = [
+    '--allow-git',
+    '--ignore-failed-read',
+    '--fuzz',
+    '--git-dir',
+    '--global',
+    '--loglevel',
+    '--userns',
+  ];
   const foreignTools =
     /^(sudo )?(alias|pip|npm|npx|node|clang|cargo|solcjs|git|docker|kubectl|curl|parallel|nats-server|useradd|systemctl|systemd-run)\b/;
 
