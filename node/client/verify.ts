@@ -72,6 +72,31 @@ const optionNames = [
  * Verifies a receipt, bundle, proof or answer without a network. Any bytes give a report, so check its
  * `verdict`. `JSON.stringify` of the report gives what `anwansi verify --json` prints as `data`.
  * @throws VerifyError for an option that does not apply to the file; TrustError; the signal's reason
+ * @example
+ * ```ts
+ * import { readFile } from 'node:fs/promises';
+ * import { verify } from 'anwansi/client';
+ *
+ * // A receipt, which is compared with your own copy of the input.
+ * const report = await verify(await readFile('words.receipt'), {
+ *   trust: await readFile('trust.json'),
+ *   input: await readFile('book.txt'),
+ * });
+ * if (report.verdict !== 'verified') throw new Error(`The verdict is ${report.verdict}.`);
+ * ```
+ * @example
+ * ```ts
+ * import { createClient, openTable, verify } from 'anwansi/client';
+ * import definition from './source/program.ts';
+ *
+ * // A statement of one row, which must be the expected row and at most a minute old.
+ * const node = createClient({ url: 'http://127.0.0.1:26922' });
+ * const shop = await openTable(definition, { node, trust: 'dev', table: 'shop' });
+ * const rowKey = shop.$rows.accounts.key('ama');
+ * const { statement } = await shop.$tables.statement(shop.$address, rowKey);
+ * const { verdict } = await verify(statement, { trust: 'dev', rowKey, maxAgeMs: 60_000 });
+ * console.log(verdict); // verified
+ * ```
  */
 export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<VerifyReport> {
   // A misspelled copy would not be compared, and the file would still be verified.

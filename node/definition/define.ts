@@ -149,7 +149,23 @@ function splitOperationOf(
   return { kind, collection, ...rest };
 }
 
-/** Declares what a table stores. The result declares the operations on it. */
+/**
+ * Declares what a table stores. The result declares the operations on it.
+ * @example
+ * ```ts
+ * import { collection, defineData } from 'anwansi/table';
+ * import * as v from 'valibot';
+ *
+ * const Account = v.object({ branch: v.string(), cents: v.number() });
+ * const Payment = v.object({ from: v.string(), to: v.string(), cents: v.number() });
+ *
+ * const data = defineData({
+ *   rows: { accounts: collection(Account, { byBranch: { group: (account) => account.branch } }) },
+ *   events: { paid: { schema: Payment, lifetimeMs: 7 * 86_400_000 } },
+ *   refusals: ['forbidden', 'not-enough-money'],
+ * });
+ * ```
+ */
 export function defineData<const Data extends DataDeclaration>(
   data: Data,
 ): OperationBuilders<WithData<Data>> {
@@ -164,7 +180,26 @@ export function defineData<const Data extends DataDeclaration>(
   } as OperationBuilders<WithData<Data>>;
 }
 
-/** Names the operations of a table. Make the result the default export of `source/program.ts`. */
+/**
+ * Names the operations of a table. Make the result the default export of `source/program.ts`.
+ * @example
+ * ```ts
+ * import { collection, defineData, defineTable } from 'anwansi/table';
+ * import * as v from 'valibot';
+ *
+ * const Account = v.object({ branch: v.string(), cents: v.number() });
+ * const NewAccount = v.object({ name: v.string(), ...Account.entries });
+ * const data = defineData({ rows: { accounts: collection(Account) }, refusals: ['forbidden'] });
+ *
+ * export default defineTable(data, {
+ *   open: data.transaction(NewAccount, ({ db, isOwner, refuse }, { name, ...account }) => {
+ *     if (!isOwner) return refuse('forbidden');
+ *     db.accounts.insert(name, account);
+ *   }),
+ *   balance: data.query(v.string(), ({ db }, name) => db.accounts.get(name)?.cents ?? 0),
+ * });
+ * ```
+ */
 export function defineTable<
   Data extends DataDeclaration,
   Operations extends Record<string, TableOperation>,

@@ -35,6 +35,20 @@ export type EmbeddedNetwork = {
 /**
  * Starts validators with publicly known keys, connected over loopback.
  * @throws RangeError; NODE_TOO_OLD; ExecutorError if this computer cannot run the sandbox
+ * @example
+ * ```ts
+ * import { run } from 'anwansi/client';
+ * import { startNetwork } from 'anwansi/embedded';
+ *
+ * const network = await startNetwork({ seats: 4 });
+ * try {
+ *   const input = new TextEncoder().encode('to be or not to be');
+ *   const { text } = await run('wordcount', { ...network, input });
+ *   console.log(text()); // {"be":2,"not":1,"or":1,"to":2}
+ * } finally {
+ *   await network.stop();
+ * }
+ * ```
  */
 export async function startNetwork({
   seats = defaultSeatCount,

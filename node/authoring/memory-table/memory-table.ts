@@ -62,7 +62,20 @@ async function openSandbox(
 
 const accountOf = (name: string): Uint8Array => hash('dev', `writer ${name}`);
 
-/** Creates an empty table for a test, and returns the client of its owner. */
+/**
+ * Creates an empty table for a test, and returns the client of its owner.
+ * @example
+ * ```ts
+ * import { memoryTable } from 'anwansi/table/test';
+ * import definition from './source/program.ts';
+ *
+ * const shop = await memoryTable(definition);
+ * await shop.setSettings({ percent: 2 });
+ * await shop.open({ name: 'ama', branch: 'north', cents: 100 });
+ * const outcome = await shop.pay.attempt({ from: 'ama', to: 'jonas', cents: 101 });
+ * if (!outcome.ok) console.log(outcome.refusal); // not-enough-money
+ * ```
+ */
 export async function memoryTable<T extends TableDefinition>(
   definition: T,
   options: MemoryTableOptions = {},

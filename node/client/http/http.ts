@@ -305,6 +305,15 @@ function transportFor({
 /**
  * Creates a client for one node, or for several that replace each other. It connects only on the first request.
  * @throws ClientError CLIENT_URL
+ * @example
+ * ```ts
+ * import { createClient } from 'anwansi/client';
+ *
+ * const local = createClient({ url: 'http://127.0.0.1:26922' }); // the node of `anwansi dev`
+ * const withFailover = createClient({
+ *   nodes: [{ url: 'https://a.example.com' }, { url: 'https://b.example.com' }],
+ * });
+ * ```
  */
 export function createClient(options: ClientOptions | NodeListOptions): Client {
   checkOptions('createClient', options, clientOptionNames);

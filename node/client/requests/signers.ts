@@ -51,6 +51,18 @@ function subtle(): typeof crypto.subtle {
 /**
  * Creates a key pair whose private key cannot be exported.
  * @throws SignerError SIGNER_UNSUPPORTED if the browser lacks the algorithm or a secure context
+ * @example
+ * ```ts
+ * import { createSigner } from 'anwansi/client';
+ * import { defineData, defineTable } from 'anwansi/table';
+ * import { memoryTable } from 'anwansi/table/test';
+ *
+ * const data = defineData({ rows: {} });
+ * const table = await memoryTable(defineTable(data, { whoAmI: data.signed(({ signer }) => signer) }));
+ *
+ * const signer = await createSigner();
+ * console.log((await table.whoAmI(null, { signer })) === signer.id); // true
+ * ```
  */
 export async function createSigner(kind: 'ed25519' | 'p256' = 'ed25519'): Promise<KeySigner> {
   if (!Object.hasOwn(algorithms, kind))

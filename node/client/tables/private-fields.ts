@@ -104,10 +104,19 @@ export type HideOptions = {
 
 /**
  * Hides a value for the holders of a group key. The same arguments always give the same field.
- * @example
- * const price = await hideField(groupKey, { table: address, key: 'deal-1', field: 'price' }, 4200);
- * await tables.apply(address, { messages: [{ key: 'deal-1', message: { kind: 'offer', price } }] });
  * @throws TableError GROUP_KEY_INVALID, PRIVATE_FIELD_INVALID
+ * @example
+ * ```ts
+ * import { hex } from 'anwansi';
+ * import { createClient, createGroupKey, hideField, openTables } from 'anwansi/client';
+ *
+ * const node = createClient({ url: 'http://127.0.0.1:26922' });
+ * const tables = await openTables({ node, trust: 'dev' });
+ * const groupKey = createGroupKey(); // Keep it, and share it with the readers of the field.
+ * const place = { table: hex(tables.address('deals')), key: 'deal-1', field: 'price' };
+ * const price = await hideField(groupKey, place, 4200);
+ * await tables.apply('deals', { messages: [{ key: 'deal-1', message: { kind: 'offer', price } }] });
+ * ```
  */
 export async function hideField(
   groupKey: string,

@@ -151,6 +151,19 @@ export type OpenTableOptions = TablesOptions & {
 /**
  * Opens a table with the types of its definition. `$tables` is the untyped library, for the same account.
  * @throws TableError TABLE_UNKNOWN, TABLE_NO_DEFINITION
+ * @example
+ * ```ts
+ * import { createClient, openTable } from 'anwansi/client';
+ * import definition from './source/program.ts';
+ *
+ * const node = createClient({ url: 'http://127.0.0.1:26922' });
+ * const shop = await openTable(definition, { node, trust: 'dev', table: 'shop' });
+ * const { left } = await shop.pay({ from: 'ama', to: 'jonas', cents: 30 });
+ * const { value } = await shop.$rows.accounts.get('jonas');
+ * console.log(left, value?.cents);
+ *
+ * for await (const event of shop.$events.paid.follow()) console.log(event.value.cents, event.cursor);
+ * ```
  */
 export async function openTable<T extends TableDefinition>(
   definition: T,

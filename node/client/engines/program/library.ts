@@ -33,6 +33,16 @@ const optionNames = [
  * Runs a program as a job, and verifies its result on this computer.
  * @param program - The module, or in Node the name of an example, a project's folder or a .wasm file.
  * @throws an AnwansiError, which has a `code`; the signal's reason
+ * @example
+ * ```ts
+ * import { writeFile } from 'node:fs/promises';
+ * import { createClient, run } from 'anwansi/client';
+ *
+ * const node = createClient({ url: 'http://127.0.0.1:26922' });
+ * const { text, receipt } = await run('wordcount', { input: 'book.txt', node });
+ * console.log(text());
+ * await writeFile('words.receipt', receipt);
+ * ```
  */
 export function run(
   program: string | Uint8Array,

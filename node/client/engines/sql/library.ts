@@ -56,6 +56,17 @@ const optionNames = [
  * Runs one SELECT statement, and verifies its result on this computer.
  * @typeParam Row - The type of a row. It is your claim, and is not checked.
  * @throws an AnwansiError, which has a `code`; the signal's reason
+ * @example
+ * ```ts
+ * import { createClient, sql } from 'anwansi/client';
+ *
+ * const node = createClient({ url: 'http://127.0.0.1:26922' });
+ * const { rows } = await sql<{ cents: number }>(
+ *   'select sum(cents) as cents from accounts where branch = $branch',
+ *   { tables: { accounts: 'accounts.csv' }, params: { branch: 'north' }, node },
+ * );
+ * console.log(rows[0]?.cents);
+ * ```
  */
 export async function sql<Row = QueryRow>(
   query: string,
