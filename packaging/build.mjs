@@ -10,7 +10,7 @@
  *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | explorer-page
  *     node packaging/build.mjs installed FOLDER
  *
- * - `pack` runs before `npm pack`, and also writes the library reference. `packed` runs after it.
+ * - `pack` runs before `npm pack`, and `packed` after it.
  * - `verifier` and `replicate` run before anwansi-verify/ and anwansi-replicate/ are packed.
  * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
  *   Anywhere else, it only repairs the link to the project's Node.
@@ -135,17 +135,10 @@ async function build() {
   writeFileSync(at('dist/worker-source.d.ts'), 'export declare const workerSource: string;\n');
 }
 
-async function writeLibraryReference() {
-  const { readExports } = await import('./reference/exports.ts');
-  const { libraryPage } = await import('./reference/library.ts');
-  writeFileSync(at('docs/reference/library.md'), libraryPage(readExports(root)));
-}
-
 async function pack() {
   // An interrupted run may have left the package's manifest in place.
   restoreManifest();
   await build();
-  await writeLibraryReference();
   (await unused()).writeIgnoreFiles(lockedPackages(), root);
   const manifest = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const exports = Object.entries(manifest.exports).map(([name, path]) => [name, packaged(path)]);

@@ -1,24 +1,54 @@
-/** Generates the reference of the library from the exports of the package. */
+/** Generates the reference of the library from the exports of the package: an index, and a page for each entry point. */
 import type { Declaration, PackageExports } from './exports.ts';
 import { codeBlock, headingLink, inlineCode, page, table } from './markdown.ts';
 
-const kindLabels = { function: 'Functions', class: 'Classes', const: 'Constants', type: 'Types' };
+/** The folder of the pages, next to their index. It contains nothing else. */
+export const libraryFolder = 'library';
 
-/** @throws Error if an export has no doc comment */
-export function libraryPage({ entries, supporting }: PackageExports): string {
+const source = 'the exports in package.json and their doc comments';
+const kindLabels = { function: 'Functions', class: 'Classes', const: 'Constants', type: 'Types' };
+const supportingFile = 'supporting-types.md';
+
+/** Where each declaration is described, by its ID. */
+type Places = Map<string, { readonly file: string; readonly heading: string }>;
+
+/** `anwansi/table/test` has the page `table-test.md`. */
+const fileOf = (entry: string): string =>
+  `${entry.replace('anwansi/', '').replaceAll('/', '-')}.md`;
+
+/**
+ * The text of each page, by its path in the reference folder.
+ * @throws Error if an export has no doc comment
+ */
+export function libraryPages({ entries, supporting }: PackageExports): Record<string, string> {
   const undocumented = entries
     .flatMap(({ exports }) => exports)
     .filter(({ comment }) => comment === '');
   if (undocumented.length > 0)
     throw new Error(`Add a doc comment to: ${undocumented.map(({ name }) => name).join(', ')}`);
-  const headings = new Map<string, string>();
-  return page('Library', 'the exports in package.json and their doc comments', [
-    'This page lists every export of the package. Most applications need only `anwansi/client`; [the library guide](../guides/library.md) has examples. Signatures omit the `readonly` modifier of fields. In encoded types, `Union<{ a: Shape<A>; b: Shape<B> }>` means either `A` with `kind: "a"`, or `B` with `kind: "b"`.',
+  const pages: Record<string, string> = { 'library.md': indexPage(entries) };
+  const places: Places = new Map();
+  for (const { name, summary, exports } of entries)
+    pages[`${libraryFolder}/${fileOf(name)}`] = page(inlineCode(name), source, [
+      withoutEntryName(summary),
+      `See also the [other entry points](../library.md), and the [types that are not exported](${supportingFile}).`,
+      ...declarationBlocks(fileOf(name), exports, places),
+    ]);
+  pages[`${libraryFolder}/${supportingFile}`] = page('Supporting types', source, [
+    'You cannot import these types. They are parameters or results of the functions of [the library](../library.md), or parts of its types.',
+    ...declarationBlocks(supportingFile, supporting, places),
+  ]);
+  return pages;
+}
+
+function indexPage(entries: PackageExports['entries']): string {
+  return page('Library', source, [
+    'Each entry point of the package has a page that lists all of its exports. Most applications need only `anwansi/table` and `anwansi/client`. The examples of tables use the project that `anwansi program new shop --template table` creates.',
     table(
       ['Entry point', 'Contents'],
       [
         ...entries.map(({ name, summary }) => [
-          headingLink(inlineCode(name)),
+          `[${inlineCode(name)}](${libraryFolder}/${fileOf(name)})`,
           withoutEntryName(summary),
         ]),
         [
@@ -28,39 +58,38 @@ export function libraryPage({ entries, supporting }: PackageExports): string {
         ['`anwansi/programs/NAME.wasm`', 'The compiled [example programs](example-programs.md).'],
       ],
     ),
-    ...entries.flatMap(({ name, summary, exports }) => [
-      `## ${name}`,
-      withoutEntryName(summary),
-      ...section(name, exports, headings),
-    ]),
-    '## Supporting types',
-    'You cannot import these types. They are parameters or results of the functions above, or parts of the types above.',
-    ...section('not exported', supporting, headings),
+    `Some signatures use [supporting types](${libraryFolder}/${supportingFile}), which you cannot import. Signatures omit the \`readonly\` modifier of fields. In encoded types, \`Union<{ a: Shape<A>; b: Shape<B> }>\` means either \`A\` with \`kind: "a"\`, or \`B\` with \`kind: "b"\`.`,
   ]);
 }
 
-/** An index of the declarations, then those that no earlier section has. Adds their headings by ID. */
-function section(
-  scope: string,
+/** An index of the declarations, then those that no earlier page has. Adds them to `places`. */
+function declarationBlocks(
+  file: string,
   declarations: readonly Declaration[],
-  headings: Map<string, string>,
+  places: Places,
 ): string[] {
   const index: string[] = [];
   const blocks: string[] = [];
+  const uses = new Map<string, number>();
   for (const [kind, label] of Object.entries(kindLabels)) {
     const ofKind = declarations.filter((declaration) => declaration.kind === kind);
     for (const { id, name, comment, signature } of ofKind) {
-      if (headings.has(id)) continue;
-      const short = `${kind} ${inlineCode(name)}`;
-      const heading = [...headings.values()].includes(short) ? `${short} (${scope})` : short;
-      headings.set(id, heading);
+      if (places.has(id)) continue;
+      // Types that are not exported can share a name.
+      const count = (uses.get(name) ?? 0) + 1;
+      uses.set(name, count);
+      const heading = `${kind} ${inlineCode(name)}${count > 1 ? ` (${count})` : ''}`;
+      places.set(id, { file, heading });
       blocks.push(
-        `### ${heading}`,
-        commentText(comment),
+        `## ${heading}`,
         codeBlock('ts', withoutLinkTags(signature)),
+        commentText(comment),
       );
     }
-    const links = ofKind.map(({ id, name }) => headingLink(headings.get(id)!, inlineCode(name)));
+    const links = ofKind.map(({ id, name }) => {
+      const place = places.get(id)!;
+      return headingLink(place.heading, inlineCode(name), place.file === file ? '' : place.file);
+    });
     if (links.length > 0) index.push(`**${label}:** ${links.join(', ')}`);
   }
   return [...index, ...blocks];
@@ -81,6 +110,7 @@ function commentText(comment: string): string {
       /\s*@(throws|returns|example|deprecated|see)\b/g,
       (_, tag: string) => `\n\n**${tag[0]!.toUpperCase()}${tag.slice(1)}:**`,
     )
-    .replace(/\bspec\/protocol\/[\w-]+\.md/g, '[$&](../../$&)')
+    .replaceAll('**Example:**\n', '$&\n')
+    .replace(/\bspec\/protocol\/[\w-]+\.md/g, '[$&](../../../$&)')
     .trim();
 }

@@ -13,10 +13,10 @@ export function prose(text: string): string {
   });
 }
 
-/** A link to a heading of the same page, with the anchor that GitHub gives it. */
-export function headingLink(heading: string, label: string = heading): string {
+/** A link to a heading, with the anchor that GitHub gives it. Without `file`, it is on the same page. */
+export function headingLink(heading: string, label: string = heading, file = ''): string {
   const anchor = heading.toLowerCase().replace(/[^\w -]/g, '');
-  return `[${label}](#${anchor.replaceAll(' ', '-')})`;
+  return `[${label}](${file}#${anchor.replaceAll(' ', '-')})`;
 }
 
 /** A table without its empty columns, or an empty string if there are no rows. */

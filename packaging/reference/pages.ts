@@ -1,6 +1,6 @@
 /** Lists the generated reference pages, and finds those that are out of date. */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { codesPage } from './codes.ts';
 import { commandsPage, commandTree } from './commands.ts';
@@ -8,14 +8,14 @@ import { readExports } from './exports.ts';
 import { readFieldComments } from './field-comments.ts';
 import { httpPage } from './http.ts';
 import { bodiesPage } from './http-bodies.ts';
-import { libraryPage } from './library.ts';
+import { libraryFolder, libraryPages } from './library.ts';
 import { settingsPage } from './settings.ts';
 
 const root = join(import.meta.dirname, '../..');
 
 export const referenceFolder = join(root, 'docs/reference');
 
-/** The text of each page, by file name. */
+/** The text of each page, by its path in the reference folder. */
 export type ReferencePages = Readonly<Record<string, string>>;
 
 export async function generatePages(): Promise<ReferencePages> {
@@ -26,13 +26,15 @@ export async function generatePages(): Promise<ReferencePages> {
     'settings.md': settingsPage(tree),
     'http.md': httpPage(readFieldComments(root)),
     'http-bodies.md': bodiesPage(),
-    'library.md': libraryPage(readExports(root)),
+    ...libraryPages(readExports(root)),
   };
 }
 
-/** The names of the pages whose file is missing or has different text. */
+/** The pages whose file is missing or has different text, and the files that are no longer generated. */
 export function stalePages(pages: ReferencePages): string[] {
-  return Object.keys(pages).filter((name) => {
+  const stored = globSync('*.md', { cwd: join(referenceFolder, libraryFolder) });
+  const names = [...Object.keys(pages), ...stored.map((file) => `${libraryFolder}/${file}`)];
+  return [...new Set(names)].filter((name) => {
     const file = join(referenceFolder, name);
     return !existsSync(file) || readFileSync(file, 'utf8') !== pages[name];
   });

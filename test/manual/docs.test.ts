@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { brokenLinks, libraryReference } from '../support/links.ts';
+import { brokenLinks } from '../support/links.ts';
 import { projectFiles } from '../support/project-files.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
@@ -44,7 +44,7 @@ test('the index of the manual links to every page but the pointer pages', () => 
   const index = readFileSync(join(root, 'docs/README.md'), 'utf8');
   const pages = projectFiles('docs/*.md', 'docs/*/*.md')
     .filter((path) => path !== 'docs/README.md' && !isPointer(path))
-    .filter((path) => !path.startsWith('docs/decisions/') && path !== libraryReference)
+    .filter((path) => !path.startsWith('docs/decisions/'))
     .map((path) => relative('docs', path));
   expect(pages).toContain('guides/sql.md');
   expect(pages).toContain('compatibility.md');
@@ -58,7 +58,7 @@ describe('relative links of the manual', () => {
       '*.md',
       '{bench,programs,contracts-sim}/*.md',
       '{spec,docs}/**/*.md',
-    ).filter((path) => path !== libraryReference);
+    );
     expect(pages).toContain('docs/reference/codes.md');
     expect(pages).toContain('CHANGELOG.md');
     const broken = pages.flatMap((path) =>
@@ -69,7 +69,7 @@ describe('relative links of the manual', () => {
 
   test('are reported if the file or the anchor is missing', () => {
     const good = ['../../README.md#status', '#exit-codes', '../images', 'https://example.org/a'];
-    const bad = ['README.md', '../../README.md#poetry', '#install', 'library.md'];
+    const bad = ['README.md', '../../README.md#poetry', '#install'];
     const page = [...good, ...bad].map((link) => `[\`a\`](${link})`).join(' ');
     expect(brokenLinks('docs/reference/codes.md', `## Exit codes\n${page} \`a[0](b)\``)).toEqual(
       bad,

@@ -1,12 +1,13 @@
 // Goal: the generated reference pages match the code, and cover the whole public interface.
 // Method: generate the pages, compare them with the files, and look up commands, flags and exports.
+// The compiler checks the examples of the library.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { libraryPage } from '../../packaging/reference/library.ts';
+import { libraryPages } from '../../packaging/reference/library.ts';
 import { prose, table } from '../../packaging/reference/markdown.ts';
 import { generatePages, stalePages } from '../../packaging/reference/pages.ts';
-import { brokenLinks, libraryReference } from '../support/links.ts';
+import { typeErrorsOf } from '../support/manual/type-errors.ts';
 import { commandsOf } from '../support/released/surface.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -17,19 +18,13 @@ const sectionOf = (page: string, heading: string): string | undefined =>
   pages[page]!.split(/^##+ /m).find((section) => section.startsWith(`${heading}\n`));
 
 test('the reference pages are up to date', () => {
-  const { 'library.md': _, ...committed } = pages;
-  expect(stalePages(committed), 'Pages in docs/reference/ are stale. Run `npm run docs`.').toEqual(
-    [],
-  );
+  expect(stalePages(pages), 'Pages in docs/reference/ are stale. Run `npm run docs`.').toEqual([]);
 });
 
-test('the links of the library reference lead to files and anchors that exist', () => {
-  expect(brokenLinks(libraryReference, pages['library.md']!)).toEqual([]);
-});
-
-test('a changed or missing page is stale', () => {
-  const changed = { 'http.md': `${pages['http.md']}A new route.\n`, 'missing.md': '' };
-  expect(stalePages(changed)).toEqual(['http.md', 'missing.md']);
+test('a page is stale if it has changed, is missing or is left over', () => {
+  const { 'library/react.md': _, ...others } = pages;
+  const changed = { ...others, 'http.md': `${pages['http.md']}A new route.\n`, 'missing.md': '' };
+  expect(stalePages(changed)).toEqual(['http.md', 'missing.md', 'library/react.md']);
 });
 
 test('the section of each command names all of its flags', async () => {
@@ -42,15 +37,28 @@ test('the section of each command names all of its flags', async () => {
   }
 });
 
-test('the index of each entry point links to everything that it exports at run time', async () => {
+test('the page of each entry point links to everything that it exports at run time', async () => {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const [entry, file] of Object.entries<string>(exports)) {
     // A pattern is not a module, and importing a worker would start it.
     if (/\*|worker/.test(entry)) continue;
-    const index = sectionOf('library.md', `anwansi${entry.slice(1)}`);
+    const page = pages['library.md']!.split(`[\`anwansi${entry.slice(1)}\`](`)[1]!.split(')')[0]!;
     for (const name of Object.keys(await import(join(root, file))))
-      expect(index, entry).toContain(`[\`${name}\`](#`);
+      expect(pages[page], entry).toContain(`[\`${name}\`](`);
   }
+});
+
+test('the examples of the library have no type errors, but one with a mistake has', () => {
+  const text = Object.values(pages).join('');
+  const found = text.matchAll(/^\*\*Example:\*\*\n\n```ts\n(.*?)^```/gms);
+  const examples = [...found].map(([, code]) => code!);
+  expect(examples, 'Put each @example into a ```ts block.').toHaveLength(
+    text.split('**Example:**').length - 1,
+  );
+  const payment = examples.find((code) => code.includes('shop.pay({'))!;
+  const [mistake, ...errors] = typeErrorsOf([payment.replace('30', "'30'"), ...examples]);
+  for (const [at, code] of examples.entries()) expect(errors[at], code).toEqual([]);
+  expect(mistake).toEqual(["Type 'string' is not assignable to type 'number'."]);
 });
 
 test('the pages do not contain the path of the checkout', () => {
@@ -60,7 +68,7 @@ test('the pages do not contain the path of the checkout', () => {
 test('an export without a doc comment is an error', () => {
   const bare = { id: '1', name: 'Bare', kind: 'type', signature: '', comment: '' } as const;
   const entries = [{ name: 'anwansi', summary: '', exports: [bare] }];
-  expect(() => libraryPage({ entries, supporting: [] })).toThrow('Add a doc comment to: Bare');
+  expect(() => libraryPages({ entries, supporting: [] })).toThrow('Add a doc comment to: Bare');
 });
 
 test('help text is escaped in tables, and empty columns are left out', () => {

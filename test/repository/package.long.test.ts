@@ -85,11 +85,6 @@ test('has the locked versions, also after the project has installed another one'
   await expect(compareWithLock('.')).rejects.toThrow('libp2p is missing');
 });
 
-test('includes the library reference', () => {
-  const page = join(project, 'node_modules/anwansi/docs/reference/library.md');
-  expect(readFileSync(page, 'utf8')).toContain('\n## anwansi/client\n');
-});
-
 test('includes the pages that the README links to', () => {
   const installed = join(project, 'node_modules', 'anwansi');
   const links = readFileSync(join(installed, 'README.md'), 'utf8').matchAll(/\]\(([\w./-]+)\)/g);

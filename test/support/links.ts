@@ -4,9 +4,6 @@ import { dirname, join } from 'node:path';
 
 const root = join(import.meta.dirname, '../..');
 
-/** The page that is generated for the package, and is not in the repository. */
-export const libraryReference = 'docs/reference/library.md';
-
 const withoutCode = (page: string): string => page.replace(/^```[\s\S]*?^```/gm, '');
 
 /** The anchors of a page: those that GitHub derives from its headings, and those of its rules. */
@@ -33,8 +30,7 @@ export function brokenLinks(path: string, page: string): string[] {
     const [file, anchor] = link.split('#');
     const target = join(root, dirname(path), file!);
     if (!file) return !own.includes(anchor!);
-    // A reader of the repository does not have this page, even if this checkout does.
-    if (target === join(root, libraryReference) || !existsSync(target)) return true;
+    if (!existsSync(target)) return true;
     if (anchor === undefined) return false;
     if (!anchorsByFile.has(target))
       anchorsByFile.set(target, anchors(readFileSync(target, 'utf8')));
