@@ -6,8 +6,9 @@
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `events.ts` and `ids.ts` keep the other rows.
  * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
  *
- * The build bundles this folder into programs from its source, so it imports nothing else, and any change to
- * its code changes their ids. docs/reference/definition-format.md describes the keys and messages.
+ * The build bundles this folder into programs from its source, so it imports nothing else. Its code is part of
+ * runtime 2, and never changes, because that would change the programs' ids. Its comments and types can change.
+ * docs/reference/definition-format.md describes the keys and messages.
  */
 import { checkFields, checkSchema, demand } from './checks.ts';
 import { idLifetimeMsMin } from './ids.ts';

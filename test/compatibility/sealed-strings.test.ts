@@ -1,13 +1,14 @@
 // Goal: strings that reach a result or the state never change, and neither do the sources of released
 // programs and engines. Nodes that word a failure differently would compute different state roots.
 // Method: provoke each failure and compare its `detail` with a literal. Limits that take too long to
-// reach are compared with the source instead. Sources and a JavaScript build are compared by hash.
+// reach are compared with the source instead. Sources and JavaScript builds are compared by hash.
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { buildProgram } from '../../node/authoring/build.ts';
+import type { ProgramSources } from '../../node/authoring/languages/compiler.ts';
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { runTurn, type StepReply } from '../../protocol/machine/turn.ts';
@@ -303,6 +304,9 @@ describe('released programs', () => {
   // a new version of its program, with a new pin there and here.
   test.each([
     ['runtime/javascript', '3de9afdc16c54f85c7f392b3d763580b'],
+    ['runtime/javascript-2', 'b5bac99ceafe1a5e1a8d2917dd3a91e5'],
+    ['runtime/javascript-2/encoder', '89078391849cde51eab910ccab12e0ce'],
+    ['runtime/javascript-2/modules', '12c55e50267af69187f86d820a1eeb1b'],
     ['runtime/transactions', '33861806d8c2ab8b22e32d3da36ccde2'],
     ['jobs/matmul/source', '0406b404580860eb7235eaf83422e7a6'],
     ['jobs/matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
@@ -322,14 +326,16 @@ describe('released programs', () => {
     expect(hashOfFolder(folder)).toBe(expected);
   });
 
-  test('a JavaScript program builds to the same bytes: engine, linker, prelude and glue', async () => {
+  async function hashOfBuild(
+    files: Readonly<Record<string, string>>,
+    options: Pick<ProgramSources, 'runtime' | 'isTable'> = {},
+  ): Promise<string> {
     const directory = mkdtempSync(join(tmpdir(), 'anwansi-sealed-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
-    writeFileSync(
-      join(directory, 'program.js'),
-      'export const count = () => 1;\nexport const map = (item) => item.length;\n' +
-        'export const combine = (a, b) => a + b;\n',
-    );
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(directory, name)), { recursive: true });
+      writeFileSync(join(directory, name), text);
+    }
     const bytes = await buildProgram({
       language: 'js',
       name: 'sealed',
@@ -337,7 +343,40 @@ describe('released programs', () => {
       cut: { kind: 'lines' },
       sources: [directory],
       entry: 'program.js',
+      ...options,
     });
-    expect(sha256(bytes)).toBe('ed27221a795bc9e747c46f084c746482');
+    return sha256(bytes);
+  }
+
+  test('a JavaScript program builds to the same bytes: engine, linker, prelude and glue', async () => {
+    const program =
+      'export const count = () => 1;\nexport const map = (item) => item.length;\n' +
+      'export const combine = (a, b) => a + b;\n';
+    expect(await hashOfBuild({ 'program.js': program })).toBe('ed27221a795bc9e747c46f084c746482');
+  });
+
+  test('so does a job of runtime 2: the check for promises, and the names of packages', async () => {
+    const files = {
+      'program.js': "export { map } from 'size';\nexport const combine = (a, b) => a + b;\n",
+      'node_modules/size/package.json': '{"name":"size","version":"1.0.0"}',
+      'node_modules/size/index.js': 'exports.map = (item) => item.length;\n',
+    };
+    expect(await hashOfBuild(files, { runtime: 2 })).toBe('99a82049eff4aa600ac6fb61dad561c2');
+  });
+
+  // The code of node/definition/ is part of the program. Its comments and types are not.
+  test('so does a definition: its library, the encoder and the provided modules', async () => {
+    const program = [
+      "import * as crypto from 'anwansi:crypto';",
+      "import * as fields from 'anwansi:private';",
+      "import * as requests from 'anwansi:requests';",
+      "import * as table from 'anwansi/table';",
+      'const data = table.defineData({ rows: {} });',
+      'const names = data.query(() => [crypto, fields, requests, table].flatMap(Object.keys));',
+      'export default table.defineTable(data, { names });',
+    ].join('\n');
+    expect(await hashOfBuild({ 'program.js': program }, { runtime: 2, isTable: true })).toBe(
+      '3e0635a2e34667d943d719b1fc349dcd',
+    );
   });
 });

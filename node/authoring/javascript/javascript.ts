@@ -25,7 +25,7 @@
  * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-2.ts`) replaces `table.js` and
  * `transact.js` with `programs/runtime/javascript-2/`. It also fails a call that uses a promise
  * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`). A table's
- * program gets a second library, which checks and encodes its values.
+ * program gets a second library, which checks and encodes its values. Runtime 2 never changes either.
  *
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
