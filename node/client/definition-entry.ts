@@ -1,6 +1,7 @@
 /**
- * Entry point of `anwansi/table`: what the definition of a table imports. A built program gets the same
- * exports from `node/authoring/javascript/definition-module.ts`.
+ * Entry point of `anwansi/table`: what the definition of a table imports.
+ *
+ * A built program gets the same exports from `node/authoring/javascript/definition-module.ts`.
  */
 import { ProtocolError } from '../../protocol/errors.ts';
 import {
