@@ -54,11 +54,12 @@ test('two loans are hidden, and an auditor verifies one', async () => {
   expect(await follow(privateGuide)).toBe(3);
 });
 
-// These need Python 3.11 with `cryptography`.
+// It needs Python 3.11 with `cryptography`.
 test.skipIf(pythonPath === undefined)('Python pays once, and verifies the balance', async () => {
   expect(await follow('docs/guides/python-client.md')).toBe(2);
 });
 
+// It needs Python too.
 test.skipIf(pythonPath === undefined)('Python reads both hidden loans', async () => {
   terminal.save(
     'loans.py',

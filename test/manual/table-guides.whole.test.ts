@@ -34,8 +34,8 @@ test('a table is created, proved, queried, restored and migrated', async () => {
   expect((await table('list')).out).toContain('shop');
 });
 
-// It needs Debian's packages postgresql and sqlite3. In CI it fails without them.
 const lacksTools = !process.env.CI && (lacksPostgres || spawnSync('sqlite3', ['-version']).error);
+// It needs Debian's packages postgresql and sqlite3. In CI it fails without them.
 test.skipIf(lacksTools)('both databases of a mirror and a copy answer the queries', async () => {
   const guide = 'docs/guides/mirror.md';
   const postgres = await startPostgres();
