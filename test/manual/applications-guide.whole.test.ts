@@ -1,17 +1,21 @@
-// Goal: the guide to applications works as it is written, and `table call` handles retries and mistakes.
-// Method: follow the page in a terminal, and then call the table that it has created.
+// Goal: the tutorials and the guide to applications work as they are written, and `table call` handles
+// retries and mistakes.
+// Method: follow the pages in one terminal, and then call the table that they have created.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
-import { blocksOf, devFlags } from '../support/manual/page.ts';
+import { followWithEdits } from '../support/manual/edits.ts';
+import { blocksOf, codeBlock, devFlags } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 
+const install = 'docs/start/install.md';
+const tutorial = 'docs/start/first-transaction.md';
 const guide = 'docs/guides/applications.md';
 const terminal = new Terminal();
 terminal.install('valibot', 'vitest', '@types');
 afterAll(terminal.close);
-beforeAll(() => terminal.startDev(devFlags(guide)));
+beforeAll(() => terminal.startDev(devFlags(tutorial)));
 
 const table = (line: string, world: World = {}) =>
   runWords(tableCommands, `table ${line}`.split(' '), {
@@ -20,13 +24,51 @@ const table = (line: string, world: World = {}) =>
     ...world,
   });
 
-test('an application is built, called, proved and changed', async () => {
-  for (const block of blocksOf(guide)) {
-    await terminal.follow([block]);
-    if (block.label !== 'app.ts') continue;
-    const comments = [...block.text.matchAll(/console\.log.*; \/\/ (.*\n)/g)];
-    expect((await terminal.run('node app.ts')).out).toBe(comments.map(([, line]) => line).join(''));
+test('the check of an installation counts the primes', async () => {
+  expect(devFlags(install)).toBe(devFlags(tutorial));
+  const blocks = blocksOf(install).filter(({ text }) => !text.startsWith('anwansi dev'));
+  expect(await terminal.follow(blocks)).toBe(1);
+});
+
+test('a first transaction is applied, and a second is refused', async () => {
+  expect(await terminal.follow(tutorial)).toBe(9);
+});
+
+test('a bulk operation is split as the tutorial shows, and its receipt is verified', async () => {
+  // Hashes and draws differ between runs, and a slow validator adds a column.
+  const stable = (text: string): string[] =>
+    text.split('\n').flatMap((line) => {
+      const step = /^ {2}(split|run|merge) +(all|[A-Z](, [A-Z])*) /.exec(line);
+      return step ? [`${step[1]} ${step[2]}`] : [line.replace(/bafk\w+| {2}step .*/, '…')];
+    });
+  let count = 0;
+  for (const { language, text } of blocksOf('docs/start/split-a-transition.md')) {
+    if (language === 'sh') await terminal.paste(text);
+    if (language !== 'text') continue;
+    const { printed } = terminal.history.at(-1)!;
+    expect(stable(printed), printed).toEqual(expect.arrayContaining(stable(text)));
+    count++;
   }
+  expect(count).toBe(2);
+});
+
+test('a row and a job are verified, but not with a changed input', async () => {
+  const page = 'docs/start/verify-a-receipt.md';
+  expect(await terminal.follow(page)).toBe(3);
+  expect(terminal.find('verify jonas.statement').out).toContain('"cents":33');
+  const { text, out } = terminal.find('verify invoices.receipt');
+  expect(out).toMatch(/^input +the same as/m);
+  terminal.save('invoices.csv', 'customer,amount\nama,121\njonas,80\n');
+  await terminal.paste(`${text}   # CANNOT TELL`, 5);
+});
+
+test('an operation is added, installed and called from a back end', async () => {
+  // A later test needs a signed operation. Adding it now saves a build.
+  const signed = ' export default defineTable(data, {\n+  vote: data.signed(() => null),\n';
+  await followWithEdits(terminal, [{ language: 'diff', label: '', text: signed }]);
+  expect(await followWithEdits(terminal, blocksOf(guide))).toBe(1);
+  const comments = [...codeBlock(guide, 'ts', 'openTable').matchAll(/log\(.*; \/\/ (.*\n)/g)];
+  expect((await terminal.run('node app.ts')).out).toBe(comments.map(([, line]) => line).join(''));
 });
 
 test('the tests of the template and of the guide pass on the source and on the program', async () => {
@@ -54,7 +96,7 @@ test.each([
 
 test('a query reads no key, and its refusal mentions no write', async () => {
   const query = 'call dev0/shop deposits --key-file missing.key --max-age 5min';
-  expect((await table(`${query} {"branch":"south"}`)).out).toBe('{"cents":510}\n');
+  expect((await table(`${query} {"branch":"south"}`)).out).toBe('{"cents":300}\n');
   const { document } = await table(`${query} {} --json`);
   expect(document.data.refusal).toBe('invalid-input');
   expect(document.errors[0]).not.toHaveProperty('mayBeApplied');
@@ -63,7 +105,8 @@ test('a query reads no key, and its refusal mentions no write', async () => {
 test('a transaction with an id runs once, as the chosen account', async () => {
   const pay = `call dev0/shop pay {"from":"mei","to":"ama","cents":10} --id a --created-ms ${Date.now()} --json`;
   for (const repeated of [false, true])
-    expect((await table(pay)).document.data).toMatchObject({ reply: { left: 500 }, repeated });
+    expect((await table(pay)).document.data).toMatchObject({ reply: { left: 290 }, repeated });
+  expect((await table('configure shop --writers dev1')).exitCode).toBe(0);
   const { exitCode, document } = await table(`${pay} --account dev1`);
   expect([exitCode, document.data.refusal]).toEqual([8, 'forbidden']);
 });
@@ -87,14 +130,11 @@ test('an import names its refused lines, without control characters', async () =
   expect([exitCode, (out + err).includes('\u202e')]).toEqual([8, false]);
 });
 
-test.each(['apply shop accounts.csv --edit', 'create copy --program . --from accounts.csv'])(
+test.each(['apply shop more.csv --edit', 'create copy --program . --from more.csv'])(
   'table %s warns that it bypasses the definition',
   async (words) => expect((await table(`${words} --key name`)).err).toContain('an edit bypasses'),
 );
 
 test('a signed operation cannot be called', async () => {
-  await terminal.paste(`sed -i 's/pay: data.transaction/pay: data.signed/' source/program.ts
-    anwansi program build .
-    anwansi table configure shop --program .`);
-  expect((await table('call shop pay {}')).err).toMatch(/USAGE pay needs the signature/);
+  expect((await table('call shop vote')).err).toMatch(/USAGE vote needs the signature/);
 });

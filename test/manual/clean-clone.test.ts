@@ -22,7 +22,7 @@ function written(page: string): string[] {
 
 test.each([
   ['README.md', []],
-  ['docs/guides/development-network.md', ['net']],
+  ['docs/start/install.md', []],
   ['docs/guides/receipts.md', ['audit.html']],
   ['docs/reference/example-programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
 ])('%s', (file, expected) => {

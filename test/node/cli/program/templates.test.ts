@@ -47,11 +47,12 @@ test.each([
   expect(await created(`--template ${template}`)).toEqual(await created(flags));
 });
 
-test('the template table has the source of the guide, and the dependencies that are tested here', () => {
-  const blocks = codeBlocks('docs/guides/applications.md', 'typescript').slice(0, 2);
-  expect(
-    readPage('programs/templates/table/source/program.ts').replace(/^\/\*\*.*?\*\/\n+/s, ''),
-  ).toBe(blocks.join('\n'));
+test('the template table has the excerpts of the manual, and the dependencies that are tested here', () => {
+  const pages = ['start/first-transaction', 'start/split-a-transition', 'guides/applications'];
+  const excerpts = pages.flatMap((page) => codeBlocks(`docs/${page}.md`, 'typescript'));
+  expect(excerpts.length).toBeGreaterThanOrEqual(pages.length);
+  for (const excerpt of excerpts)
+    expect(readPage('programs/templates/table/source/program.ts')).toContain(excerpt);
   const { anwansi, ...dependencies } = definitionPackage.dependencies;
   expect(anwansi).toBe(`file:${join(import.meta.dirname, '../../../..')}`);
   expect(manifest.devDependencies).toMatchObject({
