@@ -34,6 +34,6 @@ export function settingsPage(tree: Command): string {
       ),
     ]),
     '## stores',
-    'Each `[[stores]]` table allows jobs to read one object store. You can set these tables only in the file. See [Allow a store](../operating/stores.md#allow-a-store) for their settings.',
+    'Each `[[stores]]` table allows jobs to read one object store. You can set these tables only in the file. See [Allow a store](stores.md#allow-a-store) for their settings.',
   ]);
 }
