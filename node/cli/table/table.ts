@@ -44,7 +44,7 @@ import { tableLines } from './status.ts';
 
 const restore = defineCommand({
   name: 'table restore',
-  summary: 'Restore lost rows from an export. This is free, and changes no row.',
+  summary: 'Restore lost data from an export. This is free, and changes no row.',
   examples: [['anwansi table restore shop shop.jsonl', 'Use a file that `table export` wrote.']],
   arguments: {
     table: tableArgument,
