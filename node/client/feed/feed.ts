@@ -78,6 +78,8 @@ export async function* followFeed(
   const parts = { table, source, replica, sandboxFor: programs.sandboxFor };
   let position: FeedPosition | undefined = options.after;
   let skips = position === undefined;
+  /** The chain time at which the node last lacked something. */
+  let gapTimeMs: number | undefined;
   try {
     for (let gapCount = 0; ; ) {
       const latest = await source.head();
@@ -103,7 +105,11 @@ export async function* followFeed(
         }
       } catch (error) {
         if (!isGap(error)) throw error;
-        const isLasting = ++gapCount > gapRetries.count;
+        // While the network makes no blocks, the validators that have the data may be the ones that are down.
+        const isHalted = latest.timeMs === gapTimeMs;
+        gapTimeMs = latest.timeMs;
+        if (options.once || !isHalted) gapCount++;
+        const isLasting = gapCount > gapRetries.count;
         if (isLasting && (skips || !options.skipGaps || latest.head.version <= position!.version))
           throw error;
         if (isLasting) gapCount = 0;

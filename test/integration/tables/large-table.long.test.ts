@@ -57,8 +57,9 @@ describe.skipIf(lacksPostgres)('a ledger of 300,000 accounts', () => {
         await stream.progress(100);
       });
       const at = round % 2;
-      expect(mirrors[at]!.child.kill('SIGKILL'), 'the mirror was running').toBe(true);
-      await mirrors[at]!.ended;
+      const wasRunning = mirrors[at]!.child.kill('SIGKILL');
+      const { err } = await mirrors[at]!.ended;
+      expect(wasRunning, `the mirror has ended by itself:\n${err}`).toBe(true);
       mirrors[at] = follow(at);
     }
     await postgres.crash();

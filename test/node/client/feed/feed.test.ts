@@ -57,7 +57,7 @@ const { signal } = new AbortController();
 const session = { signal, executor: async () => executor } as unknown as TableSession;
 
 /** Follows a table whose latest transition has this record. */
-function follow(record: TransitionRecord, changes: Partial<FeedSource> = {}) {
+function feedOf(record: TransitionRecord, changes: Partial<FeedSource>, once: boolean) {
   const { number, version, root } = record;
   const proof = new Uint8Array(0);
   const head = { ...world.head(table), version: version + 1, transitions: number + 1 };
@@ -72,8 +72,11 @@ function follow(record: TransitionRecord, changes: Partial<FeedSource> = {}) {
     ...changes,
   };
   const after = { version, root, next: number };
-  return all(followFeed(session, table, source, { after, once: true }));
+  return followFeed(session, table, source, { after, once });
 }
+
+const follow = (record: TransitionRecord, changes: Partial<FeedSource> = {}) =>
+  all(feedOf(record, changes, true));
 
 test('only the orders of one block, and a large order, form a group', () => {
   expect(records.filter(isGroup).map(({ number }) => number)).toEqual([1, 7, 11, 12]);
@@ -117,6 +120,27 @@ test('transactions show their outcomes, and stop the feed if their log has other
     const batch = { cid: world.host.put(bytes), bytes: bytes.length };
     await expect(follow({ ...record, batch })).rejects.toMatchObject({ code: 'AUDIT_REEXECUTION' });
   }
+});
+
+test.concurrent.each([
+  ['waits while the network is halted', 0, false, 'orders'],
+  ['stops if the network makes blocks', 1_000, false, 'TABLE_FEED_GAP'],
+  ['stops if it is to run only once', 0, true, 'TABLE_FEED_GAP'],
+])('a feed whose node lacks a log for five tries %s', async (_, stepMs, once, expected) => {
+  const record = records[7]!;
+  const head = { ...world.head(table), version: record.version + 1, transitions: 8 };
+  let tries = 0;
+  const source: Partial<FeedSource> = {
+    head: async () => ({ head, timeMs: stepMs * tries++, proof: new Uint8Array(0) }),
+    input: async ({ batch }) => (tries <= 5 ? null : world.host.get(batch!.cid)),
+  };
+  const feed = feedOf(record, source, once);
+  const outcome = await feed.next().then(
+    ({ value }) => value.kind,
+    ({ code }) => code,
+  );
+  await feed.return(undefined);
+  expect(outcome).toBe(expected);
 });
 
 const kinds = ['an edit', 'a group', 'a single order', 'a bulk batch', 'a message to each row'];
