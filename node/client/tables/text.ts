@@ -70,7 +70,9 @@ export function batchText({
     batch && `of ${howMany(batch.bytes, 'byte')}`,
     each && `on every row: ${cutText(each, 60)}`,
   ];
-  return `${edit ? 'edit' : 'bulk operation'} ${parts.filter(Boolean).join(' and ')}`;
+  // Without `each`, this can be a lone transaction as well as an import.
+  const kind = each ? 'bulk operation' : 'write';
+  return `${edit ? 'edit' : kind} ${parts.filter(Boolean).join(' and ')}`;
 }
 
 /** @param failedCount - How many of the messages that `refused` counts are known to have failed instead. */

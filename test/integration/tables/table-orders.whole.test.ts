@@ -163,7 +163,7 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   const url = `${network.url}/v1/tables/${bank}`;
   expect((await fetch(`${url}/orders/${hex(tables.account)}/${tag}?waitMs=0`)).status).toBe(204);
   expect((await command('status', bank)).out).toMatch(
-    /queued {3}bulk operation of .*\nqueued {3}and 26 more writes/,
+    /queued {3}write of .*\nqueued {3}and 26 more writes/,
   );
   expect((await command('cancel', bank, '1')).err).toContain('TABLE_NOT_WAITING');
   for (const one of [tag, (await tables.status(bank)).run!.tag])
