@@ -28,7 +28,7 @@ export function tableLines(view: TableView): readonly string[] {
     ...ownerLines(view),
     `writers  ${writers === null ? 'anybody' : [view.control ? 'the owners' : 'the owner', ...writers].join(', ')}`,
     `program  ${view.program ?? 'none'}`,
-    `error    a probability of at most ${view.loss}, if at most ${view.adversary} of the validators collude`,
+    `risk     error probability ${view.loss}, adversary ${view.adversary}`,
     `format   ${formatText(view)}`,
     `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
     `root     ${view.root}`,
