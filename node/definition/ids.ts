@@ -14,8 +14,11 @@ export const idLifetimeMsDefault = 86_400_000;
 const clockErrorMsMax = 86_400_000;
 /** Sweeps read the replies of earlier calls, so large ones could use up a call's fuel. */
 const replyBytesMax = 1_024;
-/** One call in 16 looks at this many ids, so a sweep is four times as fast as ids are added. */
-const sweptCount = 64;
+/**
+ * One call in eight looks at this many ids, so a sweep is four times as fast as ids are added. Even with
+ * the largest replies, it leaves half of a call's default fuel.
+ */
+const sweptCount = 32;
 const idPattern = /^[\w.:@-]{1,64}$/;
 
 type IdRow = { readonly createdMs: number; readonly digest: string; readonly reply: unknown };
@@ -76,6 +79,7 @@ export function runOnce(
   rows.set(key, { createdMs, digest, reply });
   const isShort = fitsBytes(JSON.stringify(reply), replyBytesMax);
   demand(isShort, 'the reply of a call with an id can have at most 1 KiB');
-  if (digest[0] === '0') removeExpired(call, ownKey, lifetimeMs);
+  const isSweeping = digest[0] === '0' || digest[0] === '1';
+  if (isSweeping) removeExpired(call, ownKey, lifetimeMs);
   return { reply };
 }

@@ -134,7 +134,7 @@ test('ids', async () => {
   expect(await send('echo', message)).toEqual({ reply });
   expect(await send('echo', message)).toEqual({ reply, repeated: true });
   expect(await send('echo', { ...message, input: 1 })).toMatch(/^id-reused: /);
-  // A digest that begins with 0 starts the removal of expired ids.
+  // A digest that begins with 0 or 1 starts the removal of expired ids.
   await send('echo', { ...message, id: 'pay-4' });
   expect(rows()).toEqual({
     '_ids:firm%2F1%25': { from: '', horizonMs: 1_799_913_600_000, resumeMs: 1_800_021_600_000 },

@@ -24,6 +24,27 @@ function compareKeys(a, b) {
   return a.length - b.length;
 }
 
+/** Only at these code units can the order of `<` differ from that of UTF-8. */
+const highUnit = /[\ud800-\uffff]/;
+
+/** Returns a test for the keys that come before this one. `compareKeys` takes far more fuel than `<`. */
+function comesBefore(key) {
+  return highUnit.test(key) ? (other) => compareKeys(other, key) < 0 : (other) => other < key;
+}
+
+/** The position that a key has, or would have, among sorted pairs of a key and a value. */
+function positionOf(key, rows) {
+  const isBefore = comesBefore(key);
+  let low = 0;
+  let high = rows.length;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isBefore(rows[middle][0])) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 function checkedRange(prefix, options, separator) {
   const { from: given, limit } = optionsOf('db.range', options, ['limit', 'from']);
   checkedKey(prefix, 'a prefix');
@@ -58,18 +79,21 @@ export function databaseOf(read, writes, separatorOf) {
   };
   const range = (prefix, options) => {
     const { from, limit } = checkedRange(prefix, options, separatorOf());
-    const own = [...writes].filter(
-      ([key]) => key.startsWith(prefix) && compareKeys(key, from) >= 0,
-    );
-    const kept = own.filter(([, [, text]]) => text !== 'null');
-    const stored = parse(read(stringify([prefix, from, limit + own.length - kept.length])));
-    if (own.length === 0) return stored.map((row) => ({ key: row[0], value: row[1] }));
-    return stored
-      .filter((row) => !writes.has(row[0]))
-      .concat(kept)
-      .sort((a, b) => compareKeys(a[0], b[0]))
+    const isBeforeStart = comesBefore(from);
+    const own = [...writes].filter(([key]) => key.startsWith(prefix) && !isBeforeStart(key));
+    const deletedCount = own.filter(([, [, text]]) => text === 'null').length;
+    const rows = parse(read(stringify([prefix, from, limit + deletedCount])));
+    if (own.length === 0) return rows.map((row) => ({ key: row[0], value: row[1] }));
+    // The stored rows are in order. Sorting them again could use up the message's fuel.
+    for (const [key, [, text]] of own) {
+      const at = positionOf(key, rows);
+      const replacedCount = rows[at]?.[0] === key ? 1 : 0;
+      if (text === 'null') rows.splice(at, replacedCount);
+      else rows.splice(at, replacedCount, [key, null]);
+    }
+    return rows
       .slice(0, limit)
-      .map(([key, value]) => ({ key, value: writes.has(key) ? get(key) : value }));
+      .map((row) => ({ key: row[0], value: writes.has(row[0]) ? get(row[0]) : row[1] }));
   };
   return {
     get,
