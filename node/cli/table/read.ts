@@ -235,10 +235,14 @@ async function reportRestorable(context: Context, out: string, digest: string): 
 function logLines(
   transitions: readonly TransitionView[],
   { changes }: AdminChanges,
+  isVerbose: boolean,
 ): readonly string[] {
   const lines = [
     ...changes.map((one) => ({ height: one.height, text: `-  ${adminChangeLine(one)}` })),
-    ...transitions.map((one) => ({ height: one.endedHeight, text: transitionLine(one) })),
+    ...transitions.map((one) => ({
+      height: one.endedHeight,
+      text: transitionLine(one, isVerbose),
+    })),
   ].sort((a, b) => b.height - a.height);
   return [...(transitions.length === 0 ? ['no writes'] : []), ...lines.map(({ text }) => text)];
 }
@@ -297,7 +301,7 @@ const log = defineCommand({
         const { transition, receipt } = await tables.receipt(table, values.number);
         if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
         const data = { transitions: [transition], ...(await splitOf(values.number)) };
-        return printResult(context, data, [transitionLine(transition)]);
+        return printResult(context, data, [transitionLine(transition, context.output.verbose)]);
       }
       if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
@@ -310,7 +314,8 @@ const log = defineCommand({
       if (transitions.length > 0)
         context.output.note('Columns: number, time, writer, kind of write, outcome');
       context.output.detail('To see who computed one of them, add --at VERSION or --number N.');
-      printResult(context, { transitions, admin, ...freshness }, logLines(transitions, admin));
+      const lines = logLines(transitions, admin, context.output.verbose);
+      printResult(context, { transitions, admin, ...freshness }, lines);
     }),
 });
 

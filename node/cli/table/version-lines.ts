@@ -8,10 +8,10 @@ import { shortened } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { printResult } from './open.ts';
 
-export function transitionLine(one: TransitionView): string {
+export function transitionLine(one: TransitionView, isVerbose: boolean): string {
   // The writer in the record of a group is not an account.
   const prefix = logPrefix(one.timeMs, one.group ? '-'.padEnd(64) : one.writer);
-  return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one)}`;
+  return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one, isVerbose)}`;
 }
 
 export function printVersion(context: Context, details: VersionDetails): void {
@@ -33,7 +33,7 @@ export function printVersion(context: Context, details: VersionDetails): void {
   };
   printResult(context, data, [
     transition
-      ? transitionLine(transition)
+      ? transitionLine(transition, context.output.verbose)
       : `version ${version}: the table ${version ? 'was deleted' : 'is empty'}`,
     ...messages.map(
       (one) =>

@@ -91,10 +91,14 @@ export function piecesText({ appliedThrough, openThrough }: PiecesDone): string 
   return `${[...applied, ...open].join(', ')}, and no later line was applied`;
 }
 
-export function endText(transition: TransitionView): string {
-  const { after, failure, conversion } = transition;
-  if (failure === null)
-    return `version ${after?.version}: ${conversion ? 'no row changed' : tallyText(transition)}`;
+export function endText(transition: TransitionView, isVerbose = false): string {
+  const { after, failure, conversion, refused } = transition;
+  if (failure === null) {
+    const version = `version ${after?.version}`;
+    if (conversion) return `${version}: no row changed`;
+    if (isVerbose) return `${version}: ${tallyText(transition)}`;
+    return refused === 0 ? version : `${version}: ${refused.toLocaleString('en')} refused`;
+  }
   const { code, key, line, detail } = failure;
   const place = [line && ` in message ${line}`, key && ` at ${JSON.stringify(key)}`].filter(
     Boolean,

@@ -53,6 +53,7 @@ test('a separator makes a table of format 2, which its status shows', async () =
   await expectLines(
     [`${create} --table-format 1 --separator /`, 2, /a separator needs table format 2/],
     [`${create} --separator /`, 0, /version 1, 2 rows\n/],
+    ['table status split', 0, /^risk {5}error probability 1e-9, adversary 1\/5$/m],
     ['table status split -v', 0, /format {3}2, with the separator "\/".* of its 1 bucket\n/s],
     ['table convert split', 2, /already has format 2/],
   );

@@ -181,8 +181,9 @@ test('orders wait behind a bulk batch, can be canceled, and then share a version
   for (const one of applied) expect(one).toMatchObject({ version: 2, order: { count: 41 } });
   expect([await cents('hot'), await cents('debited')]).toEqual([10, 990]);
   expect((await command('log', bank)).out).toContain(
-    'group of transactions  version 2: 73 messages',
+    'group of transactions  version 2: 7 refused\n',
   );
+  expect((await command('log', bank, '-v')).out).toContain('version 2: 73 messages in 2 rounds');
   const { number, batch } = (await tables.log(bank)).data[0]!;
   const log = await (await fetch(`${url}/transitions/${number}/batch`)).arrayBuffer();
   expect(formatCid(blobCid(new Uint8Array(log)))).toBe(batch!.cid);
