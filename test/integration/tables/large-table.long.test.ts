@@ -61,6 +61,8 @@ describe.skipIf(lacksPostgres)('a ledger of 300,000 accounts', () => {
       const { err } = await mirrors[at]!.ended;
       expect(wasRunning, `the mirror has ended by itself:\n${err}`).toBe(true);
       mirrors[at] = follow(at);
+      // A mirror fails if its node is down at its start, so the next kill waits until it follows.
+      await network.awaitMirror(mirrors[at], targets[at]!);
     }
     await postgres.crash();
     await postgres.start();
