@@ -19,7 +19,7 @@ export default defineTable(data, {
   }),
 });`);
 
-const shareOf = ({ fuel }) => Number(fuel) / Number(transactionFuel);
+const shareOf = ({ fuel }: { fuel: bigint }) => Number(fuel) / Number(transactionFuel);
 
 test.each([
   ['short', { left: 70 }, 0.1],
@@ -27,7 +27,7 @@ test.each([
 ])('removing expired ids with %s replies leaves fuel for the call', async (_, input, shareMax) => {
   const table = await memoryTable(program);
   const calls = [];
-  const send = (id) =>
+  const send = (id: string) =>
     table.run([{ key: 'echo', message: { input, id, createdMs: table.timeMs } }]);
   for (let at = 0; at < 80; at++) await send(`old-${at}`);
   table.timeMs += 2 * 86_400_000;
@@ -37,7 +37,7 @@ test.each([
 
   // An id that was still stored would be refused, because its `createdMs` differs.
   const [again] = await send('old-0');
-  expect(again.outcome).toEqual(['done', { reply: input }]);
+  expect(again!.outcome).toEqual(['done', { reply: input }]);
 });
 
 test('a transaction can list a full page that includes its own write', async () => {
@@ -45,7 +45,7 @@ test('a transaction can list a full page that includes its own write', async () 
   await table.run(Array.from({ length: 510 }, (_, input) => ({ key: 'put', message: { input } })));
   for (const input of [{ index: 'byTag', group: 'north' }, { index: 'byRank' }]) {
     const [listed] = await table.run([{ key: 'putAndList', message: { input } }]);
-    expect(listed.outcome).toEqual(['done', { reply: 500 }]);
-    expect(shareOf(listed)).toBeLessThan(0.8);
+    expect(listed!.outcome).toEqual(['done', { reply: 500 }]);
+    expect(shareOf(listed!)).toBeLessThan(0.8);
   }
 });
