@@ -36,7 +36,8 @@ test('mixed worlds have no violation', () => {
     'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
     jobs: 6,
-    seals: 6,
+    // Only every seventh world has a seal.
+    seals: 5,
     expulsions: 2,
     crashes: 12,
     partitions: 4,
