@@ -75,13 +75,16 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
     if (drawn === undefined || keyOf(drawn) !== key)
       violate('duty', 'a machine executes for a seat that it did not have when the job was drawn');
   };
-  world.watchers.push(({ state, seat: machine }, effect) => {
+  world.watchers.push(({ state, seat: machine }, effect, step) => {
     if (effect.kind === 'execute') checkDuty(keyOf(keys(machine)), effect.duty);
     if (effect.kind === 'notice' && effect.notice.kind === 'equivocation' && state !== null) {
       const { view, seat } = effect.notice;
-      // The same step may have ended the epoch of these votes.
-      const epoch =
-        view <= state.finalRef.view ? state.final.header.epoch : state.rules.ledger.epoch;
+      // The same step may have ended the epoch of these votes, even with a block of an earlier view.
+      const isBeforeFinal = step
+        .slice(step.indexOf(effect))
+        .some(({ kind }) => kind === 'finalize');
+      const isOfFinalEpoch = isBeforeFinal || view <= state.finalRef.view;
+      const epoch = isOfFinalEpoch ? state.final.header.epoch : state.rules.ledger.epoch;
       const liar = book.seats(epoch)?.[seat];
       if (liar !== undefined) seen.add(keyOf(liar));
     }

@@ -28,6 +28,10 @@ test('worlds of 4 to 13 seats keep all invariants over 20 epochs', () => {
   expect(sum.changes).toBeGreaterThan(sum.worlds);
 });
 
+test('an equivocation in the step that ends an epoch counts against a seat of that epoch', () => {
+  expect(runEpochs(epochCaseOf(1_212))).toMatchObject({ violations: [], convictions: 3 });
+});
+
 test('the chain continues when 9 of 13 seats fail and are replaced one after another', () => {
   expect(replaceDying(13, 9)).toEqual([]);
 });

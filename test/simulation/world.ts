@@ -82,7 +82,7 @@ export class World {
   readonly nodes: SimNode[];
   readonly checker: Checker;
   /** Called after each effect of an honest machine is performed. A watcher may crash machines. */
-  readonly watchers: ((node: SimNode, effect: Effect) => void)[] = [];
+  readonly watchers: ((node: SimNode, effect: Effect, step: readonly Effect[]) => void)[] = [];
   readonly behaviours = new Map<Hex, Behaviour>();
   readonly routing: Routing;
   /** By machine. They are used only if the plan has `workMs`. */
@@ -317,7 +317,7 @@ export class World {
       if (!whole) store(node.disk, effect);
       if (honest) this.checker.performed(node.seat, effect);
       this.#act(node, effect);
-      if (honest) for (const watch of this.watchers) watch(node, effect);
+      if (honest) for (const watch of this.watchers) watch(node, effect, effects);
       if (node.life !== life) {
         if (whole && honest)
           for (const late of effects.slice(place + 1)) this.checker.durable(node.seat, late);
