@@ -28,7 +28,8 @@ test('mixed worlds have no violation', () => {
   const worlds = rounds(2_000, 10);
   const { violations, counts } = runMixedSeeds(0, worlds, build);
   expect(violations).toEqual([]);
-  expect(counts).toMatchObject({ worlds, switches: worlds });
+  // Owners seal a table in every seventh world, starting with the first.
+  expect(counts).toMatchObject({ worlds, switches: worlds, seals: Math.ceil(worlds / 7) });
   const minimumsIn40Worlds = {
     seatChanges: 40,
     messages: 60,
@@ -36,8 +37,6 @@ test('mixed worlds have no violation', () => {
     'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
     jobs: 6,
-    // Only every seventh world has a seal.
-    seals: 5,
     expulsions: 2,
     crashes: 12,
     partitions: 4,
