@@ -109,6 +109,10 @@ async function run(): Promise<readonly Row[]> {
   }
 }
 
+/**
+ * Each result must match DuckDB's. The ratio to DuckDB depends on the processor, so compare releases
+ * only within one run.
+ */
 export const tpch: Benchmark = {
   name: 'tpch',
   question:

@@ -179,6 +179,7 @@ export const writersLedger: Benchmark = {
 
 const ledgers = sitePool();
 
+/** PBFT runs the transactions in the same sandbox, and answers their reads from memory. */
 export const writersPayments: Benchmark = {
   name: 'writersPayments',
   question: 'How many transactions does a large ledger complete?',
@@ -277,7 +278,10 @@ export const writersLargeBank: Benchmark = {
   stopShared: shared.stop,
 };
 
-/** A benchmark on the large `bank`, whose networks stay for the next such benchmark. */
+/**
+ * A benchmark on the large `bank`. Its networks stay for the next such benchmark, so name them in one
+ * command to import the table only once.
+ */
 function onLargeBank(
   name: string,
   question: string,
@@ -421,6 +425,10 @@ export const writersRestart = onLargeBank(
   },
 );
 
+/**
+ * Each table is imported once, and the import is timed until every holder has the last version. Of the
+ * larger table, 500 balances are checked.
+ */
 export const writersHuge = onLargeBank(
   'writersHuge',
   'How do ten times as many rows change the rate, the import and the memory?',

@@ -70,6 +70,7 @@ async function memoryRows(effort: Effort): Promise<readonly Row[]> {
   ];
 }
 
+/** The time to catch up includes the flush of SQLite's log. */
 export const mirrorMemory: Benchmark = {
   name: 'mirrorMemory',
   question: 'How much memory does a mirror need?',

@@ -87,6 +87,10 @@ async function compare(
   });
 }
 
+/**
+ * A run lasts 5 s. At two transfers a second, it lasts 2.5 s, or 15 s with a killed validator. A release
+ * gets the same source code, with its own tools, client and default genesis.
+ */
 export const quiet: Benchmark = {
   name: 'quiet',
   question: 'How soon does a quiet network answer, also with a validator down?',

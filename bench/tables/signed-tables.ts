@@ -229,6 +229,11 @@ async function fuelRows(signedProgram: Uint8Array): Promise<Row[]> {
   return found;
 }
 
+/**
+ * A contender gets all transfers of a run at once, and the time runs until the last outcome. No signed
+ * request may be refused, while one in twenty transfers of `ledger` is an overdraft. Every balance is
+ * checked afterward. Fuel is that of a call, for 20 keys of each kind, and a check covers 256 bytes.
+ */
 export const writersSigned: Benchmark = {
   name: 'writersSigned',
   question: 'How many transfers does a table complete if each user signs their own?',

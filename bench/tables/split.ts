@@ -98,6 +98,10 @@ async function measure(seats: number, turnsPerMs: number, effort: Effort) {
   return { seats, perLane, points, rows };
 }
 
+/**
+ * The runs alternate, and 50 changed rows are compared afterward. Noise can put a ratio below l/n.
+ * `BENCH_SEATS`, `BENCH_ROWS` and `BENCH_MESSAGES` set the sizes, and `BENCH_STEP_MS` the loop's times.
+ */
 export const split: Benchmark = {
   name: 'split',
   question: 'How much of the processor time of replicas does a split transition take?',

@@ -9,6 +9,7 @@
  * - `processes.ts` measures small networks of real processes, which also checks the simulation.
  * - `model.ts` computes the cost of the whole network from that of a node, and `chart.ts` draws it.
  *
+ * A node's turns as leader, collector and lane member are weighted by how often they occur.
  * bench/README.md lists what these measurements do not show.
  */
 import { resolve } from 'node:path';
