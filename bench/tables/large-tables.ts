@@ -240,7 +240,7 @@ export const writersBank: Benchmark = {
 
 /**
  * Divides the processor time of validators and sandboxes, without the clients, by the transfers and
- * the seats.
+ * the seats. `BENCH_SEATS` replaces the network sizes.
  */
 export const writersSeats: Benchmark = {
   name: 'writersSeats',

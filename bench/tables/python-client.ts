@@ -67,7 +67,10 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   return compare(urls[0]!, effort.runs(5)).finally(stop);
 }
 
-/** Both clients use one key and one of four validators. It needs Python 3.11 with `cryptography`. */
+/**
+ * Both clients use one key and one of four validators, and each of Python's orders has an id. It needs
+ * Python 3.11 with `cryptography`.
+ */
 export const pythonClient: Benchmark = {
   name: 'pythonClient',
   question: 'Does one Python process write as fast as the JavaScript writer?',

@@ -99,7 +99,7 @@ async function measure(seats: number, turnsPerMs: number, effort: Effort) {
 }
 
 /**
- * The runs alternate, and 50 changed rows are compared afterward. Noise can put a ratio below l/n.
+ * The runs alternate, and 50 changed rows are compared afterward.
  * `BENCH_SEATS`, `BENCH_ROWS` and `BENCH_MESSAGES` set the sizes, and `BENCH_STEP_MS` the loop's times.
  */
 export const split: Benchmark = {

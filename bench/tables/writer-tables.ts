@@ -89,6 +89,7 @@ type TableKind = {
 
 const isOverdraft = (serial: number): boolean => serial % 20 === 7;
 
+/** Its rate excludes reading each transfer's row, which a server needs to learn the outcome. */
 const ledger: TableKind = {
   row: (at, writer) => ({
     key: `account/a${at}`,

@@ -37,7 +37,10 @@ export type ProcessCosts = {
   readonly jobs: readonly ProcessJob[];
 };
 
-/** @param lengthsMs - The approximate work of the longer jobs, in ascending order. */
+/**
+ * These processes get a shorter warm-up than the node among simulated seats, which raises their cost.
+ * @param lengthsMs - The approximate work of the longer jobs, in ascending order.
+ */
 export async function measureProcesses(
   seats: number,
   lengthsMs: readonly number[],
