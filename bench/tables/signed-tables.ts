@@ -167,7 +167,10 @@ async function releasedProgram(root: string, folder: string): Promise<Uint8Array
   return buildProgram({ ...manifest, sources: [folder], entry: 'program.ts', isTable: true });
 }
 
-/** Its rate is the better of one bulk batch and of concurrent orders. */
+/**
+ * Its rate is the better of one bulk batch and of concurrent orders. The writer of release 0.5 is
+ * slower than both, because it pays for orders that cannot fit.
+ */
 async function openReleased(
   { owner }: WriterAccounts,
   program: Uint8Array,
@@ -233,6 +236,7 @@ async function fuelRows(signedProgram: Uint8Array): Promise<Row[]> {
  * A contender gets all transfers of a run at once, and the time runs until the last outcome. No signed
  * request may be refused, while one in twenty transfers of `ledger` is an overdraft. Every balance is
  * checked afterward. Fuel is that of a call, for 20 keys of each kind, and a check covers 256 bytes.
+ * The goals are a ratio of at least 0.33 against `ledger`, and 1.5 against release 0.6. Both are missed.
  */
 export const writersSigned: Benchmark = {
   name: 'writersSigned',
