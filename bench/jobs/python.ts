@@ -56,6 +56,7 @@ async function scriptRow(
   return paired(`${title}, ${file}: processor time`, 'ms', ours, peer);
 }
 
+/** Times both whole commands on a three-row file, with the engine cached. */
 async function tinyRows(effort: Effort): Promise<Row[]> {
   const folder = temporaryFolder('python');
   try {

@@ -217,6 +217,7 @@ export function* bankRows(count: number): Generator<TableRow> {
  * that the node sends, with HTTP headers. Rates vary too much to show the journal's cost, so that is
  * the processor time to issue each receipt, read each log and append them. It needs Debian's
  * `postgresql`.
+ * The baseline of the followed bytes is the changed rows as lines of JSON.
  */
 export const mirror: Benchmark = {
   name: 'mirror',

@@ -154,7 +154,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
  * Uses table format 1. One `apply` for each transfer gets the better of 128 and 256 in flight, and
  * PBFT the better of 1,024 and 4,096 in a block. PBFT checks a signature for each transfer, so
  * `writersBank` has the closer comparison. Written bytes are those of all validators, as the kernel
- * counts them.
+ * counts them. `bank` gets 4,096 transfers in flight, and `ledger` 1,024.
  */
 export const writers: Benchmark = {
   name: 'writers',
