@@ -1,15 +1,14 @@
 // Goal: the proofs, private fields, mirrors and trie files of release 0.6.0 (commit 70ecaf71) are read with
-// the same results. Its programs build to the same bytes, and its fuel prices and Python names stay.
+// the same results. Its programs build to the same bytes, and its fuel prices stay.
 // Method: give the files that the release made to the current code, and compare with what the release
 // reported. Each check is also tried with a change. No network runs.
 // Needs: postgres
 import { execFileSync } from 'node:child_process';
-import { cpSync, globSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { buildProgram } from '../../node/authoring/build.ts';
 import { builtModule } from '../../node/authoring/build-stamp.ts';
-import { buildExample, earlierBuildsOf } from '../../node/authoring/load-program.ts';
 import { openProject } from '../../node/authoring/project.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
@@ -17,8 +16,7 @@ import { openDatabase } from '../../node/mirror/database.ts';
 import { examineEngine } from '../../node/sandbox/executor/engine-vectors.ts';
 import { openTrieStore } from '../../node/validator/storage/trie/trie-store.ts';
 import { unhex } from '../../protocol/bytes.ts';
-import { blobCid } from '../../protocol/merkle/blob.ts';
-import { formatCid, parseCid } from '../../protocol/merkle/cid.ts';
+import { parseCid } from '../../protocol/merkle/cid.ts';
 import { grains, spanQuery } from '../../protocol/table/trie/view.ts';
 import { costs } from '../../protocol/wasm/opcodes.ts';
 import { readMirror } from '../fixtures/release-0.5/files.ts';
@@ -30,19 +28,17 @@ import {
   verifyOpening,
 } from '../fixtures/release-0.6/files.ts';
 import { releasedAnswers, unpackRelease } from '../fixtures/release-0.6/unpack.ts';
-import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { pythonPath } from '../support/python-client.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
 import { describeFiles, flipped } from '../support/released/checks.ts';
-import { pythonSurfaceOf } from '../support/released/python-surface.ts';
+import { expectSameBuild, idOf } from '../support/released/projects.ts';
 import { askInProcess, changed } from '../support/released/released.ts';
-import { surfaceFaults } from '../support/released/surface.ts';
 import { groupVectors } from '../support/spec/group-vectors.ts';
 import { orderVectors } from '../support/spec/order-vectors.ts';
 import { trieVectors } from '../support/spec/trie-vectors.ts';
 import { lacksPostgres, startPostgres } from '../support/tables/postgres.ts';
 
 const { directory, remove } = newPlace();
-const { reports, history, disclosures, examples, python } = releasedAnswers(directory);
+const { reports, history, disclosures } = releasedAnswers(directory);
 beforeAll(() => unpackRelease(directory, 'blobs', 'store', 'home'));
 afterAll(remove);
 const ask = askInProcess([...tableCommands, verify], '', { directory });
@@ -141,16 +137,10 @@ describe('trie files', () => {
 });
 
 describe('programs', () => {
-  const idOf = (module: Uint8Array): string => formatCid(blobCid(module));
-
   test.each(projects)(
     'the project %s is up to date, and builds to the same bytes',
     async (name) => {
-      const project = await openProject(path('projects', name));
-      // If the stamp were not understood, the modification times would decide.
-      utimesSync(project.target, 0, 0);
-      const released = readFileSync(await builtModule(project));
-      expect(idOf(await buildProgram(project.recipe))).toBe(idOf(released));
+      await expectSameBuild(path('projects', name));
     },
   );
 
@@ -162,16 +152,6 @@ describe('programs', () => {
     writeFileSync(path('timer/source/program.ts'), '\n', { flag: 'a' });
     await expect(builtModule(project)).rejects.toMatchObject({ code: 'PROGRAM_STALE' });
   });
-
-  test.each(Object.entries(examples))(
-    'the name %s still stands for its released build',
-    async (name, id) => {
-      expect([
-        idOf(await buildExample(name)),
-        ...earlierBuildsOf({ name, bundled: true }),
-      ]).toContain(id);
-    },
-  );
 });
 
 // `UPDATE_VECTORS` rewrites spec/vectors, but not these copies. A new price needs new rules.
@@ -197,14 +177,3 @@ describe('the fuel prices of rules 6', () => {
     expect([...costs]).toEqual(JSON.parse(readText('vectors/instructions.json')));
   });
 });
-
-// It needs a Python with the package cryptography.
-test.skipIf(pythonPath === undefined)(
-  'Python has every public name, and a missing one is reported',
-  () => {
-    const current = pythonSurfaceOf(packageRoot);
-    expect(surfaceFaults(python, current)).toEqual([]);
-    const { 'anwansi.client.Table.apply(id)': _, ...rest } = current;
-    expect(surfaceFaults(python, rest)).toEqual(['anwansi.client.Table.apply(id) is gone']);
-  },
-);

@@ -13,7 +13,7 @@ import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/rel
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { expectSurface } from '../support/released/checks.ts';
 import { type CommandLine, commandLine } from '../support/released/command-line.ts';
-import { type Answer, askInProcess, changed } from '../support/released/released.ts';
+import { askInProcess, changed, codeOf, dataOf } from '../support/released/released.ts';
 
 const { directory, remove } = newPlace();
 const { stoppedMs, resumed: was, history } = releasedAnswers(directory);
@@ -32,9 +32,6 @@ afterAll(async () => {
   await close?.();
   remove();
 });
-
-const dataOf = ({ documents }: Answer) => documents.at(-1)!.data as Record<string, unknown>;
-const codeOf = ({ documents }: Answer) => documents.at(-1)!.errors?.[0]?.code;
 
 /** Checks that a command reports the same version and root as with the release, and these fields. */
 function expectAsReleased(name: keyof Resumed, fields: object): void {

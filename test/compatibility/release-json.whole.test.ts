@@ -1,11 +1,12 @@
-// Goal: no field that the manual's commands printed with `--json` in release 0.5.0 or 0.6.0
+// Goal: no field that the manual's commands printed with `--json` in a release since 0.5.0
 // disappears or changes its type, and their exit codes and error codes stay.
 // Method: run the recorded commands in this process, on a new network, and compare the documents.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { allCommands } from '../../node/cli/commands.ts';
 import { releasedAnswers as answersOf05 } from '../fixtures/release-0.5/unpack.ts';
-import { followManual } from '../fixtures/release-0.6/manual.ts';
 import { releasedAnswers as answersOf06 } from '../fixtures/release-0.6/unpack.ts';
+import { followManual } from '../fixtures/release-0.7/manual.ts';
+import { releasedAnswers as answersOf07 } from '../fixtures/release-0.7/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { type Answer, askInProcess, broken, startDev } from '../support/released/released.ts';
 
@@ -14,6 +15,7 @@ const { directory, temporary, remove } = newPlace();
 const releases = [
   ['0.5', answersOf05(directory).manual],
   ['0.6', answersOf06(directory).manual],
+  ['0.7', answersOf07(directory).manual],
 ] as const;
 let is: readonly Answer[];
 beforeAll(async () => {

@@ -1,5 +1,5 @@
 // Goal: on a wide-area network, no fault loses or repeats a write, makes a validator vote twice, or stops
-// the network for good. Validators of releases 0.3.0 to 0.6.0 work in the same network.
+// the network for good. Validators of releases 0.3.0 to 0.7.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
 // fault after another under a workload, and check its history. The logs stay in reports/internet/.
 // Needs: namespaces
@@ -36,6 +36,7 @@ const releases = {
   '0.4.0': '2c5f7fac',
   '0.5.0': 'ee227384',
   '0.6.0': '70ecaf71',
+  '0.7.0': '63ef2038',
 };
 const reports = join(packageRoot, 'reports/internet');
 

@@ -1,4 +1,4 @@
-/** Kills `table apply` at a fixed point, so that it leaves its ticket on disk. */
+/** Kills a write to a table at a fixed point, so that it leaves its ticket on disk. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -10,15 +10,15 @@ import { online, words } from './recording.ts';
 /**
  * Runs the command through a proxy, and kills it when it sends its transaction. Waits until that
  * transaction is applied.
- * @param line - A `table apply` for the table `bank`.
+ * @param line - A `table apply` or a `table call`, followed by the table's name.
  */
-export async function interruptApply(
+export async function interruptWrite(
   { start, run }: CommandLine,
   api: string,
   line: string,
 ): Promise<void> {
   const version = async (): Promise<number> =>
-    (await run(online('table status bank'), api)).version;
+    (await run(online(`table status ${words(line)[2]}`), api)).version;
   const before = await version();
   const proxy = createServer(async (request, response) => {
     const { method = 'GET', url } = request;

@@ -53,6 +53,10 @@ export type Document = {
   readonly data?: unknown;
 };
 
+/** The result of a command, which is in its last document. */
+export const dataOf = ({ documents }: Answer) => documents.at(-1)!.data as Record<string, unknown>;
+export const codeOf = ({ documents }: Answer) => documents.at(-1)!.errors?.[0]?.code;
+
 export const fixtures = fileURLToPath(new URL('../../fixtures/release-0.1', import.meta.url));
 
 /** Reads a JSON file from the fixtures. */
