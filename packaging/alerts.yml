@@ -7,8 +7,9 @@ groups:
         for: 2m
         annotations:
           summary: The node is not running. Its log has the reason.
+      # The age is taken at the scrape. With time(), it would include the wait for the next scrape.
       - alert: AnwansiNoFinalBlock
-        expr: time() - anwansi_chain_head_timestamp_seconds > 60
+        expr: timestamp(anwansi_chain_head_timestamp_seconds) - anwansi_chain_head_timestamp_seconds > 60
         for: 1m
         annotations:
           summary: No new final block for a minute, or chain time is catching up. See `anwansi node status`.
@@ -80,9 +81,15 @@ groups:
         for: 10m
         annotations:
           summary: More than 5% of the writes take over 10 seconds. Check the load, and whether a validator is offline.
-      # 210,000 tokens pay for about 10,000 writes at the default fee.
+      # 210,000 tokens pay for about 10,000 writes at the default fee. The forecast extends the last
+      # day's mean change in five minutes to a week. It leaves out the largest drop, because one transfer
+      # is not a trend.
       - alert: AnwansiBalanceLow
-        expr: anwansi_account_tokens < 210000 or predict_linear(anwansi_account_tokens[1d], 7 * 86400) < 0
+        expr: >-
+          anwansi_account_tokens < 210000 or anwansi_account_tokens + 7 * 24 * 12
+          * (sum_over_time((anwansi_account_tokens - anwansi_account_tokens offset 5m)[1d:5m])
+          - min_over_time((anwansi_account_tokens - anwansi_account_tokens offset 5m)[1d:5m]))
+          / (count_over_time((anwansi_account_tokens - anwansi_account_tokens offset 5m)[1d:5m]) - 1) < 0
         for: 30m
         annotations:
           summary: The account {{ $labels.account }} is low on tokens, or will run out within a week. Use `anwansi account send`.

@@ -78,12 +78,12 @@ async function startBy(line: string, environment: Readonly<Record<string, string
 /** The metrics and labels that the alert rules use but no exported series has. */
 function unknownIn(rules: string, exported: string): string[] {
   const series = [...exported.matchAll(/^(\w+)(?:\{(.*)\})? /gm)];
-  const expressions = [...rules.matchAll(/^ +expr: (.*)$/gm)].map(([, text]) => text!);
+  const expressions = [...rules.matchAll(/^ +expr: (.*(?:\n {10}.*)*)/gm)].map(([, text]) => text!);
   return expressions.flatMap((text) => {
     const labels = [...text.matchAll(/(\w+)(?==")|(?<=(?:by|without) \()(\w+)/g)].map(
       ([label]) => label,
     );
-    const rest = text.replace(/\{.*?\}|\[.*?\]|\b(by|without) \(.*?\)|\b(and|or)\b/g, '');
+    const rest = text.replace(/\{.*?\}|\[.*?\]|\b(by|without) \(.*?\)|\b(and|or|offset)\b/g, '');
     const names = [...rest.matchAll(/\b[a-z_]\w*\b(?! *\()/g)].map(([name]) => name);
     const own = series.filter(([, name]) => names.includes(name!));
     return [

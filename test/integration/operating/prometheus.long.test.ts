@@ -1,4 +1,4 @@
-// Goal: the alerts about tables, accounts and mirrors fire when they should, and the dashboard has data.
+// Goal: the alerts about blocks, tables, accounts and mirrors fire when they should, and the dashboard has data.
 // Method: give promtool a firing and a quiet history for each alert. Then let Prometheus scrape four
 // validator processes and a mirror while a writer works, and run each query of the dashboard.
 // Needs: prometheus
@@ -17,7 +17,7 @@ import { founders, newConsortium } from '../../support/nodes/consortium.ts';
 const lacksPrometheus = spawnSync('promtool', ['--version']).status !== 0 && !process.env.CI;
 const alertsFile = join(packageRoot, 'packaging/alerts.yml');
 
-/** For each series, its first value and its change per minute. */
+/** For each series, its first value and its change per minute, or all values in promtool's notation. */
 type History = Readonly<Record<string, string>>;
 type AlertCases = { readonly firing: readonly History[]; readonly quiet: readonly History[] };
 
@@ -54,8 +54,22 @@ const alertCases: Readonly<Record<string, AlertCases>> = {
   },
   AnwansiWritesSlow: { firing: [writes(93, 7)], quiet: [writes(97, 3), writes(0, 0)] },
   AnwansiBalanceLow: {
-    firing: [balance('209999+0'), balance('9000000-1000')],
-    quiet: [balance('210000+0'), balance('11000000-1000')],
+    firing: [
+      balance('209999+0'),
+      balance('9000000-1000'),
+      // A transfer does not hide a drain.
+      balance('90000000-1000x9 9000000-1000x50'),
+    ],
+    quiet: [
+      balance('210000+0'),
+      balance('11000000-1000'),
+      // One transfer, at the start or later, and with or without fees.
+      ...[0, 9, 24].flatMap((minute) =>
+        [0, 1_000].map((fees) =>
+          balance(`100000000-${fees}x${minute} 20000000-${fees}x${59 - minute}`),
+        ),
+      ),
+    ],
   },
   AnwansiMirrorBehind: {
     firing: [{ anwansi_mirror_lag_seconds: '0+60', [mirrorUp]: '1+0' }, { [mirrorUp]: '0+0' }],
@@ -63,15 +77,25 @@ const alertCases: Readonly<Record<string, AlertCases>> = {
   },
 };
 
+function hourOf(values: string): string {
+  if (values.includes('x')) return values;
+  return /\d/.test(values) ? `${values}x60` : `${values} `.repeat(61).trim();
+}
+
 /** Asks promtool whether the alert is in the expected state after an hour of each history. */
-function promtool(alert: string, histories: readonly History[], isFiring: boolean) {
+function promtool(
+  alert: string,
+  histories: readonly History[],
+  isFiring: boolean,
+  interval = '1m',
+) {
   const place = newPlace();
   onTestFinished(place.remove);
   const tests = histories.map((history) => ({
-    interval: '1m',
+    interval,
     input_series: Object.entries(history).map(([series, values]) => ({
       series,
-      values: /\d/.test(values) ? `${values}x60` : `${values} `.repeat(61).trim(),
+      values: hourOf(values),
     })),
     promql_expr_test: [
       {
@@ -92,6 +116,20 @@ describe.skipIf(lacksPrometheus)('Prometheus', () => {
     for (const ran of [promtool(alert, firing, true), promtool(alert, quiet, false)])
       expect(ran.status, ran.stdout + ran.stderr).toBe(0);
     expect(promtool(alert, quiet, true).status).toBe(1);
+  });
+
+  test('the age of a block does not include the time since the scrape', () => {
+    /** Each scrape is 59 s before an evaluation, and sees a block of this age. */
+    const scraped = (ageSeconds: number): History => ({
+      anwansi_chain_head_timestamp_seconds: Array.from(
+        { length: 60 },
+        (_, minute) => `_ ${60 * minute + 1 - ageSeconds} _x58`,
+      ).join(' '),
+    });
+    for (const age of [2, 60, 61]) {
+      const ran = promtool('AnwansiNoFinalBlock', [scraped(age)], age > 60, '1s');
+      expect(ran.status, ran.stdout + ran.stderr).toBe(0);
+    }
   });
 
   test('has data for every query of the dashboard', { timeout: 600_000 }, async () => {
