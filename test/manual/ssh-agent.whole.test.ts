@@ -5,12 +5,13 @@
 // Needs: ssh
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { agentKeys } from '../../node/cli/account/ssh-agent.ts';
+import { agentKeys, agentSocket } from '../../node/cli/account/ssh-agent.ts';
 import { allCommands } from '../../node/cli/commands.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { codeBlock } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
@@ -102,6 +103,27 @@ describe.skipIf(lacksAgent)('with a real agent', () => {
       expect((await run(`account key --key-file ssh-agent:${name}`)).out.trim()).toBe(owner);
   });
 
+  test('a public key can have any of its usual forms', async () => {
+    const line = readFileSync(terminal.at('owner.ssh.pub'), 'utf8');
+    const [type, base64] = line.split(' ') as [string, string];
+    const forms = [
+      line,
+      base64,
+      `${type} ${base64}\r\n`,
+      // This is the comment of another key.
+      `${type} ${base64} second`,
+      `restrict ${line}`,
+      owner.toUpperCase(),
+      `0x${owner}`,
+    ];
+    for (const form of forms)
+      expect(hex((await agentKeys(form, socket)).publicKey), form).toBe(owner);
+    for (const other of [type, `${type} ${base64.slice(0, -1)} owner`, ' '])
+      await expect(agentKeys(other, socket), other).rejects.toThrow('has no key');
+    const nist = readFileSync(terminal.at('nist.pub'), 'utf8');
+    await expect(agentKeys(nist, socket)).rejects.toThrow('has the type ecdsa');
+  });
+
   test('a refusal says that nothing was written', async () => {
     await addKey('guarded', 'ed25519', '-c');
     const { err } = await run('account send --to dev1 --tokens 1 --key-file ssh-agent:guarded', 7);
@@ -121,6 +143,12 @@ describe.skipIf(lacksAgent)('with a real agent', () => {
 test('a missing agent is reported', async () => {
   expect(await refusal('', { SSH_AUTH_SOCK: '' })).toContain('SSH_AUTH_SOCK is not set');
   expect(await refusal('', { SSH_AUTH_SOCK: join(temporary, 'none') })).toContain('ENOENT');
+});
+
+test('only Windows has a default agent', () => {
+  expect(agentSocket({}, 'win32')).toBe('\\\\.\\pipe\\openssh-ssh-agent');
+  expect(agentSocket({ SSH_AUTH_SOCK: 'mine' }, 'win32')).toBe('mine');
+  expect(agentSocket({}, 'darwin')).toBeUndefined();
 });
 
 test.each([

@@ -47,8 +47,8 @@ export async function keysIn(
   { environment }: Pick<Context, 'environment'> = { environment: process.env },
 ): Promise<AccountKeys> {
   if (!file.startsWith(agentPrefix)) return nativeKeys(await readAccountKey(file));
-  const { agentKeys } = await import('./ssh-agent.ts');
-  return agentKeys(file.slice(agentPrefix.length), environment.SSH_AUTH_SOCK);
+  const { agentKeys, agentSocket } = await import('./ssh-agent.ts');
+  return agentKeys(file.slice(agentPrefix.length), agentSocket(environment));
 }
 
 /**

@@ -17,6 +17,7 @@ const messageTypes = { list: 11, listed: 12, sign: 13, signed: 14 } as const;
 const keyType = 'ssh-ed25519';
 /** OpenSSH's own limit for a message. */
 const messageBytesMax = 256 * 1_024;
+const windowsPipe = String.raw`\\.\pipe\openssh-ssh-agent`;
 
 type AgentKey = {
   /** The key as the agent encodes it. */
@@ -28,12 +29,21 @@ type AgentKey = {
   readonly comment: string;
 };
 
+/** The address of the user's agent. The agent of Windows has a fixed one, and sets no variable. */
+export function agentSocket(
+  environment: Readonly<Record<string, string | undefined>>,
+  platform: NodeJS.Platform = process.platform,
+): string | undefined {
+  return environment.SSH_AUTH_SOCK || (platform === 'win32' ? windowsPipe : undefined);
+}
+
 /**
  * @param name - The key's comment, fingerprint or public key. Empty for the only Ed25519 key.
  * @throws CliError ACCOUNT_SIGNER_FAILED
  */
 export async function agentKeys(name: string, socket: string | undefined): Promise<AccountKeys> {
-  const start = 'Start one with `eval "$(ssh-agent)"`, and add your key with `ssh-add`.';
+  const command = socket === windowsPipe ? 'Start-Service ssh-agent' : 'eval "$(ssh-agent)"';
+  const start = `Start one with \`${command}\`, and add your key with \`ssh-add\`.`;
   if (!socket) throw unusable('there is no ssh-agent: SSH_AUTH_SOCK is not set', start);
   const held = await listKeys(socket).catch(({ message }: Error) => {
     throw unusable(`cannot list the keys of the ssh-agent at ${socket}: ${message}`, start);
@@ -67,9 +77,10 @@ function chosenKey(name: string, held: readonly AgentKey[]): AgentKey {
       'ssh-agent has no keys, or is locked',
       'Add a key with `ssh-add`, or unlock the agent with `ssh-add -X`.',
     );
-  const named = held.filter((key) =>
+  const exact = held.filter((key) =>
     ['', key.comment, key.fingerprint, hex(key.publicKey)].includes(name),
   );
+  const named = exact.length > 0 ? exact : held.filter((key) => isPublicKeyOf(key, name));
   const [only, ...others] = named.filter(({ type }) => type === keyType);
   if (only !== undefined && others.length === 0) return only;
   const choices = held
@@ -80,12 +91,18 @@ function chosenKey(name: string, held: readonly AgentKey[]): AgentKey {
       ? `Name one of its keys:${choices.join('')}`
       : 'Create a key with `ssh-keygen -t ed25519`, and add it with `ssh-add`.';
   if (only !== undefined) throw unusable(`ssh-agent has ${others.length + 1} keys that fit`, hint);
-  if (named[0] === undefined) throw unusable(`ssh-agent has no key ${name}`, hint);
+  if (named[0] === undefined) throw unusable(`ssh-agent has no key ${plainText(name, 100)}`, hint);
   const type = plainText(named[0].type, 80);
   throw unusable(
     `the key in ssh-agent has the type ${type}, and an account needs ${keyType}`,
     hint,
   );
+}
+
+/** Accepts hexadecimal, and a line of a `.pub` file or of `authorized_keys`, whatever its comment. */
+function isPublicKeyOf({ blob, publicKey }: AgentKey, text: string): boolean {
+  const digits = text.trim().toLowerCase().replace(/^0x/, '');
+  return digits === hex(publicKey) || text.split(/\s+/).includes(blob.toString('base64'));
 }
 
 async function listKeys(socket: string): Promise<readonly AgentKey[]> {
