@@ -202,6 +202,8 @@ function validatorsText(seats: readonly number[]): string {
 }
 
 function signersText(link: TracedLink): string {
+  if (link.name === 'trust' && !link.holds)
+    return 'no trust file confirms the signatures, so the links above prove nothing';
   if (!('seats' in link)) return '';
   const { signatures = [], seats } = link;
   const signers = signatures.map(({ validator }) => validator);

@@ -130,6 +130,12 @@ test('without a trust file, the last link does not hold', async () => {
   expect(chains[0]!.at(-1)).toMatchObject({ name: 'trust', status: 'unknown' });
 });
 
+test('the lines mark the trust link, unless the trust file confirms it', async () => {
+  const isMarked = async (trusted: Trust | null): Promise<boolean> =>
+    /^trust .*\n +\?: /m.test(explanationLines(await explain(trie.honest.row, trusted)).join('\n'));
+  expect([await isMarked(null), await isMarked(trust)]).toEqual([true, false]);
+});
+
 test('a staged query has a chain for each job', async () => {
   const { chains } = await explain(release03.read('join.receipt'));
   expect(chains.length).toBeGreaterThan(1);
