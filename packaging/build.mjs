@@ -31,16 +31,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => join(root, path);
 /** Where the repository's package.json is kept while the package's version replaces it. */
 const kept = at('package.json.kept');
-
-/** The data that compiled files read at run time, under the same relative paths. */
-const data = ['programs', 'python/anwansi', 'spec'];
 
 /** The path in the package that corresponds to a source path. */
 const packaged = (path) =>
@@ -107,17 +104,7 @@ async function build() {
   rmSync(at('dist'), { recursive: true, force: true });
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
-  const isNeededAtRunTime = (path) =>
-    !path.endsWith('__pycache__') &&
-    path !== at('programs/runtime/python/pins.ts') &&
-    !(path.startsWith(at('programs')) && basename(path) === 'build.ts');
-  // The manual names programs/bank/, which is a link. npm packs no links.
-  for (const path of data)
-    cpSync(at(path), at(`dist/${path}`), {
-      recursive: true,
-      dereference: true,
-      filter: isNeededAtRunTime,
-    });
+  (await import('./data-files.ts').catch(tooOld)).copyDataFiles(root);
   // Programs are bundled from these sources, so that a clone and a package build the same bytes.
   cpSync(at('node/definition'), at('dist/definition-sources'), { recursive: true });
   const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));

@@ -180,6 +180,9 @@ const reads = {
 export type Template = keyof typeof reads;
 export const templateNames = Object.keys(reads) as Template[];
 
+/** Git for Windows converts line endings by default. */
+const gitAttributes = '# Converted line endings could change the program and its tests.\n* -text\n';
+
 /**
  * Creates a project with a working example program and tests in a new folder.
  * @throws AuthoringError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
@@ -231,6 +234,7 @@ export async function beginProject(
       ...reads[kind],
     };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
+    await writeFile(join(draft, '.gitattributes'), gitAttributes);
     if (kind === 'table')
       await writeFile(
         join(draft, 'package.json'),

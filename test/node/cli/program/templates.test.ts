@@ -29,6 +29,11 @@ async function created(options: string) {
   return { document, err, files: files.sort() };
 }
 
+test('a new project keeps Git from converting its line endings', async () => {
+  const { files } = await created('--lang python');
+  expect(files).toContainEqual(expect.stringMatching(/^\.gitattributes\n#.*\n\* -text\n$/));
+});
+
 test.each([
   ['lines --lang js', '--lang js'],
   ['rows', '--table'],
