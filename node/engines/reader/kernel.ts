@@ -1,6 +1,6 @@
 /** Calls the loops of programs/runtime/rows/, which use SIMD. A view of their memory is valid until the next call. */
 import type { TextSurvey } from '../../../protocol/input/text.ts';
-import { engine } from '../../sandbox/executor/engine.ts';
+import { compileModule, engine } from '../../sandbox/executor/engine.ts';
 import { kernelBase64 } from './kernel-bytes.ts';
 
 type RowKernel = Readonly<
@@ -26,7 +26,7 @@ type KernelCall = {
 function load(input: Uint8Array, settingsBytes: number, outputBytes: number): KernelCall {
   if (instance === undefined) {
     const bytes = Uint8Array.from(atob(kernelBase64), (character) => character.charCodeAt(0));
-    instance = new engine.Instance(new engine.Module(bytes), {}).exports as unknown as RowKernel;
+    instance = new engine.Instance(compileModule(bytes), {}).exports as unknown as RowKernel;
   }
   const { memory } = instance;
   const inputAt = settingsAt + padded(settingsBytes);

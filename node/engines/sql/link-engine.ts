@@ -40,7 +40,7 @@ import {
   sectionReader,
   sized,
 } from '../../program/linker/sections.ts';
-import { engine as host, type Memory } from '../../sandbox/executor/engine.ts';
+import { compileModule, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
 import { enginePages, tablesAddress } from './linked-tables.ts';
 
 /** SQLite's stack, which grows down toward its data. The reserve is for leaf functions. */
@@ -222,7 +222,7 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array, isPruned = f
       .set('construct', offered.get('__wasm_call_ctors')!)
       .set('reserve', offered.get('emscripten_builtin_memalign')!);
     if (sqlite.start !== null) exported.set('start', sqlite.start);
-    const module = new host.Module(link(engine, { pages: enginePages, exported }));
+    const module = compileModule(link(engine, { pages: enginePages, exported }));
     const { exports } = new host.Instance(module, {});
     const run = (name: string, ...values: number[]): number => {
       const found = exports[name];

@@ -309,7 +309,8 @@ export type ProgramAdmission =
   | Rejection;
 
 /**
- * Runs all checks on a program before it is executed. Never throws.
+ * Runs all checks on a program before it is executed.
+ * @throws EXECUTOR_NO_SIMD if this computer cannot judge it.
  * @see spec/protocol/execution.md X75
  */
 export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): ProgramAdmission {

@@ -6,13 +6,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
-import { engine } from '../../../../node/sandbox/executor/engine.ts';
+import { engine, hasSimd } from '../../../../node/sandbox/executor/engine.ts';
 import { judgeProgram, openProgram } from '../../../../node/sandbox/executor/program.ts';
 import { belowLargeCaps, refused } from '../../../fixtures/hostile/refused.ts';
 import { program } from '../../../fixtures/programs/assemble.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-admission-'));
 afterAll(() => rmSync(directory, { recursive: true }));
+// This check runs once in a process, and must not be counted.
+hasSimd();
 const validate = vi.spyOn(engine, 'validate');
 beforeEach(() => {
   validate.mockClear();
