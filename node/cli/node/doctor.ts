@@ -30,6 +30,7 @@ import {
 } from '../../validator/operator/disk-space.ts';
 import { OperatorError } from '../../validator/operator/error.ts';
 import { genesisOf } from '../../validator/operator/genesis.ts';
+import { hostFindings } from '../../validator/operator/host-checks.ts';
 import { lockKey } from '../../validator/operator/key-lock.ts';
 import { readKey } from '../../validator/operator/keys.ts';
 import { ownHosts, settingsOf, settledTokenFile } from '../../validator/operator/local-settings.ts';
@@ -86,6 +87,8 @@ export async function diagnose(
       : []),
     ...(alive ? reach(status.value) : []),
     ...(local ? [...(await ports(options, alive ? status.value : null)), await engine()] : []),
+    // A running node reports its own findings, which differ if it is in a container.
+    ...(local && health.status === 'rejected' ? await hostFindings() : []),
     ...(directory === null ? [] : [await disk(directory)]),
     ...(lock === null ? [] : [lock.finding]),
     ...(alive

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import { cpus, hostname } from 'node:os';
-import { dirname, extname, resolve } from 'node:path';
+import { basename, dirname, extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { currentMemo, rememberedJson } from '../../base/cache/memo.ts';
@@ -24,6 +24,14 @@ export type Hardening = {
   /** V8 flags that speed up metered code; they never change a result. */
   readonly engineFlags: readonly string[];
 };
+
+/** `prlimit` bounds a child's memory, `unshare` removes its network, `setpriv` ends it with its parent. */
+export function isWrappedBy(
+  { wrapper }: Hardening,
+  tool: 'prlimit' | 'unshare' | 'setpriv',
+): boolean {
+  return wrapper.some((word) => basename(word) === tool);
+}
 
 export type ChildCommand = { readonly command: string; readonly args: readonly string[] };
 

@@ -42,6 +42,7 @@ import { parametersFor } from '../runtime/parameters.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import { adoptGenesis, readGenesis } from './genesis.ts';
+import { logHostFindings } from './host-checks.ts';
 import { lockKey } from './key-lock.ts';
 import { markUnused } from './keys.ts';
 import { watchSettings } from './live-settings.ts';
@@ -85,6 +86,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       attest: (_, seed) => attestPlugin({ genesis, seed, warn: (text) => log.warn(text) }),
     });
     opened.add('the network', () => network.stop());
+    await logHostFindings(log);
     const { promise: failed, reject } = Promise.withResolvers<never>();
     failed.catch(() => undefined);
     const file = {

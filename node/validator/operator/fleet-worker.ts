@@ -15,6 +15,7 @@ import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import { workerNameFault } from './fleet-files.ts';
 import { certificateFault } from './fleet-seat.ts';
+import { logHostFindings } from './host-checks.ts';
 import { lockFile } from './key-lock.ts';
 import { checkPrivate } from './keys.ts';
 
@@ -76,6 +77,7 @@ export async function startWorker(
     const scratch = join(folder, 'scratch');
     await makeFolder(scratch);
     const cache = await openBlobStore({ directory, quotaBytes: cacheBytes, isTemporary: true });
+    await logHostFindings(options.log);
     const pool = await createExecutor({ children: options.cores, readable: [directory, scratch] });
     const executor = wrap(withStores(pool, { stores, scratch }));
     await runWorker({ ...options, login, executor, cache, scratch }, signal).finally(async () => {

@@ -14,6 +14,7 @@ import { memberFindings, refusalFinding } from './closed-network.ts';
 import { growthFinding, measureDisk, watchDisk } from './disk-forecast.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
+import { hostFindings } from './host-checks.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
 import { tableSpaceFinding, watchTableGrowth } from './table-growth.ts';
@@ -80,6 +81,7 @@ const apiServer: ServerStart = async (parts) => {
     tableGrowth: growth.bytesPerDay,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
+      ...(await hostFindings()),
       growthFinding(await forecast.daysLeft(), config.history.keep_days),
       tableSpaceFinding(tableSpaceOf(node, growth.bytesPerDay())),
       ...(isClosed ? memberFindings(peers()) : []),

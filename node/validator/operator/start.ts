@@ -20,7 +20,8 @@
  * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
  *   `new-network.ts` ends that wait in a network that has yet to start, and `resume.ts` in one that
  *   has halted.
- * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself.
+ * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself, and
+ *   `host-checks.ts` those of its computer.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
  * - `closed-network.ts` sets up the gate of a network whose genesis has the mark of `closed-mark.ts`.
@@ -59,6 +60,7 @@ import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { SeatFleet } from './fleet-seat.ts';
 import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
+import { logHostFindings } from './host-checks.ts';
 import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
 import { type LiveSettings, type LiveSettingsParts, watchSettings } from './live-settings.ts';
@@ -172,6 +174,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const pool = await createExecutor({ readable: [blobs, scratch] });
   const executor = withStores(pool, { stores, scratch });
   opened.add('the sandbox', () => executor.close());
+  await logHostFindings(log);
   const fleet =
     config.fleet.url === undefined
       ? null

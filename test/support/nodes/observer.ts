@@ -14,7 +14,11 @@ import { defaultRules } from '../../../protocol/versions.ts';
 const genesisTimeMs = Date.now();
 
 /** An observer with these lines under `[api]`. */
-export async function startObserver(directory: string, lines = '') {
+export async function startObserver(
+  directory: string,
+  lines = '',
+  log = openLog('silent', process.stderr),
+) {
   const paths = await operatorPaths(directory);
   await makeKeys(paths);
   const genesis = devGenesis({
@@ -28,7 +32,6 @@ export async function startObserver(directory: string, lines = '') {
   const flags = { 'network.listen': ['127.0.0.1:0'], 'api.port': 0, 'metrics.port': 0 };
   const sources = { flags, environment: {}, file: paths.config, fileGiven: true };
   const { config } = await settleConfig(sources);
-  const log = openLog('silent', process.stderr);
   const role = 'observer';
   const node = await startValidator({ paths, config, genesisFile: null, role, log, servers });
   const [api, metrics] = node.servers.map(({ address }) => address) as [string, string];

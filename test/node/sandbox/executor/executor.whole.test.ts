@@ -24,13 +24,13 @@ import {
   childCommand,
   childFolders,
   childPath,
+  isWrappedBy,
   probeHardening,
 } from '../../../../node/sandbox/executor/sandbox.ts';
 import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../../fixtures/programs/assemble.ts';
 import { leftPlan } from '../../../fixtures/programs/plan.ts';
-import { isWrappedBy } from '../../../support/execution/hardening.ts';
 import {
   bytes,
   hashed,

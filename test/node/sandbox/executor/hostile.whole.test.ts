@@ -4,11 +4,14 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
 import { startProcess } from '../../../../node/sandbox/executor/process.ts';
-import { childCommand, probeHardening } from '../../../../node/sandbox/executor/sandbox.ts';
+import {
+  childCommand,
+  isWrappedBy,
+  probeHardening,
+} from '../../../../node/sandbox/executor/sandbox.ts';
 import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../protocol/params.ts';
 import { i32, i64, op, program, unsigned } from '../../../fixtures/programs/assemble.ts';
-import { isWrappedBy } from '../../../support/execution/hardening.ts';
 import {
   bytes,
   never,

@@ -16,6 +16,7 @@ const oldProcessor = ['--no-enable-sse4-1', '--no-enable-ssse3'];
 const run = (words: readonly string[], nodeOptions: readonly string[]) =>
   anwansi([...words, '--json'], { place, nodeOptions, environment });
 
+// V8 has these flags only on x64.
 describe.skipIf(process.arch !== 'x64')('without SIMD', () => {
   test.each([
     [['sql', 'select 1', '--local']],
