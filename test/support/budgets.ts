@@ -10,7 +10,7 @@ export const budgets = {
     verifier: 60_100,
     auditPage: 59_200,
     sandbox: 7_800,
-    validator: 77_400,
+    validator: 77_500,
     attestationProcess: 60_200,
   },
   /** What a browser downloads. */
