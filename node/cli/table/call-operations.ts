@@ -1,15 +1,9 @@
 /** Runs each kind of operation for `table call`, and prints its result. */
 import { counted, plainText, withoutControls } from '../../base/text.ts';
-import { checkRows } from '../../client/tables/admin/check-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
-import {
-  buildIndexes,
-  type ImportedRow,
-  importRows,
-  runBulkOperation,
-} from '../../client/typed/bulk-calls.ts';
+import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';
 import { attemptTransaction } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { askProgram } from '../../client/typed/reads.ts';
@@ -20,7 +14,7 @@ import { durationMs } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { costLine, firstLines } from './applied-lines.ts';
 import { superviseTicket, ticketsOf } from './apply.ts';
-import { rowsIn } from './initial-rows.ts';
+import { rowsToImport } from './import/import.ts';
 import { type inputFileOptions, openInputFile } from './input-file.ts';
 import { printResult } from './open.ts';
 import { batchProgress } from './progress.ts';
@@ -145,12 +139,15 @@ async function callImport(call: OperationCall) {
   const hint = 'Add --from FILE --key COLUMN.';
   const source = await openInputFile(call.from, call, context, hint);
   if (source === undefined) throw usageError(`${operation} is an import, which needs a file`, hint);
-  const read = await rowsIn(source.file, source.options);
-  await checkRows(read);
-  async function* rows(): AsyncGenerator<ImportedRow> {
-    for await (const { key, value, line } of read())
-      if (value !== null) yield { id: key, value, line };
-  }
+  const display = context.output.progress();
+  const startedAt = performance.now();
+  const rows = await rowsToImport(access, operation, source, (done, total) =>
+    display.show({
+      state: 'checking the file',
+      elapsedMs: performance.now() - startedAt,
+      subtasks: { done, total, name: 'rows' },
+    }),
+  ).finally(display.end);
   const outcome = await withProgress(call, (options) =>
     importRows(access, operation, rows(), options),
   ).catch((error: unknown) => {

@@ -4,15 +4,15 @@ import type { TableRow } from '../../verifier/tables/batch.ts';
 import { jsonEntries, startOf } from '../../verifier/tables/rows-file.ts';
 import { type RowFileOptions, tabularRows } from '../../verifier/tables/tabular-file.ts';
 
-async function* reportingNull(
-  rows: AsyncIterable<TableRow>,
-  { note }: RowFileOptions,
+export async function* jsonRowsIn(
+  file: InputFile,
+  options: RowFileOptions,
 ): AsyncGenerator<TableRow> {
   let isReported = false;
-  for await (const row of rows) {
+  for await (const row of jsonEntries(file, 'value', options)) {
     if (row.value === null && !isReported) {
       isReported = true;
-      note(`line ${row.line} has the value null, so its key gets no row`);
+      options.note(`line ${row.line} has the value null, so its key gets no row`);
     }
     yield row;
   }
@@ -24,6 +24,6 @@ export async function rowsIn(
   options: RowFileOptions,
 ): Promise<() => AsyncIterable<TableRow>> {
   const start = await startOf(file, options);
-  if (start === 'json') return () => reportingNull(jsonEntries(file, 'value', options), options);
+  if (start === 'json') return () => jsonRowsIn(file, options);
   return tabularRows(file, options, start === 'parquet');
 }

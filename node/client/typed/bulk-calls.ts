@@ -130,6 +130,29 @@ export async function runBulkOperation(
   return bulkOutcomeOf([await applyToEach(access, each, terms)], version);
 }
 
+export type PreparedImport = Pick<DefinitionOutline, 'indexes'> & {
+  readonly collection: string;
+  readonly version: number;
+  readonly lineOf: (row: ImportedRow) => TableMessage;
+};
+
+export async function prepareImport(
+  access: TableAccess,
+  name: string,
+  options: BulkCallOptions = {},
+): Promise<PreparedImport> {
+  const question = { key: name, message: { prepare: null } };
+  const { value, version } = await askFirst<PreparedBulk>(access, question, options);
+  const { collection, settings } = value;
+  const { indexes } = await describeTable(access, options);
+  const lineOf = ({ id, value: input, line }: ImportedRow): TableMessage => ({
+    key: rowKey(collection, id),
+    message: { bulk: name, settings, input },
+    ...(line !== undefined && { line }),
+  });
+  return { collection, indexes, version, lineOf };
+}
+
 /** @throws TableError TABLE_ROWS_REFUSED, after the other rows have been imported */
 export async function importRows(
   access: TableAccess,
@@ -137,18 +160,11 @@ export async function importRows(
   rows: Streamed<ImportedRow>,
   options: BulkCallOptions = {},
 ): Promise<BulkOutcome & { readonly imported: number }> {
-  const prepared = await askFirst<PreparedBulk>(
-    access,
-    { key: name, message: { prepare: null } },
-    options,
-  );
-  const { collection, settings } = prepared.value;
-  const indexCount = (await describeTable(access, options)).indexes[collection]?.length || 1;
+  const prepared = await prepareImport(access, name, options);
+  const { collection, indexes, lineOf } = prepared;
+  const indexCount = indexes[collection]?.length || 1;
   async function* lines(): AsyncGenerator<TableMessage> {
-    for await (const { id, value: input, line } of rows) {
-      const message = { bulk: name, settings, input };
-      yield { key: rowKey(collection, id), message, ...(line !== undefined && { line }) };
-    }
+    for await (const row of rows) yield lineOf(row);
   }
   const sent: SentBatch[] = [];
   const totals = { imported: 0, refused: 0, rows: [] as RefusedImport[] };

@@ -96,13 +96,27 @@ function keyIndex(file: InputFile, names: readonly string[], options: RowFileOpt
   return indexOf(key, '--key');
 }
 
-/** @param onRow - Receives the line of each row during the first pass. */
-export async function tabularRows(
+type CellReader = (index: number, cell: string, line: number) => unknown;
+
+/** A file that has been read once, and whose cells are still escaped. */
+export type TabularFile = {
+  readonly names: readonly string[];
+  readonly columns: readonly SourceColumn[];
+  /** The index of the keys' column. */
+  readonly key: number;
+  readonly read: (cellOf: CellReader) => AsyncIterable<TableRow<Record<string, unknown>>>;
+};
+
+/**
+ * Null if the file is empty.
+ * @param onRow - Receives the line of each row during the first pass.
+ */
+export async function openTabular(
   file: InputFile,
   given: RowFileOptions,
   isParquet: boolean,
   onRow: (line: number) => void = () => {},
-): Promise<() => AsyncIterable<TableRow<Record<string, unknown>>>> {
+): Promise<TabularFile | null> {
   const texts = (given.text ?? []).map((name) => [name.trim(), 'text'] as const);
   const options = { ...given, types: { ...given.types, ...Object.fromEntries(texts) } };
   const { rows, columns, notes } = openRows(file, options, onRow);
@@ -113,17 +127,16 @@ export async function tabularRows(
   const names = fieldNames(file, table.names);
   if (names.length === 0) {
     options.note('the file is empty');
-    return async function* () {};
+    return null;
   }
   const key = keyIndex(file, names, options);
-  const fields: { name: string; index: number; convert: CellConverter }[] = [];
-  for (const [index, decided] of table.decided().entries()) {
+  const sourceColumns = table.decided().map((decided, index): SourceColumn => {
     const example = (cell: string, line: number): ExampleCell => ({
       place: columns.place(index, line),
       line,
       text: unescapeCell(cell),
     });
-    const column: SourceColumn = {
+    return {
       ...decided,
       ...(given.isAllText && { given: { ...decided.given, type: 'text' } }),
       path: file.path,
@@ -141,14 +154,13 @@ export async function tabularRows(
         return undefined;
       },
     };
-    checkReadable(column);
-    if (index !== key)
-      fields.push({ name: names[index]!, index, convert: await converterFor(column) });
-  }
+  });
+  for (const column of sourceColumns) checkReadable(column);
+  const fields = [...names.entries()].filter(([index]) => index !== key);
   // A copy of this object owns all its fields, so that even `__proto__` can be assigned.
-  const blank: Record<string, unknown> = Object.fromEntries(fields.map(({ name }) => [name, null]));
+  const blank: Record<string, unknown> = Object.fromEntries(fields.map(([, name]) => [name, null]));
   let isTrimReported = false;
-  return async function* () {
+  const read: TabularFile['read'] = async function* (cellOf) {
     for await (const [rows, lines] of numberedRows(file, options))
       for (let at = 0; at < rows.length; at++) {
         const cells = rows[at]!.split('\t');
@@ -160,8 +172,7 @@ export async function tabularRows(
             `has no separator, so it is not a row: ${quoted(unescapeCell(cells[0]!))}`,
           );
         const value = { ...blank };
-        for (const { name, index, convert } of fields)
-          value[name] = convert(cells[index] ?? '', line);
+        for (const [index, name] of fields) value[name] = cellOf(index, cells[index] ?? '', line);
         const written = unescapeCell(cells[key] ?? '');
         if (!isTrimReported && written !== written.trim()) {
           isTrimReported = true;
@@ -172,4 +183,17 @@ export async function tabularRows(
         yield { key: written.trim(), value, line };
       }
   };
+  return { names, columns: sourceColumns, key, read };
+}
+
+/** The rows of a file, with the types that its cells suggest. */
+export async function tabularRows(
+  ...given: Parameters<typeof openTabular>
+): Promise<() => AsyncIterable<TableRow<Record<string, unknown>>>> {
+  const opened = await openTabular(...given);
+  if (opened === null) return async function* () {};
+  const converters: CellConverter[] = [];
+  for (const [index, column] of opened.columns.entries())
+    if (index !== opened.key) converters[index] = await converterFor(column);
+  return () => opened.read((index, cell, line) => converters[index]!(cell, line));
 }
