@@ -104,6 +104,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     final,
     finalRef,
     finalArrivedMs: now,
+    finalIntervalMs: 0,
     finalItemCount: 0,
     finalCertificate,
     tree: new Map(),

@@ -91,6 +91,7 @@ function advance(
   state.final = last.chain;
   state.finalRef = last.ref;
   state.finalArrivedMs = last.arrivedMs;
+  state.finalIntervalMs = last.intervalMs;
   state.finalItemCount = blocks.at(-1)!.items.length;
   state.finalCertificate = certificate;
   const { view } = last.ref;

@@ -24,7 +24,7 @@ import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
 import { withoutEarlyClaims } from './statement-routing.ts';
 import { draftedWorkMax, noteTrial } from './transaction-pool.ts';
-import { addOwnBlock, chainAt } from './tree.ts';
+import { addOwnBlock, arrivedMs, chainAt } from './tree.ts';
 import { pushedBlockCodec } from './wire.ts';
 
 /** Maximum certificates that an announcement lists: the parent's, and the Skips closest to the block. */
@@ -83,7 +83,7 @@ export function proposalDueAt(state: ReplicaState): number | null {
 const catchUpStepMs = (stepMinMs: number): number => Math.max(stepMinMs, 50);
 
 function pacedAt(state: ReplicaState, parent: BlockRef, chain: ChainState): number {
-  const sinceMs = arrivedMs(state, parent);
+  const sinceMs = arrivedMs(state, parent.id);
   // If the parent appears to have arrived in the future, the clock was set back.
   const awaited = sinceMs > state.now ? 'nothing' : awaitedByBlock(state, chain);
   if (awaited === 'result')
@@ -104,7 +104,7 @@ export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
   const { stepMinMs } = state.rules.ledger.genesis.parameters;
   const waitMs = due - parent.time;
   if (waitMs <= stepMinMs || !isLate(state, parent)) return due;
-  return arrivedMs(state, parent) + waitMs - Math.floor(waitMs / catchUpParts);
+  return arrivedMs(state, parent.id) + waitMs - Math.floor(waitMs / catchUpParts);
 }
 
 /**
@@ -142,14 +142,24 @@ function hasOpenJobs(state: ReplicaState, { id }: BlockRef): boolean {
   return chain !== null && openJobs(chain).size > 0;
 }
 
-function arrivedMs(state: ReplicaState, { id }: BlockRef): number {
-  return state.tree.get(id)?.arrivedMs ?? state.finalArrivedMs;
+/** A block's travel time counts for at most this part of a commit window, and of a view timeout. */
+const travelParts = 3;
+
+/**
+ * The most time that a parent can have taken to reach us on a steady network. Its timestamp cannot show
+ * that while chain time lags. The interval before its arrival includes that time, and is counted once more.
+ */
+function travelMs(state: ReplicaState, { id }: BlockRef): number {
+  const { viewTimeoutMs, commitWindowMs } = state.rules.ledger.genesis.parameters;
+  const intervalMs = state.tree.get(id)?.intervalMs ?? state.finalIntervalMs;
+  const mostMs = Math.floor(Math.min(viewTimeoutMs, commitWindowMs) / travelParts);
+  return Math.max(0, Math.min(intervalMs, mostMs));
 }
 
 /** Whether chain time has to catch up with the clock while jobs are open. */
 function isLate(state: ReplicaState, parent: BlockRef): boolean {
   const { clockSlackMs } = state.rules.ledger.genesis.parameters;
-  return arrivedMs(state, parent) - parent.time > clockSlackMs && hasOpenJobs(state, parent);
+  return arrivedMs(state, parent.id) - parent.time > clockSlackMs && hasOpenJobs(state, parent);
 }
 
 /**
@@ -166,12 +176,12 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   // From version 2 on, a leader may have waited for a deadline, and its block must reach that time.
   const leastMs = Math.max(2 * catchUpStepMs(stepMinMs), neededMs(state, parent) - parent.time);
   const viewsMs = (view - parent.view) * viewTimeoutMs;
-  const waitedMs = state.now - arrivedMs(state, parent);
+  const waitedMs = state.now - arrivedMs(state, parent.id);
   // With short windows, an outage must not use up more chain time than this.
   const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
   if (state.rules.ledger.features.shortWindows && waitedMs > viewsMs + leastMs + stepMaxMs)
     return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
-  const passedMs = Math.min(waitedMs, viewsMs);
+  const passedMs = Math.min(waitedMs + travelMs(state, parent), viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
 }
 

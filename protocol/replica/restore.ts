@@ -20,7 +20,7 @@ export const restoreStart: RestoreWait = { kind: 'chain', currentSinceMs: null }
  * A final block that is dated after that end was notarized after it, so the lost votes are in its view or
  * below, where no replica votes. One block would be enough with a correct clock. Requiring the chain to
  * keep pace with the clock for a while also rules out old blocks that only look new to a slow clock.
- * The chain may keep pace at a distance, because it does not catch up while jobs are open (R72).
+ * The chain may keep pace at a distance, because it catches up slowly while jobs are open (R72).
  * @see spec/protocol/sync.md Y19
  */
 export function nextRestoreWait(

@@ -58,6 +58,8 @@ export type TreeEntry = Announced & {
   readonly ref: BlockRef;
   /** When it entered the tree, by our clock. */
   readonly arrivedMs: number;
+  /** The milliseconds by which it arrived after its parent. */
+  readonly intervalMs: number;
   /** The chain with this block applied; null until its parent has been applied too. */
   chain: ChainState | null;
   /** Jobs that this block ended; none until it is applied. */
@@ -176,6 +178,7 @@ export type ReplicaState = {
   final: ChainState;
   finalRef: BlockRef;
   finalArrivedMs: number;
+  finalIntervalMs: number;
   /** The number of items in that block; 0 after a restart. */
   finalItemCount: number;
   finalCertificate: Certificate | null;

@@ -119,6 +119,15 @@ function place(
   return placed;
 }
 
+/** When a block of the tree, or else the last final block, has arrived. */
+export function arrivedMs(state: ReplicaState, id: Hex): number {
+  return state.tree.get(id)?.arrivedMs ?? state.finalArrivedMs;
+}
+
+function arrivalOf(state: ReplicaState, parent: Hex): Pick<TreeEntry, 'arrivedMs' | 'intervalMs'> {
+  return { arrivedMs: state.now, intervalMs: state.now - arrivedMs(state, parent) };
+}
+
 function enter(
   state: ReplicaState,
   { id, parent: _parent, below: _below, lowest: _lowest, ...announced }: Orphan,
@@ -135,7 +144,7 @@ function enter(
     fault: null,
     validated: false,
   };
-  const entry: TreeEntry = { ...announced, ref, arrivedMs: state.now, ...fresh };
+  const entry: TreeEntry = { ...announced, ref, ...arrivalOf(state, ref.parent), ...fresh };
   state.tree.set(id, entry);
   state.unsettled.set(id, entry);
   takeBody(state, id, entry, items);
@@ -352,10 +361,11 @@ export function addOwnBlock(
   { chain, ended, events }: Draft,
   parentView: number,
 ): TreeEntry {
+  const ref = blockRef(block.header, hex(chain.hash), parentView);
   const entry: TreeEntry = {
     ...block,
-    ref: blockRef(block.header, hex(chain.hash), parentView),
-    arrivedMs: state.now,
+    ref,
+    ...arrivalOf(state, ref.parent),
     rests,
     from: null,
     sure: true,

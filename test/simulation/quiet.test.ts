@@ -43,6 +43,27 @@ describe.each([1, 2])('seed %i', (seed) => {
     expect(certificates).toContain('final');
   });
 
+  test.each([60, 200])('chain time keeps up with hops of %i ms, and catches up gently', (hopMs) => {
+    const { world, write, pass } = quietWorld({ seed, hopMs, workMs: 5 });
+    const lagMs = (): number => world.now - world.nodes[0]!.state!.final.header.timeMs;
+    const lagsOver = (count: number): number[] =>
+      Array.from({ length: count }, () => {
+        write();
+        pass(200);
+        return lagMs();
+      });
+    // A block is final after three hops, and the next one takes two more and a leader's wait.
+    const steadyMs = 5 * hopMs + quietParameters.commitWindowMs / 5;
+    expect(Math.max(...lagsOver(40).slice(10))).toBeLessThanOrEqual(steadyMs);
+    for (const node of world.nodes) node.isolatedUntil = world.elapsedMs + 6_000;
+    pass(6_000);
+    const lags = lagsOver(120);
+    expect(lags.at(-1)).toBeLessThanOrEqual(steadyMs);
+    // Twice the speed of the clock makes up two seconds in ten writes.
+    const gainsMs = lags.slice(10).map((ms, at) => lags[at]! - ms);
+    expect(Math.max(...gainsMs)).toBeLessThanOrEqual(2_000 + steadyMs);
+  });
+
   test('certificates are relayed if a vote is missing', () => {
     const { world, create, pass, stopOne } = start();
     stopOne();
