@@ -29,6 +29,9 @@ export function parseRequest(json: unknown): SignedRequest {
   if (!Number.isSafeInteger(deadlineMs) || deadlineMs < 0) throw malformed('deadlineMs');
   const signed = { ...Object.fromEntries(fields.map(([name]) => [name, given[name]])), deadlineMs };
   checkedKey(key, null);
+  // A definition answers this key without looking at the message, so a forgery would not be refused.
+  if (key === '$describe')
+    throw new TableError('REQUEST_INVALID', 'a signed request cannot have the key $describe');
   checkedValue({ signed }, key, null);
   return { key, message: { signed } } as SignedRequest;
 }

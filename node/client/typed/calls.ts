@@ -1,7 +1,7 @@
 /** Sends transactions and signed calls, and gives both the same kind of outcome. */
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
-import { readRefusal } from '../../definition/refusals.ts';
+import { readRefusal, refusalText } from '../../definition/refusals.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { parseRequest } from '../requests/parse.ts';
@@ -54,7 +54,7 @@ export async function beforeWrite<T>(work: () => Promise<T> | T, mayBeApplied = 
 
 /** @param isRepeatable - Whether other attempts can exist, about which this one proves nothing. */
 async function send(
-  access: TableAccess,
+  access: Pick<TableAccess, 'send'>,
   line: TableMessage,
   deadline: WriteDeadline,
   isRepeatable: boolean,
@@ -81,7 +81,7 @@ async function send(
 }
 
 export async function attemptTransaction(
-  access: TableAccess,
+  access: Pick<TableAccess, 'send'>,
   name: string,
   input: unknown = null,
   options: OnceOptions = {},
@@ -115,7 +115,17 @@ export async function submitRequest(
   request: unknown,
   deadline: WriteDeadline = {},
 ): Promise<OperationOutcome> {
-  return send(access, await beforeWrite(() => parseRequest(request)), deadline, true);
+  const sendSigned: TableAccess['send'] = async (...given) => {
+    const sent = await access.send(...given);
+    // A program can reply without looking at the signature.
+    const isUnchecked = sent.refusal === null && sent.request === undefined;
+    const refusal = refusalText(
+      'invalid-request',
+      'the program did not run it as a signed request',
+    );
+    return isUnchecked ? { ...sent, reply: null, refusal, cause: 'refused' } : sent;
+  };
+  return send({ send: sendSigned }, await beforeWrite(() => parseRequest(request)), deadline, true);
 }
 
 /** @throws RefusalError */

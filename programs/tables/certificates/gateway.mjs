@@ -26,8 +26,9 @@ async function relay(request) {
     .catch(() => null);
   if (signed === null) return [400, 'expected a signed request'];
   // Before you go public, decide here who may make you pay.
-  const { refusal } = await writer.send(signed);
-  return refusal === null ? [200, 'relayed'] : [400, refusal];
+  const outcome = await writer.send(signed);
+  // Only `request` shows that the program has checked the signature.
+  return outcome.request ? [200, 'relayed'] : [400, outcome.refusal ?? 'not a signed operation'];
 }
 
 const server = createServer(async (request, response) => {

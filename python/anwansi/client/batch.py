@@ -82,7 +82,11 @@ def parse_request(request: object) -> Message:
         if not is_valid:
             raise TableError("REQUEST_INVALID", f"message.signed.{name} is missing or malformed")
     _value({"signed": signed}, None)
-    return {"key": checked_key(_field(request, "key")), "message": {"signed": signed}}
+    key = checked_key(_field(request, "key"))
+    # A definition answers this key without looking at the message, so it would accept a forgery.
+    if key == "$describe":
+        raise TableError("REQUEST_INVALID", "a signed request cannot have the key $describe")
+    return {"key": key, "message": {"signed": signed}}
 
 
 def _field(value: object, name: str) -> Any:

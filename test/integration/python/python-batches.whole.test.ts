@@ -111,7 +111,14 @@ describe.skipIf(pythonPath === undefined)('Python and the library', () => {
     });
     for (const request of valid.map(requestWith))
       expect(await python.call('parse_request', { request })).toEqual(parseRequest(request));
-    for (const request of [...invalid.map(requestWith), null, 'text', { key: 'k', message: 1 }]) {
+    const unchecked = { ...requestWith({}), key: '$describe' };
+    for (const request of [
+      ...invalid.map(requestWith),
+      unchecked,
+      null,
+      'text',
+      { key: 'k', message: 1 },
+    ]) {
       const error = expect.objectContaining({ code: 'REQUEST_INVALID' });
       expect(() => parseRequest(request)).toThrow(error);
       await expect(python.call('parse_request', { request })).rejects.toEqual(error);

@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
+import { submitRequest } from '../../../node/client/typed/calls.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
 
 const item = { tag: 'a', rank: 1 };
@@ -127,4 +128,16 @@ test('a transaction is refused unless its message has exactly the declared form'
   });
   expect(rows()).toEqual(before);
   expect(await table.$submit(request)).toMatchObject({ ok: true });
+});
+
+test('a request whose signature the program has not checked is never reported as a success', async () => {
+  const { table, access } = await itemsScene();
+  const request = await table.take.sign('x', { signer: testSigner('ama') });
+  const forged = { ...request, key: '$describe' };
+  await expect(table.$submit(forged)).rejects.toMatchObject({ code: 'REQUEST_INVALID' });
+  const careless: typeof access = { ...access, send: () => access.send(forged, {}) };
+  expect(await submitRequest(careless, request)).toMatchObject({
+    ok: false,
+    refusal: 'invalid-request',
+  });
 });

@@ -146,6 +146,7 @@ test('`parseRequest` keeps only the fields of a request, and rejects anything el
       message: { signed: { ...signed, ...fields } },
     });
     const malformed = [
+      { ...request, key: '$describe' },
       ...[null, 7, 'text', [], { key: 'k' }, { key: 'k', message: { mint: 1 } }],
       ...Object.entries(signed).flatMap(([name, value]) =>
         [undefined, '', [value], -1].map((other) => changed({ [name]: other })),
