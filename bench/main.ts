@@ -48,6 +48,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersRestart: async () => (await import('./tables/large-tables.ts')).writersRestart,
   writersHuge: async () => (await import('./tables/large-tables.ts')).writersHuge,
   definitions: async () => (await import('./tables/definitions.ts')).definitions,
+  paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
   quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,

@@ -35,7 +35,7 @@ type PayCall = (
   once: { id: string; createdMs: number },
 ) => Promise<unknown>;
 
-function build(entry: string): Promise<Uint8Array> {
+export function buildTransfers(entry: string): Promise<Uint8Array> {
   return buildProgram({
     name: 'transfers',
     version: '1',
@@ -90,7 +90,7 @@ async function openTransfers(entry: string, urls: readonly string[]) {
   const writers = accounts.map(({ keys }) => keys.publicKey);
   const writerOf = (row: number): number => (row >> 1) % writers.length;
   const owner = await openTables({ ...accounts[0]!, onAdvice: () => undefined });
-  const program = await build(entry);
+  const program = await buildTransfers(entry);
   const rows = Array.from({ length: rowCount }, (_, at) => ({
     key: `accounts:a${at}`,
     value: { writer: hex(writers[writerOf(at)]!), cents: openingCents },

@@ -7,6 +7,8 @@ export type WriteError = Error & {
   readonly code?: string;
   /** False only if nothing was sent, or if it is proved that the write had no effect. */
   readonly mayBeApplied: boolean;
+  /** Set if a writer has refused this attempt, which had no effect. An earlier one with its id still can. */
+  readonly overloaded?: true;
 };
 
 /** The messages of these errors already say that the outcome is open. */
@@ -20,8 +22,9 @@ export function asWriteError(error: unknown, mayBeApplied: boolean): unknown {
   if (Reflect.get(error, 'mayBeApplied') === true) return error;
   Reflect.set(error, 'mayBeApplied', mayBeApplied);
   if (mayBeApplied && error instanceof ProtocolError && !openCodes.test(error.code)) {
+    const isProved = error instanceof TableError && error.detail.receipt !== undefined;
     const doubt =
-      error instanceof TableError && error.detail.receipt
+      isProved || 'overloaded' in error
         ? 'that is proved only for this attempt'
         : 'there is no proof of the outcome';
     error.message += `; ${doubt}, so the write may still have been applied`;

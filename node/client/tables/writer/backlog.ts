@@ -8,7 +8,7 @@
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 
 /** One order can always wait while another runs. */
-const backlogBytesMin = 2 * largeOrderLimits.bytes;
+export const backlogBytesMin = 2 * largeOrderLimits.bytes;
 /** The milliseconds by which the backlog may lengthen the shortest time of an order. */
 const addedMsMax = 10_000;
 /** The best rate of the last two such periods counts, so that a wait for a bulk batch is ignored. */

@@ -10,7 +10,8 @@
  *
  * From rules 6, a pack can fill a large order. `large-size.ts` then chooses its size and its fuel, and
  * `culprits.ts` divides a failed pack in fewer steps than halving takes. `send-window.ts` sets the pace on a
- * slow line, and `backlog.ts` that for slow validators. `abandoned.ts` holds back retries.
+ * slow line, and `backlog.ts` that for slow validators. `abandoned.ts` holds back retries, and
+ * `overload.ts` decides which messages have too little time left.
  *
  * A transaction that fails does not fail its order, so a pack of transactions fails only for its size.
  */
@@ -33,6 +34,7 @@ import { wait } from '../../../base/async.ts';
 import type { Deque } from '../../../base/deque.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import type { OrderRequest } from '../write/order.ts';
+import type { TransitionOptions } from '../write/request.ts';
 import { type AppliedBatch, isFailure, type MessageOutcomes } from '../write/result.ts';
 import type { WriteDeadline } from '../write/write-deadline.ts';
 import { asWriteError } from '../write/write-error.ts';
@@ -41,6 +43,7 @@ import type { WriterBacklog } from './backlog.ts';
 import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
 import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
 import type { OrderSize } from './order-size.ts';
+import type { OverloadGuard, TimedMessage } from './overload.ts';
 import type { SendWindow } from './send-window.ts';
 
 /**
@@ -85,7 +88,7 @@ type PackOptions = Pick<
   OrderRequest,
   'fuelMax' | 'isLean' | 'onFuel' | 'onOrdered' | 'onProgress' | 'concurrentCount'
 > &
-  Pick<WriteDeadline, 'signal'>;
+  Pick<TransitionOptions, 'signal' | 'tickets'>;
 
 export type WriterParts = {
   /** Whether the network has large orders, and the table's number of pages, as far as is known. */
@@ -110,7 +113,7 @@ export type WriterParts = {
   readonly deadline?: WriteDeadline;
 };
 
-export type QueuedMessage = {
+export type QueuedMessage = TimedMessage & {
   readonly line: Uint8Array;
   readonly hasDeadline: boolean;
   readonly resolve: (outcome: WriteOutcome) => void;
@@ -138,6 +141,7 @@ export type WriterState = {
   readonly window: SendWindow;
   readonly backlog: WriterBacklog;
   readonly abandoned: AbandonedOrders;
+  readonly overload: OverloadGuard;
   /** `all` counts the orders, and a check of the abandoned ones. */
   readonly running: Record<'all' | 'partial' | 'trials' | 'places' | 'checks', number>;
   /** False once an order has failed because it declared less fuel than usual. */
@@ -152,11 +156,12 @@ export function startPack(writer: WriterState): boolean {
   const isLarge = parts.isLarge();
   const size = isLarge ? writer.large : writer.small;
   const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
-  if (running.all >= writerOrderCountMax) return false;
   if (writer.abandoned.hasOverdue()) {
     checkAbandoned(writer);
     return false;
   }
+  trimQueue(queue, (message) => isWanted(writer, message));
+  if (running.all >= writerOrderCountMax) return false;
   // A group that draws a stopped validator misses its deadline anyway, so it should be full.
   const isSeatDown = parts.isSeatDown?.() === true;
   const keepsUp = backlog.hasRoom() || isSeatDown;
@@ -179,7 +184,7 @@ export function startPack(writer: WriterState): boolean {
   if (resends.length > 0) return start(resends.shift()!);
   const target = Math.min(size.target(), writer.failures.countMax());
   const proven = Math.min(size.proven(), target);
-  const { pack, bytes } = takePack(queue, running.trials === 0 ? target : proven, bytesMax);
+  const { pack, bytes } = takePack(writer, running.trials === 0 ? target : proven, bytesMax);
   if (pack.length === 0) return false;
   const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
   if (!isPartial || running.partial < partialCountMax[isSeatDown ? 'seatDown' : 'usual'])
@@ -188,10 +193,27 @@ export function startPack(writer: WriterState): boolean {
   return false;
 }
 
+/** Whether a message is still to be sent. One that has waited for too long is refused here. */
+function isWanted({ overload }: WriterState, message: QueuedMessage): boolean {
+  if (message.isAbandoned) return false;
+  if (!overload.refuses(message)) return true;
+  const reason = 'the table cannot run the write in time, so it was refused and had no effect';
+  const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', reason), { overloaded: true });
+  message.reject(asWriteError(error, false));
+  return false;
+}
+
+/** Removes messages from the front of the queue, until one is kept. */
+function trimQueue(queue: Deque<QueuedMessage>, keeps: (message: QueuedMessage) => boolean): void {
+  let next = queue.shift();
+  while (next !== undefined && !keeps(next)) next = queue.shift();
+  if (next !== undefined) queue.unshift([next]);
+}
+
 /** Asks the node only while some caller waits, so that an idle writer lets its process end. */
 function checkAbandoned({ queue, resends, abandoned, running, schedule }: WriterState): void {
   // Messages whose callers have left must not count as waiting.
-  queue.unshift(takePack(queue, 1, Infinity).pack);
+  trimQueue(queue, ({ isAbandoned }) => !isAbandoned);
   for (let left = resends.length; left > 0; left--) {
     const next = resends.shift()!;
     if (next.pack.some(({ isAbandoned }) => !isAbandoned)) resends.push(next);
@@ -211,7 +233,7 @@ function checkAbandoned({ queue, resends, abandoned, running, schedule }: Writer
 /** Gives each message of a pack its outcome, or arranges for it to be sent again. */
 async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack): Promise<void> {
   const { parts, large, failures } = writer;
-  const pack = given.filter(({ isAbandoned }) => !isAbandoned);
+  const pack = given.filter((message) => isWanted(writer, message));
   const { length: count } = pack;
   if (count === 0) return;
   const isLarge = parts.isLarge();
@@ -271,16 +293,21 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
  * @returns `bytes` is Infinity if the next message did not fit.
  */
 function takePack(
-  queue: Deque<QueuedMessage>,
+  writer: WriterState,
   countMax: number,
   bytesMax: number,
 ): { readonly pack: WriterPack; readonly bytes: number } {
+  const { queue, overload } = writer;
   const pack: QueuedMessage[] = [];
   let bytes = 0;
   while (pack.length < countMax) {
     const next = queue.shift();
     if (next === undefined) break;
-    if (next.isAbandoned) continue;
+    if (!isWanted(writer, next)) continue;
+    if (!overload.hasTime(next, bytes + next.line.length, pack.length === 0)) {
+      queue.unshift([next]);
+      break;
+    }
     bytes += next.line.length;
     if (bytes > bytesMax && pack.length > 0) {
       queue.unshift([next]);
@@ -293,7 +320,7 @@ function takePack(
 
 /** Stops waiting for the order once all of its callers have. */
 async function sendPack(
-  { parts, running, window, backlog, abandoned, schedule }: WriterState,
+  { parts, running, window, backlog, abandoned, overload, schedule }: WriterState,
   pack: WriterPack,
   bytes: Uint8Array,
   options: Pick<PackOptions, 'fuelMax' | 'isLean' | 'onFuel'>,
@@ -313,7 +340,7 @@ async function sendPack(
     leave?.(true);
     schedule();
   };
-  const end = backlog.enter(bytes.length);
+  const ends = [backlog.enter(bytes.length), overload.enter(bytes.length)];
   let isApplied = false;
   running.places += places;
   try {
@@ -331,7 +358,7 @@ async function sendPack(
   } finally {
     abandon = null;
     leave?.(isApplied);
-    end(isApplied);
+    for (const end of ends) end(isApplied);
     running.places -= places;
   }
 }

@@ -12,6 +12,7 @@ import { writerBacklog } from './backlog.ts';
 import { failureRate } from './culprits.ts';
 import { largeSize } from './large-size.ts';
 import { orderSize } from './order-size.ts';
+import { overloadGuard } from './overload.ts';
 import {
   type QueuedMessage,
   startPack,
@@ -42,6 +43,7 @@ export type TableWriter = {
 };
 
 export function openWriter(parts: WriterParts): TableWriter {
+  const { now = () => performance.now() } = parts;
   const writer: WriterState = {
     parts,
     queue: new Deque(),
@@ -49,9 +51,10 @@ export function openWriter(parts: WriterParts): TableWriter {
     small: orderSize(),
     large: largeSize(parts.pages),
     failures: failureRate(),
-    window: sendWindow(parts.now),
-    backlog: writerBacklog(parts.now),
-    abandoned: abandonedOrders(parts.isQueued, parts.now),
+    window: sendWindow(now),
+    backlog: writerBacklog(now),
+    abandoned: abandonedOrders(parts.isQueued, now),
+    overload: overloadGuard(now),
     running: { all: 0, partial: 0, trials: 0, places: 0, checks: 0 },
     mayBeLean: true,
     schedule: () => schedule(),
@@ -68,6 +71,7 @@ export function openWriter(parts: WriterParts): TableWriter {
     for (let hasStarted = true; hasStarted; ) hasStarted = startPack(writer);
     const waitingCount = queue.length + resends.length;
     assert(waitingCount === 0 || running.all > 0, 'a waiting message has an order to wait for');
+    if (waitingCount === 0) writer.overload.drained();
     if (isReady()) for (const wake of waiting.ready.splice(0)) wake();
     if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
   };
@@ -87,7 +91,7 @@ export function openWriter(parts: WriterParts): TableWriter {
       options ?? {};
     checkDeadline({ timeoutMs });
     schedule();
-    return queueMessage(parts, queue, line, { timeoutMs, signal });
+    return queueMessage(parts, queue, line, { timeoutMs, signal }, now());
   };
   const waitFor = (event: keyof typeof waiting): Promise<void> =>
     new Promise((resolve) => {
@@ -116,6 +120,7 @@ function queueMessage(
   queue: Deque<QueuedMessage>,
   line: Uint8Array,
   deadline: WriteDeadline,
+  queuedMs: number,
 ): Promise<WriteOutcome> {
   const hasDeadline = (deadline.timeoutMs ?? deadline.signal) !== undefined;
   let unwatch = (): void => {};
@@ -123,6 +128,8 @@ function queueMessage(
     const queued: QueuedMessage = {
       line,
       hasDeadline,
+      queuedMs,
+      timeoutMs: deadline.timeoutMs ?? Infinity,
       resolve,
       reject: (error) => {
         if (!queued.isAbandoned) reject(error);

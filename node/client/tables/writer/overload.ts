@@ -1,0 +1,81 @@
+/**
+ * Keeps a writer from sending messages whose callers would leave before the outcome arrives.
+ *
+ * A message with a timeout may wait in the writer for half of it. It is sent once the unfinished orders are
+ * expected to take at most 40% of the time that it has left, and is otherwise refused. A prediction can
+ * only delay a message, and an idle writer makes none, so a stall cannot lead to lasting refusals.
+ *
+ * The first refusal shows that calls arrive faster than the table runs them. Until the queue is empty
+ * again, messages wait much less, so that their callers can turn elsewhere.
+ */
+import { orderBytesMax } from '../../../../protocol/table/order-formats.ts';
+import { backlogBytesMin } from './backlog.ts';
+
+/** The share of its timeout for which a message may wait. */
+const waitShare = { usual: 1 / 2, overloaded: 1 / 6 };
+/** A shorter wait can be due to a busy process alone. */
+const waitMsMin = 1_000;
+/** An order may take this many times as long as expected, and still be answered. */
+const timeFactor = 2.5;
+/** An order that takes at most this multiple of the shortest time does not show the table's limit. */
+const quickFactor = 2;
+
+/** `timeoutMs` is Infinity for a message without one. */
+export type TimedMessage = { readonly queuedMs: number; readonly timeoutMs: number };
+
+export type OverloadGuard = {
+  /** Whether a waiting message must be refused. If so, the writer counts as overloaded. */
+  readonly refuses: (message: TimedMessage) => boolean;
+  /** Whether a message can be sent now, in an order that has `bytes` up to its end. */
+  readonly hasTime: (message: TimedMessage, bytes: number, isFirst: boolean) => boolean;
+  /** Notes that no message is waiting. */
+  readonly drained: () => void;
+  /** Notes an order. Call the result once, when the order has ended or its callers have left. */
+  readonly enter: (bytes: number) => (isApplied: boolean) => void;
+};
+
+export function overloadGuard(now: () => number): OverloadGuard {
+  /** The longest timeout among recent refusals. A message with a longer one may still be in time. */
+  let refusedTimeoutMs = 0;
+  let sentBytes = 0;
+  let endedBytes = 0;
+  let shortestMs = Infinity;
+  /** The rate at which orders ended while the latest one was under way. */
+  let bytesPerMs = Infinity;
+  let isQuick = true;
+  return {
+    refuses: ({ queuedMs, timeoutMs }) => {
+      const share = timeoutMs <= refusedTimeoutMs ? waitShare.overloaded : waitShare.usual;
+      const isLate = now() - queuedMs > Math.max(waitMsMin, share * timeoutMs);
+      if (isLate) refusedTimeoutMs = Math.max(refusedTimeoutMs, timeoutMs);
+      return isLate;
+    },
+    hasTime: ({ queuedMs, timeoutMs }, bytes, isFirst) => {
+      if (isFirst && sentBytes === endedBytes) return true;
+      const unfinished = sentBytes - endedBytes + bytes;
+      const leftMs = Math.max(0, queuedMs + timeoutMs - now());
+      const expectedMs = unfinished / bytesPerMs;
+      // A table that answers quickly can run more than it has been given so far.
+      if (isQuick) return unfinished <= backlogBytesMin || expectedMs <= leftMs;
+      return timeFactor * expectedMs <= leftMs;
+    },
+    drained: () => {
+      refusedTimeoutMs = 0;
+    },
+    enter: (bytes) => {
+      sentBytes += bytes;
+      const then = { ms: now(), endedBytes };
+      return (isApplied) => {
+        endedBytes += bytes;
+        const ms = Math.max(1, now() - then.ms);
+        // An order with little beside it shows the present delay, which grows while a validator is down.
+        const wasAlone = sentBytes - then.endedBytes <= orderBytesMax;
+        if (isApplied) shortestMs = wasAlone ? ms : Math.min(shortestMs, ms);
+        const wasQuick = ms <= quickFactor * shortestMs;
+        if (wasQuick && !isApplied) return;
+        isQuick = wasQuick;
+        bytesPerMs = (endedBytes - then.endedBytes) / ms;
+      };
+    },
+  };
+}
