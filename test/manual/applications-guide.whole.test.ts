@@ -111,6 +111,16 @@ test('a transaction with an id runs once, as the chosen account', async () => {
   expect([exitCode, document.data.refusal]).toEqual([8, 'forbidden']);
 });
 
+test('a transaction whose result was lost runs once, and equal ones can run together', async () => {
+  const pay = 'call dev0/shop pay {"from":"mei","to":"ama","cents":10} --json';
+  const { err } = await table(pay, { isOutputFull: true });
+  expect(err).toMatch(/same data directory\. While its ticket \S+table-batches/);
+  const { data } = (await table(`${pay} --fuel 50000000`)).document;
+  expect(data).toMatchObject({ reply: { left: 280 }, repeated: true });
+  const both = await Promise.all([table(pay), table(pay)]);
+  expect(both.map(({ document }) => document.data.reply.left).sort()).toEqual([260, 270]);
+});
+
 test('a bulk operation whose result was lost is not sent again, even with new settings', async () => {
   const interest = 'call shop addInterest {"year":2028}';
   expect((await table(interest, { isOutputFull: true })).err).toContain('same command again');

@@ -226,7 +226,9 @@ export function defineCommand<const A extends Arguments, const O extends Options
           const saved = await savedOptions(spec.options ?? {}, values, ignored, context);
           for (const { name, value } of saved) values[name] = value;
           if (typeof spec.writes === 'function')
-            context.output.writing(await spec.writes(context, values as Values<A, O>));
+            context.output.writing(
+              (await spec.writes(context, values as Values<A, O>)) && 'earlier',
+            );
           return explainingSaved(saved, context, async () =>
             spec.run(context, (await settleFiles(specs, values, context)) as Values<A, O>),
           );

@@ -3,6 +3,7 @@ import { styleText } from 'node:util';
 import { spanText, withoutControls, withoutPasswords } from '../../base/text.ts';
 import type { Blame } from '../../program/machine-error.ts';
 import { asCalled } from './command-name.ts';
+import { type WriteNotes, writeReport } from './write-report.ts';
 
 /** An output stream: `process.stdout`, or a stand-in for tests. */
 export type TextStream = {
@@ -14,7 +15,7 @@ export type TextStream = {
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 
 /** The output of a command. */
-export type Output = {
+export type Output = WriteNotes & {
   /**
    * Prints the result; call it once. `shown` goes to standard output. A string gets a trailing
    * newline, and bytes get one only on a terminal. With `--json`, `data` goes into the JSON document
@@ -43,11 +44,6 @@ export type Output = {
   readonly typed: (command: string) => string;
   /** Replaces a path in all messages with the name that the user gave. */
   readonly rename: (path: string, name: string) => void;
-  /**
-   * Makes any later error say whether the command's write may have been applied, unless it knows better.
-   * Null means that the command turned out to only read.
-   */
-  readonly writing: (mayBeApplied: boolean | null) => void;
   /** Whether the result is one JSON document. */
   readonly json: boolean;
   /** Whether `-v` is set. */
@@ -98,7 +94,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
   let answered = false;
   let display: Progress | null = null;
   let streams = false;
-  let writeFate: Pick<OutputError, 'mayBeApplied'> = {};
+  const { complete, ...writeNotes } = writeReport();
   const names = new Map<string, string>();
   const named = (text: string): string =>
     [...names].reduce((renamed, [path, name]) => renamed.replaceAll(path, () => name), text);
@@ -119,9 +115,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,
-    writing: (mayBeApplied) => {
-      writeFate = mayBeApplied === null ? {} : { mayBeApplied };
-    },
+    ...writeNotes,
     result: (value, shown, isVerbatim = false) => {
       answered = true;
       display?.clear();
@@ -153,7 +147,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
       return display;
     },
     end: (given, success) => {
-      const error = given && { ...given, ...(given.mayBeApplied === undefined && writeFate) };
+      const error = given && complete(given);
       display?.end();
       if (error !== null) {
         line(`${style('red', `error ${error.code}`)} ${harmless(error.message)}`);

@@ -175,10 +175,14 @@ const create = defineCommand({
         .create(kept, machineProgram(loaded), options)
         .catch((error: unknown) => {
           if (!(error instanceof ProtocolError) || !unknownFate.test(error.code)) throw error;
+          context.output.repeating(
+            () =>
+              'Wait 30 seconds, then run this command again when the network is reachable. The name keeps it from creating a second machine.',
+          );
           throw catalogued(
             error.code,
             error.message,
-            `Wait 30 seconds, then run this command again when the network is reachable. It will not create a second machine.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
+            `If it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
           );
         });
       context.output.note(`you hold ${kept} and ${kept}.admin`);

@@ -65,22 +65,18 @@ export async function ticketsOf(context: Context, dataDir: string | undefined) {
 }
 
 /** Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on. */
-export function superviseTicket(tickets: TicketFolder, { output, onExit, afterReport }: Context) {
+export function superviseTicket(tickets: TicketFolder, { output, afterReport }: Context) {
   const ticket = { state: 'open' as 'open' | 'decided' | 'blocked' };
-  let hasAdvised = false;
-  const advise = (): void => {
-    if (tickets.file() === '' || hasAdvised) return;
-    hasAdvised = true;
-    output.warn(
-      `the batch may have been applied; run the same command again to find out: while ${tickets.file()} exists, the batch cannot be applied twice`,
-    );
-  };
-  onExit(() => {
-    if (ticket.state === 'open') advise();
-  });
+  const advice = (): string | null =>
+    tickets.file() === ''
+      ? null
+      : `Run the same command again with the same data directory. While its ticket ${shellWord(tickets.file())} exists, the write cannot be applied twice.`;
+  output.repeating(() => (ticket.state === 'open' ? advice() : null));
   afterReport(async (isDelivered) => {
     try {
-      if (ticket.state === 'decided') await (isDelivered ? tickets.forget() : advise());
+      if (ticket.state !== 'decided' || tickets.file() === '') return;
+      if (isDelivered) await tickets.forget();
+      else output.warn(`the outcome may not have reached you. ${advice()}`);
     } finally {
       await tickets.unlock();
     }
@@ -88,11 +84,17 @@ export function superviseTicket(tickets: TicketFolder, { output, onExit, afterRe
   return ticket;
 }
 
+/** An error from before the ticket was read says nothing about an interrupted command, so it loses its claim. */
+export function hadNoEffect(error: unknown, tickets: TicketFolder): boolean {
+  if (!tickets.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
+  return Reflect.get(Object(error), 'mayBeApplied') === false;
+}
+
 /** Adds the path of the ticket that is in the way. */
 function blockedError(error: TableError, path = 'its ticket'): Error {
   const hint = error.detail.ticket?.piece
-    ? 'To finish the interrupted write, run its command again; only --program, --fuel and --rounds may differ. Keep its ticket, or lines would be applied twice.'
-    : `To finish the interrupted write, run its command again unchanged. To send this request as a further write, first delete ${shellWord(path)}`;
+    ? 'To finish the interrupted write, run its command again with the same data directory; only --program, --fuel and --rounds may differ. Keep its ticket, or lines would be applied twice.'
+    : `To finish the interrupted write, run its command again unchanged, with the same data directory. To send this request as a further write, first delete ${shellWord(path)}`;
   return withFateOf(error, catalogued(error.code, error.message, hint));
 }
 
@@ -156,7 +158,7 @@ export const tableApply = defineCommand({
     ),
     id: textOption(
       'ID',
-      'Idempotency key: repeats within five minutes apply the batch once, and so does any retry of an interrupted command on this computer.',
+      'Idempotency key: repeats within five minutes apply the batch once, and so does any retry of an interrupted command with the same data directory.',
     ),
     firstSent: textOption(
       'TIME',
@@ -286,10 +288,8 @@ export const tableApply = defineCommand({
           ticket.state = 'blocked';
           throw blockedError(error as TableError, tickets.pathOf(detail.ticket));
         }
-        // The command's own answer, from before it read any input, covers the tickets that it has not read.
-        if (!tickets.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
-        const hadNoEffect = Reflect.get(Object(error), 'mayBeApplied') === false;
-        if (hadNoEffect) output.writing(false);
+        const isUnapplied = hadNoEffect(error, tickets);
+        if (isUnapplied) output.writing(false);
         if (detail?.receipt !== undefined) {
           const { transition, receipt, key, line, cost = null } = detail;
           await saveReceipt(receipt);
@@ -306,7 +306,7 @@ export const tableApply = defineCommand({
               applied ? appliedLines(applied, refusalsFile) : [],
             );
         }
-        if (hadNoEffect || approvalCodes.includes(detail?.code)) ticket.state = 'decided';
+        if (isUnapplied || approvalCodes.includes(detail?.code)) ticket.state = 'decided';
         throw error;
       };
       const display = batchProgress(context, 'applying the batch');

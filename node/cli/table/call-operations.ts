@@ -1,10 +1,12 @@
 /** Runs each kind of operation for `table call`, and prints its result. */
 import { counted, plainText, withoutControls } from '../../base/text.ts';
 import type { TableSession } from '../../client/tables/session.ts';
+import { writerParts } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
+import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';
-import { attemptTransaction } from '../../client/typed/calls.ts';
+import { attemptTransaction, type OperationOutcome } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { askProgram } from '../../client/typed/reads.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -13,7 +15,7 @@ import { usageError } from '../frame/error.ts';
 import { durationMs } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { costLine, firstLines } from './applied-lines.ts';
-import { superviseTicket, ticketsOf } from './apply.ts';
+import { hadNoEffect, superviseTicket, ticketsOf } from './apply.ts';
 import { rowsToImport } from './import/import.ts';
 import { type inputFileOptions, openInputFile } from './input-file.ts';
 import { printResult } from './open.ts';
@@ -56,27 +58,62 @@ async function callQuery({ context, access, operation, input, maxAge }: Operatio
   printResult(context, answer, [JSON.stringify(answer.value)]);
 }
 
-async function callTransaction({
-  context,
-  access,
-  operation,
-  input,
-  id,
-  createdMs,
-}: OperationCall) {
+const resumedWarning =
+  'an earlier attempt already applied this operation; running the command again will apply it a second time';
+
+async function callTransaction(call: OperationCall) {
+  const { context, access, operation, input, id, createdMs } = call;
+  if (id === undefined) return callWithTicket(call);
+  context.output.repeating(
+    () => 'With the same --id and --created-ms, a repeat of this command cannot be applied twice.',
+  );
+  const outcome = await attemptTransaction(access, operation, input, { id, createdMs: createdMs! });
+  if (outcome.repeated)
+    context.output.note('this id was already applied, so this is its earlier reply');
+  printOutcome(call, outcome);
+}
+
+/** A ticket protects the call, because an id would limit the length of its reply. */
+async function callWithTicket(call: OperationCall) {
+  const { context, session, address, operation, input, fuel } = call;
+  const folder = await ticketsOf(context, call.dataDir);
+  const ticket = superviseTicket(folder, context);
+  const parts = writerParts(session, address, { entry: 'transact', fuel });
+  let repeated = false;
+  const writer = openWriter({
+    ...parts,
+    apply: async (bytes, count, options) => {
+      const applied = await parts.apply(bytes, count, { ...options, tickets: folder.ofCall });
+      context.output.writing(true);
+      repeated = applied.resumed;
+      return applied;
+    },
+  });
+  const send: TableAccess['send'] = async (line) => ({
+    ...(await writer.send(line)),
+    prove: () => Promise.reject(new Error('the command proves no outcome')),
+  });
+  try {
+    const outcome = await attemptTransaction({ send }, operation, input);
+    if (repeated && outcome.ok) context.output.warn(resumedWarning);
+    printOutcome(call, { ...outcome, repeated });
+    ticket.state = 'decided';
+  } catch (error) {
+    if (hadNoEffect(error, folder)) ticket.state = 'decided';
+    throw error;
+  }
+}
+
+function printOutcome(
+  { context, operation }: OperationCall,
+  { prove: _, ...outcome }: OperationOutcome,
+): void {
   const { output } = context;
-  const once = id === undefined ? {} : { id, createdMs: createdMs! };
-  output.writing(true);
-  const { prove: _, ...outcome } = await attemptTransaction(access, operation, input, once);
   if (!outcome.ok) {
     if (output.json) output.result(outcome, '');
     throw new RefusalError(operation, { ...outcome, reason: withoutControls(outcome.reason) });
   }
-  output.note(
-    outcome.repeated
-      ? 'this id was already applied, so this is its earlier reply'
-      : `version ${outcome.version}`,
-  );
+  if (!outcome.repeated) output.note(`version ${outcome.version}`);
   printResult(context, outcome, [JSON.stringify(outcome.reply)]);
 }
 
@@ -114,9 +151,7 @@ async function callBulk(call: OperationCall) {
   const outcome = await withProgress(call, (options) =>
     runBulkOperation(access, operation, input, { ...options, tickets: folder }),
   ).catch(async (error: unknown) => {
-    // An error from before the ticket was read says nothing about an interrupted command.
-    if (!folder.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
-    if (Reflect.get(Object(error), 'mayBeApplied') === false) ticket.state = 'decided';
+    if (hadNoEffect(error, folder)) ticket.state = 'decided';
     if (error instanceof TableError && error.detail.receipt !== undefined) {
       context.output.note(costLine(error.detail.cost ?? null));
       if (file !== undefined) await writeTarget(file, error.detail.receipt);
@@ -124,16 +159,13 @@ async function callBulk(call: OperationCall) {
     throw error;
   });
   const { resumed, receipt } = outcome.batches[0]!;
-  if (resumed)
-    context.output.warn(
-      'an earlier attempt already applied this operation; running the command again will apply it a second time',
-    );
+  if (resumed) context.output.warn(resumedWarning);
   if (file !== undefined) await writeTarget(file, receipt);
   await printBatches(call, outcome, `applied ${operation}`);
   ticket.state = 'decided';
 }
 
-/** An import never changes an existing row, so it is safe to repeat without a ticket. */
+/** An import never changes an existing row, so it needs no ticket. */
 async function callImport(call: OperationCall) {
   const { context, access, operation } = call;
   const hint = 'Add --from FILE --key COLUMN.';

@@ -112,8 +112,8 @@ export const tableCall = defineCommand({
             known ??
             checkedKind((await describeTable(access).catch(withoutFate)).operations, values);
           if (kind !== 'query' && use === 'read') return await call('write', kind);
-          if (kind !== 'bulk')
-            context.output.writing(kind === 'query' ? null : values.id !== undefined);
+          const hasTicket = kind === 'bulk' || kind === 'transaction';
+          if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
           await callers[kind]({ ...values, context, session, address, access, input, fuel });
         } catch (error) {
           if (!(error instanceof DefinitionMistake)) throw error;

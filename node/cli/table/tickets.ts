@@ -3,6 +3,8 @@
  *
  * A ticket is the file NAME.json. Release 0.5 used NAME-VERSION.json with `--expect`. A running command
  * holds NAME.lock, which tells its ticket from one that was abandoned.
+ *
+ * Equal transactions of `table call` may run together, so each has a ticket call-NAME-RANDOM.json of its own.
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,6 +46,8 @@ const ticketSchema = z.object({
 });
 
 export type TicketFolder = TicketKeeper & {
+  /** For a transaction without an id. It takes over one abandoned ticket of an equal call, if there is any. */
+  readonly ofCall: TicketKeeper;
   /** Call this once the user has been told the outcome of the batch. */
   readonly forget: () => Promise<void>;
   /** The path of this command's ticket, or '' if there is none. */
@@ -59,6 +63,7 @@ export type TicketFolder = TicketKeeper & {
 };
 
 const isOfId = (name: string): boolean => name.startsWith('id-');
+const isOfCall = (name: string): boolean => name.startsWith('call-');
 
 /** Makes a handler that ignores these errors of the operating system. */
 const ignoring =
@@ -68,7 +73,7 @@ const ignoring =
   };
 const unwritableCodes = ['ENOENT', 'ENOTDIR', 'EEXIST', 'EACCES', 'EPERM', 'EROFS', 'ENOSPC'];
 
-/** @param warn - Called if an id gets no ticket. The id still protects its write for five minutes. */
+/** @param warn - Called if a write goes on without a ticket. An id still protects it for five minutes. */
 export async function ticketFolder(
   directory: string | null,
   warn: (text: string) => void = () => {},
@@ -100,29 +105,67 @@ export async function ticketFolder(
     await trial?.release();
     return trial === null;
   };
-  /** A write with an id also works from a read-only container. */
-  const optionalForId = (name: string, work: () => Promise<void>): Promise<void> =>
+  /** An id or a call also works from a read-only container, but a call must not leave an outdated ticket. */
+  const ifWritable = (name: string, work: () => Promise<void>): Promise<void> =>
     work().catch((error: unknown) => {
-      ignoring(...(isOfId(name) ? unwritableCodes : []))(error);
-      if (!hasWarned)
-        warn(`${folder} cannot be written, so a retry of this id is safe for only five minutes`);
+      const isOptional = isOfId(name) || (isOfCall(name) && own.file === '');
+      ignoring(...(isOptional ? unwritableCodes : []))(error);
+      const risk = isOfId(name)
+        ? 'a retry of this id is safe for only five minutes'
+        : 'a retry of this call can apply it twice';
+      if (!hasWarned) warn(`${folder} cannot be written, so ${risk}`);
       hasWarned = true;
     });
+  const open = (name: string): Promise<void> =>
+    ifWritable(name, async () => {
+      await makeFolder(folder, 0o700);
+      lock ??= await tryLockTicket(pathOf(name, 'lock'));
+    });
+  const set: TicketKeeper['set'] = (name, ticket) =>
+    ifWritable(name, async () => {
+      const path = pathOf(name, 'json');
+      const draft = `${path}.${crypto.randomUUID()}`;
+      await writeFile(draft, JSON.stringify(ticket), { flush: true });
+      await rename(draft, path);
+      if (own.file !== '' && own.file !== path) await rm(own.file, { force: true });
+      await flushFolder(folder);
+      own = { name, file: path };
+    });
+  const unlock = async (): Promise<void> => {
+    await lock?.release();
+    lock = null;
+  };
+  const claimForCall = async (batch: string): Promise<void> => {
+    for (const name of await namesOfBatch(`call-${batch}`)) {
+      lock = await tryLockTicket(pathOf(name, 'lock'));
+      // Its command may have finished since the folder was listed.
+      if (lock !== null && (await read(name)) !== undefined) {
+        own = { name, file: pathOf(name, 'json') };
+        return;
+      }
+      await unlock();
+    }
+    own = { name: `call-${batch}-${crypto.randomUUID()}`, file: '' };
+    await open(own.name);
+  };
   return {
+    ofCall: {
+      get: async (batch) => {
+        isOpened = true;
+        if (own.name === '') await claimForCall(batch);
+        return own.file === '' ? undefined : read(own.name);
+      },
+      // A retry with another fuel limit is still a retry.
+      set: (_, ticket) => set(own.name, { ...ticket, terms: {} }),
+    },
     file: () => own.file,
     pathOf: (ticket) => paths.get(ticket),
     isOpened: () => isOpened,
     isEmpty: async () => (await names()).length === 0,
-    unlock: async () => {
-      await lock?.release();
-      lock = null;
-    },
+    unlock,
     get: async (name) => {
       isOpened = true;
-      await optionalForId(name, async () => {
-        await makeFolder(folder, 0o700);
-        lock ??= await tryLockTicket(pathOf(name, 'lock'));
-      });
+      await open(name);
       // The ledger applies an id once, so its calls may run together.
       if (lock === null && !isOfId(name))
         throw new TableError(
@@ -146,16 +189,7 @@ export async function ticketFolder(
       }
       return found;
     },
-    set: (name, ticket) =>
-      optionalForId(name, async () => {
-        const path = pathOf(name, 'json');
-        const draft = `${path}.${crypto.randomUUID()}`;
-        await writeFile(draft, JSON.stringify(ticket), { flush: true });
-        await rename(draft, path);
-        if (own.file !== '' && own.file !== path) await rm(own.file, { force: true });
-        await flushFolder(folder);
-        own = { name, file: path };
-      }),
+    set,
     forget: async () => {
       if (own.file !== '') await rm(own.file, { force: true });
       own = { ...own, file: '' };

@@ -41,8 +41,9 @@ class Applied:
     """An order that was applied, and has made `version`. `receipt` is a file for `verify`.
 
     `outcomes` is in the order of the messages. It is None if the node did not provide the verified
-    outcomes; repeat the call to fetch them. It is also None if a compiled program has refused
-    one of several messages for a key without saying which. Only `repeated` is the node's word.
+    outcomes. A repeat fetches them, but only while its id protects it. It is also None if a
+    compiled program has refused one of several messages for a key without saying which. Only
+    `repeated` is the node's word.
     """
 
     version: int

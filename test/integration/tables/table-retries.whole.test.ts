@@ -223,7 +223,7 @@ test('each error of a command that writes says whether the write may have been a
 test('the ticket stays if the outcome cannot be printed', async () => {
   const payment = newPayment();
   const { err } = await payment.run('table apply bank pay.jsonl', { isOutputFull: true });
-  expect(err).toContain('run the same command again');
+  expect(err).toContain('Run the same command again with the same data directory');
   const truncated = async function* () {
     yield Buffer.from('{"key":"rich","message":{"to":');
   };

@@ -76,3 +76,33 @@ test('only a write with an id goes on without a usable folder', async () => {
   expect(warnings).toEqual([expect.stringContaining('only five minutes')]);
   await expect(tickets.get('batch')).rejects.toThrow();
 });
+
+test('equal calls run together, and each retry takes over one abandoned ticket', async () => {
+  const directory = newDirectory();
+  const start = async (batch = 'pay') => {
+    const folder = await ticketFolder(directory);
+    onTestFinished(folder.unlock);
+    return { ...folder, earlier: (await folder.ofCall.get(batch))?.tag };
+  };
+  const first = await start();
+  await first.ofCall.set('pay', ticket('1'));
+  const second = await start();
+  await second.ofCall.set('pay', ticket('2'));
+  expect(second.earlier).toBeUndefined();
+  await Promise.all([first.unlock(), second.unlock()]);
+  expect((await start('other')).earlier).toBeUndefined();
+  const retries = [await start(), await start(), await start()];
+  expect(retries.map(({ earlier }) => earlier).sort()).toEqual(['1', '2', undefined]);
+  for (const retry of retries) await retry.forget();
+  expect(await first.isEmpty()).toBe(true);
+});
+
+test('a call whose ticket cannot be stored goes on with a warning, and names no ticket', async () => {
+  const directory = newDirectory();
+  writeFileSync(join(directory, 'table-batches'), '');
+  const warnings: string[] = [];
+  const folder = await ticketFolder(directory, (text) => warnings.push(text));
+  expect(await folder.ofCall.get('pay')).toBeUndefined();
+  await folder.ofCall.set('pay', ticket('1'));
+  expect([folder.file(), warnings]).toEqual(['', [expect.stringContaining('apply it twice')]]);
+});
