@@ -2,11 +2,11 @@
  * Keeps a writer from sending messages whose callers would leave before the outcome arrives.
  *
  * A message with a timeout may wait in the writer for half of it. It is sent once the unfinished orders are
- * expected to take at most 40% of the time that it has left, and is otherwise refused. A prediction can
- * only delay a message, and an idle writer makes none, so a stall cannot lead to lasting refusals.
+ * expected to take at most 40% of the time that it has left. Only a message that has waited is refused, and
+ * an idle writer always sends, so a stall cannot lead to lasting refusals.
  *
- * The first refusal shows that calls arrive faster than the table runs them. Until the queue is empty
- * again, messages wait much less, so that their callers can turn elsewhere.
+ * The writer is *overloaded* from a refusal until its queue is empty, and whenever the queue is longer than
+ * a saturated table can run within that wait. Messages then wait much less, so their callers learn of it early.
  */
 import { orderBytesMax } from '../../../../protocol/table/order-formats.ts';
 import { backlogBytesMin } from './backlog.ts';
@@ -24,8 +24,8 @@ const quickFactor = 2;
 export type TimedMessage = { readonly queuedMs: number; readonly timeoutMs: number };
 
 export type OverloadGuard = {
-  /** Whether a waiting message must be refused. If so, the writer counts as overloaded. */
-  readonly refuses: (message: TimedMessage) => boolean;
+  /** Whether a message must be refused, with about `queuedBytes` waiting behind it. */
+  readonly refuses: (message: TimedMessage, queuedBytes: number) => boolean;
   /** Whether a message can be sent now, in an order that has `bytes` up to its end. */
   readonly hasTime: (message: TimedMessage, bytes: number, isFirst: boolean) => boolean;
   /** Notes that no message is waiting. */
@@ -43,9 +43,13 @@ export function overloadGuard(now: () => number): OverloadGuard {
   /** The rate at which orders ended while the latest one was under way. */
   let bytesPerMs = Infinity;
   let isQuick = true;
+  /** Whether that rate is the table's limit, and not just the result of a stall or of few calls. */
+  let isSaturated = false;
   return {
-    refuses: ({ queuedMs, timeoutMs }) => {
-      const share = timeoutMs <= refusedTimeoutMs ? waitShare.overloaded : waitShare.usual;
+    refuses: ({ queuedMs, timeoutMs }, queuedBytes) => {
+      const isQueueTooLong = isSaturated && queuedBytes / bytesPerMs > waitShare.usual * timeoutMs;
+      const isOverloaded = isQueueTooLong || timeoutMs <= refusedTimeoutMs;
+      const share = isOverloaded ? waitShare.overloaded : waitShare.usual;
       const isLate = now() - queuedMs > Math.max(waitMsMin, share * timeoutMs);
       if (isLate) refusedTimeoutMs = Math.max(refusedTimeoutMs, timeoutMs);
       return isLate;
@@ -75,6 +79,7 @@ export function overloadGuard(now: () => number): OverloadGuard {
         if (wasQuick && !isApplied) return;
         isQuick = wasQuick;
         bytesPerMs = (endedBytes - then.endedBytes) / ms;
+        isSaturated = !wasQuick && endedBytes - then.endedBytes >= backlogBytesMin;
       };
     },
   };

@@ -94,6 +94,13 @@ test.each<TablePlan>([
   expect(early.length).toBeGreaterThan(ends.refused.length / 2);
 });
 
+test('a fast table refuses the surplus before a long queue has built up', async () => {
+  const { ends, offer } = modelTable({ perSecond: 400 });
+  await offer(400, 25_000, 30_000);
+  expect(ends.timedOut).toBe(0);
+  expect(ends.refused[0]!.afterMs).toBeLessThan(15_000);
+});
+
 test('calls without a timeout are never refused', async () => {
   const { ends, offer } = modelTable({ perSecond: 20 });
   await offer(20, 30_000);
