@@ -1,8 +1,9 @@
 /** The context of a command: its output, its abort signal, and its access to the process. */
 import type { Output } from './output.ts';
+import type { WriteNotes } from './write-report.ts';
 
 export type Context = {
-  readonly output: Output;
+  readonly output: Output & WriteNotes;
   /** Whether standard output is a terminal. */
   readonly isTerminal?: boolean;
   /** Fires when the command is interrupted. Soon afterward, the cleanups run and the process exits. */

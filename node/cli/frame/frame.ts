@@ -42,6 +42,7 @@ import {
   type StandardOutput,
   standardOutput,
 } from './standard-output.ts';
+import { type WriteNotes, withWriteReport } from './write-report.ts';
 
 /** Signals that end a command, and EPIPE for closed output. */
 export type Stop = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'EPIPE';
@@ -111,7 +112,7 @@ export async function runCommandLine(
     return afterParsing(error, words, program, commander, surroundings);
   }
   const options = commander.opts();
-  const output = openOutput({ ...surroundings, ...globals(options) });
+  const output = withWriteReport(openOutput({ ...surroundings, ...globals(options) }));
   if (found === null) return report(output, usageError('no command', 'See: anwansi --help'), false);
   const verbose = options.verbose > 0 || (environment.ANWANSI_DEBUG ?? '') !== '';
   return perform(found, output, surroundings, verbose);
@@ -144,7 +145,7 @@ function resolvePath({ directory }: ProcessInterface, path: string): string {
 
 async function perform(
   { run, stopMsMax, isServer }: FoundCommand,
-  output: OutputFrame,
+  output: OutputFrame & WriteNotes,
   surroundings: ProcessInterface,
   verbose: boolean,
 ): Promise<number> {
@@ -355,7 +356,9 @@ function afterParsing(
   if (error instanceof CommanderError && error.code === 'commander.help')
     return error.exitCode === 0 ? exitCodes.done : exitCodes.usage;
   const json = words.includes('--json');
-  const output = openOutput({ ...surroundings, ...globals(commander.opts()), json });
+  const output = withWriteReport(
+    openOutput({ ...surroundings, ...globals(commander.opts()), json }),
+  );
   const called = commandWords(words, commander);
   if (commands.some(({ name, writes }) => writes && `${name} ` === called)) output.writing(false);
   if (!(error instanceof CommanderError)) return report(output, error, false);

@@ -3,7 +3,6 @@ import { styleText } from 'node:util';
 import { spanText, withoutControls, withoutPasswords } from '../../base/text.ts';
 import type { Blame } from '../../program/machine-error.ts';
 import { asCalled } from './command-name.ts';
-import { type WriteNotes, writeReport } from './write-report.ts';
 
 /** An output stream: `process.stdout`, or a stand-in for tests. */
 export type TextStream = {
@@ -15,7 +14,7 @@ export type TextStream = {
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 
 /** The output of a command. */
-export type Output = WriteNotes & {
+export type Output = {
   /**
    * Prints the result; call it once. `shown` goes to standard output. A string gets a trailing
    * newline, and bytes get one only on a terminal. With `--json`, `data` goes into the JSON document
@@ -94,7 +93,6 @@ export function openOutput(options: OutputOptions): OutputFrame {
   let answered = false;
   let display: Progress | null = null;
   let streams = false;
-  const { complete, ...writeNotes } = writeReport();
   const names = new Map<string, string>();
   const named = (text: string): string =>
     [...names].reduce((renamed, [path, name]) => renamed.replaceAll(path, () => name), text);
@@ -115,7 +113,6 @@ export function openOutput(options: OutputOptions): OutputFrame {
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,
-    ...writeNotes,
     result: (value, shown, isVerbatim = false) => {
       answered = true;
       display?.clear();
@@ -146,8 +143,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
       display = startProgress(quiet ? null : stderr, terminal);
       return display;
     },
-    end: (given, success) => {
-      const error = given && complete(given);
+    end: (error, success) => {
       display?.end();
       if (error !== null) {
         line(`${style('red', `error ${error.code}`)} ${harmless(error.message)}`);

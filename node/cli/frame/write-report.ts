@@ -4,12 +4,7 @@
  * An error's code cannot say that, because the same failure ends a write with an id, with a ticket or with
  * neither. So a repeat counts as unsafe unless the command has named what protects it.
  */
-
-type ReportedError = {
-  readonly hint: string;
-  readonly retryable: boolean;
-  readonly mayBeApplied?: boolean;
-};
+import type { OutputError, OutputFrame } from './output.ts';
 
 /** What a command tells the frame about its write. */
 export type WriteNotes = {
@@ -27,25 +22,25 @@ const unsafeAdvice =
 const earlierAdvice =
   'This attempt sent nothing. If it is a retry, keep its options and its data directory when you try again.';
 
-export function writeReport(): WriteNotes & {
-  readonly complete: <Reported extends ReportedError>(error: Reported) => Reported;
-} {
+export function withWriteReport(output: OutputFrame): OutputFrame & WriteNotes {
   let fate: Parameters<WriteNotes['writing']>[0] = null;
   let safeAdvice = (): string | null => null;
+  const complete = (error: OutputError): OutputError => {
+    const mayBeApplied = error.mayBeApplied ?? (fate === null ? undefined : fate !== false);
+    if (mayBeApplied === undefined) return error;
+    if (!mayBeApplied) return { ...error, mayBeApplied };
+    const advice = safeAdvice() ?? (fate === 'earlier' ? earlierAdvice : null);
+    const hint = `${advice ?? unsafeAdvice}\n${error.hint}`.trimEnd();
+    return { ...error, mayBeApplied, hint, retryable: error.retryable && advice !== null };
+  };
   return {
+    ...output,
     writing: (mayBeApplied) => {
       fate = mayBeApplied;
     },
     repeating: (advice) => {
       safeAdvice = advice;
     },
-    complete: (error) => {
-      const mayBeApplied = error.mayBeApplied ?? (fate === null ? undefined : fate !== false);
-      if (mayBeApplied === undefined) return error;
-      if (!mayBeApplied) return { ...error, mayBeApplied };
-      const advice = safeAdvice() ?? (fate === 'earlier' ? earlierAdvice : null);
-      const hint = `${advice ?? unsafeAdvice}\n${error.hint}`.trimEnd();
-      return { ...error, mayBeApplied, hint, retryable: error.retryable && advice !== null };
-    },
+    end: (error, success) => output.end(error && complete(error), success),
   };
 }

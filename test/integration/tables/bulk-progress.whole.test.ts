@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RoundProgress, TableView } from '../../../node/api-schema/table-views.ts';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { openOutput } from '../../../node/cli/frame/output.ts';
+import { withWriteReport } from '../../../node/cli/frame/write-report.ts';
 import { batchProgress } from '../../../node/cli/table/progress.ts';
 import { openTables } from '../../../node/client/tables/tables.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
@@ -56,7 +57,10 @@ function logOf(runs: readonly Round[]): string {
   const output = openOutput({ ...options, stdout: stream, stderr: stream });
   let nowMs = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  const display = batchProgress({ output, onExit: () => {} }, 'applying the batch');
+  const display = batchProgress(
+    { output: withWriteReport(output), onExit: () => {} },
+    'applying the batch',
+  );
   for (const run of runs) {
     display.report(run);
     nowMs += 600_000;

@@ -3,11 +3,11 @@
 import { expect, test } from 'vitest';
 import { codeCatalogue } from '../../../../node/base/codes.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
-import type { Output } from '../../../../node/cli/frame/output.ts';
+import type { WriteNotes } from '../../../../node/cli/frame/write-report.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 
-async function errorOf(code: string, prepare: (output: Output) => void, hasEarlierRun = false) {
+async function errorOf(code: string, prepare: (output: WriteNotes) => void, hasEarlierRun = false) {
   const pay = defineCommand({
     name: 'pay',
     summary: 'Fail.',
@@ -21,7 +21,7 @@ async function errorOf(code: string, prepare: (output: Output) => void, hasEarli
   return (await runWords([pay], ['pay', '--json'])).document.errors[0];
 }
 
-const send = (output: Output): void => output.writing(true);
+const send = (output: WriteNotes): void => output.writing(true);
 const warning = /^A repeat of this command can apply the write again/;
 const promise = /(applied|batch) twice|batch only once|is safe|same command again/;
 

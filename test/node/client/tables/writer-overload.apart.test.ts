@@ -58,7 +58,8 @@ function modelTable({ perSecond, delayMs = 300, isSeatDown = false, bytes = 120 
   });
   let serial = 0;
   const pay = (timeoutMs?: number): void => {
-    const [key, sentMs] = [`k${serial++}`, Date.now()];
+    const key = `k${serial++}`;
+    const sentMs = Date.now();
     writer.send({ key, message: 'x'.repeat(bytes) }, { timeoutMs }).then(
       () => ends.answered++,
       ({ overloaded, mayBeApplied }: WriteError) => {
