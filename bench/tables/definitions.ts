@@ -40,7 +40,7 @@ export function buildTransfers(entry: string): Promise<Uint8Array> {
     name: 'transfers',
     version: '1',
     language: 'ts',
-    runtime: 2,
+    runtime: 3,
     cut: { kind: 'lines' },
     sources: [join(import.meta.dirname, 'transfers')],
     entry,

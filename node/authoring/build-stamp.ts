@@ -30,15 +30,13 @@ export type SourceHashes = {
 };
 
 /** Tells a runtime from its drafts before its release. */
-function runtimeHash({ recipe }: Project): string {
-  const contentsOf = (cwd: string, pattern: string): Buffer[] =>
-    globSync(pattern, { cwd })
-      .sort()
-      .map((file) => readFileSync(join(cwd, file)));
-  const isSecond = recipe.runtime === 2;
-  const folder = join(runtimesFolder, isSecond ? 'javascript-2' : 'transactions');
-  const library = isSecond ? contentsOf(fileURLToPath(definitionSources), '*.ts') : [];
-  return sha256(Buffer.concat([...contentsOf(folder, '**/*.{js,wasm}'), ...library]));
+function runtimeHash({ recipe: { runtime = 1 } }: Project): string {
+  const cwd = join(runtimesFolder, runtime === 1 ? 'transactions' : `javascript-${runtime}`);
+  const files = globSync('**/*.{js,wasm}', { cwd })
+    .sort()
+    .map((file) => readFileSync(join(cwd, file)));
+  const library = runtime === 1 ? '' : Object.values(definitionSources(runtime)).join('');
+  return sha256(Buffer.concat([...files, Buffer.from(library)]));
 }
 
 const runtimesFolder = fileURLToPath(new URL('../../programs/runtime/', import.meta.url));
@@ -55,8 +53,8 @@ export function asidePath({ target }: Project): string {
 
 /** The content of a stamp file. */
 export function stampText(project: Project, module: Uint8Array, hashes: SourceHashes): string {
-  const { language, runtime } = project.recipe;
-  const hasRuntime = runtime === 2 || (isJavaScript(language) && exportsTransact(module));
+  const { language, runtime = 1 } = project.recipe;
+  const hasRuntime = runtime > 1 || (isJavaScript(language) && exportsTransact(module));
   const stamp = {
     module: sha256(module),
     ...hashes,

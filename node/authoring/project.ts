@@ -80,7 +80,7 @@ const projectSchema = z.strictObject({
   runtime: z
     .literal(
       runtimeVersions,
-      `expected ${runtimeVersions.join(' or ')}; a later runtime needs a later release`,
+      `expected one of ${runtimeVersions.join(', ')}; a later runtime needs a later release`,
     )
     .optional(),
   cut: z.discriminatedUnion('kind', [

@@ -7,7 +7,7 @@
  * A step cannot read the settings, so a writer's message *claims* their value. The claim is sent to the real
  * row, whose refusal in round 2 fails the whole batch.
  */
-import { hasOnly, isRecord, parserOf, type ValueParser } from './checks.ts';
+import { hasOnly, taking } from './checks.ts';
 import {
   type CollectionRules,
   collectionRules,
@@ -17,7 +17,9 @@ import {
 } from './indexes.ts';
 import { idOfKey, indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
 import { type Refuser, refusalText } from './refusals.ts';
-import { settingsParser } from './rows.ts';
+import { settingsRules } from './rows.ts';
+import { parserOf, type ValueParser } from './schemas.ts';
+import { type StoredText, sorted } from './stored.ts';
 import type { TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `step`. It is one object for all messages of a call. */
@@ -41,6 +43,9 @@ type StepState = {
   readonly operations: ReadonlyMap<unknown, BulkOperation>;
   readonly parseSettings: ValueParser;
   readonly refuse: Refuser;
+  /** The `refuse` of an author's code. */
+  readonly ownRefuse: Refuser;
+  readonly textOf: StoredText;
   context: PlainStepContext;
   /** The claims that this call has sent, by `claimName`. */
   sent: Map<string, CheckedClaim>;
@@ -50,20 +55,12 @@ type StepState = {
 };
 
 const removal = {};
-const remove = (): object => removal;
+const remove = taking(0, 'remove', () => removal);
 const bulkFields = ['bulk', 'settings', 'input'];
 const reindexFields = ['reindex', 'from', 'to'];
 
 export function checkAllowed({ allow }: TableOperation, caller: object, refuse: Refuser): void {
   if (allow!(caller) !== true) refuse('not-allowed', 'this writer may not run the operation');
-}
-
-/** A copy whose fields are in the order of a stored row. */
-function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted);
-  if (!isRecord(value)) return value;
-  const names = Object.keys(value).filter((name) => value[name] !== undefined);
-  return Object.fromEntries(names.sort().map((name) => [name, sorted(value[name])]));
 }
 
 /** The rows of a call share the settings and the input, so a change would depend on how the batch is split. */
@@ -76,7 +73,7 @@ function frozen<T>(value: T): T {
 function checkedClaim(
   { context, parseSettings, refuse }: StepState,
   operation: BulkOperation,
-  { settings: copy = null, input = null }: Record<string, unknown>,
+  { settings: copy = null, input }: Record<string, unknown>,
 ): CheckedClaim {
   const text = JSON.stringify(copy);
   const settings = parseSettings(copy);
@@ -84,9 +81,38 @@ function checkedClaim(
   return frozen({ text, settings, input: context.isEach ? operation.parse(input) : null });
 }
 
+/** Returns the row to store. That is the stored one if the operation skips it. */
+function bulkResult(
+  state: StepState,
+  operation: BulkOperation,
+  { settings, input }: CheckedClaim,
+  id: string,
+  stored: unknown,
+): unknown {
+  const { textOf, ownRefuse: refuse } = state;
+  const { key, from, timeMs } = state.context;
+  const rules = state.collections.get(operation.collection)!;
+  const row = rules.read(key, stored);
+  const text = textOf(row);
+  const context = { id, row, settings, writer: from.writer, timeMs, refuse, remove };
+  const result = operation.run!(context, input);
+  if (state.failure !== null) throw state.failure;
+  if (result === removal) return null;
+  // The operation may have changed the row in place.
+  if (result === row && textOf(row) === text) return stored;
+  return rules.parse(key, result, () => (row === stored ? JSON.parse(text!) : stored));
+}
+
+function importedRow(state: StepState, rules: CollectionRules, given: unknown, stored: unknown) {
+  const { key } = state.context;
+  const row = rules.parse(key, given, () => null);
+  const isOther = stored !== null && state.textOf(stored) !== state.textOf(row);
+  return isOther ? state.refuse('row-exists', key) : row;
+}
+
 function changeRow(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
   const { refuse } = state;
-  const { key, from, timeMs, isEach, send } = state.context;
+  const { key, isEach, send } = state.context;
   const operation = state.operations.get(message.bulk);
   // Lines could choose the rows of a bulk operation, or visit one twice.
   if (operation?.kind !== (isEach ? 'bulk' : 'import'))
@@ -101,20 +127,9 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
   const rules = state.collections.get(name)!;
   // An index function gets a copy, because it may change its argument.
   const before = rules.hasIndexes ? rules.storedEntries(id, sorted(row)) : [];
-  const context = {
-    id,
-    row,
-    settings: claim.settings,
-    writer: from.writer,
-    timeMs,
-    refuse,
-    remove,
-  };
-  const result = isEach ? operation.run!(context, claim.input) : message.input;
-  if (state.failure !== null) throw state.failure;
-  const changed = result === removal ? null : rules.parse(result);
-  if (!isEach && row !== null && JSON.stringify(row) !== JSON.stringify(sorted(changed)))
-    refuse('row-exists', key);
+  const changed = isEach
+    ? bulkResult(state, operation, claim, id, row)
+    : importedRow(state, rules, message.input, row);
   if (rules.hasIndexes) moveEntries(id, before, rules.entriesFor(id, sorted(changed)), send);
   if (sent === undefined) {
     send(settingsKey, claim.text);
@@ -127,6 +142,16 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
 
 const isSliceBound = (bound: unknown): bound is number =>
   Number.isInteger(bound) && (bound as number) >= 0 && (bound as number) <= sliceCount;
+
+/** Returns the row to store. Entries follow from the stored row, so it gets its defaults if an index needs one. */
+function sendEntries({ context }: StepState, rules: CollectionRules, id: string, stored: unknown) {
+  const row = rules.read(context.key, stored);
+  const entries = rules.entriesFor(id, sorted(row));
+  moveEntries(id, [], entries, context.send);
+  if (row === stored) return stored;
+  const withoutDefaults = rules.storedEntries(id, sorted(stored));
+  return entries.every((entry, at) => entry === withoutDefaults[at]) ? stored : row;
+}
 
 /** All entries of the slices delete themselves, and their rows send the right ones again. */
 function reindex(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
@@ -144,11 +169,11 @@ function reindex(state: StepState, row: unknown, message: Record<string, unknown
   if (key.startsWith(`${name}.`)) return typeof row === 'string' && !isInSlices(row) ? row : null;
   const id = idOfKey(name as string, key);
   if (id === null) return row;
-  if (isInSlices(id)) moveEntries(id, [], rules.entriesFor(id, sorted(row)), send);
+  const kept = isInSlices(id) ? sendEntries(state, rules, id, row) : row;
   // If all rows came from an edit, there is no state that round 1 could reach.
   if (!state.hasSentSlices) send(indexStatePrefix + name, { from, to });
   state.hasSentSlices = true;
-  return row;
+  return kept;
 }
 
 function deliver({ context, collections }: StepState, row: unknown, message: unknown): unknown {
@@ -161,7 +186,7 @@ function deliver({ context, collections }: StepState, row: unknown, message: unk
   return message === null ? nextState(stored) : nextState(stored ?? {}, message as SliceRange);
 }
 
-export function stepOf({ data, operations }: TableDefinition): PlainStep {
+export function stepOf({ data, operations }: TableDefinition, textOf: StoredText): PlainStep {
   /** A line is refused alone. A message for each row is atomic, so its refusal fails the batch. */
   const refuse: Refuser = (code, text) => {
     if (!state.context.isEach) return state.context.refuse(refusalText(code, text));
@@ -170,7 +195,10 @@ export function stepOf({ data, operations }: TableDefinition): PlainStep {
   };
   const state: StepState = {
     collections: new Map(
-      Object.entries(data.rows).map(([name, one]) => [name, collectionRules(name, one, refuse)]),
+      Object.entries(data.rows).map(([name, one]) => [
+        name,
+        collectionRules(name, one, refuse, textOf),
+      ]),
     ),
     operations: new Map(
       Object.entries(operations).map(([name, one]) => [
@@ -178,8 +206,10 @@ export function stepOf({ data, operations }: TableDefinition): PlainStep {
         { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse) },
       ]),
     ),
-    parseSettings: settingsParser(data, refuse),
+    parseSettings: settingsRules(data, refuse, textOf).read,
     refuse,
+    ownRefuse: taking(2, 'refuse', refuse),
+    textOf,
     context: null as never,
     sent: new Map(),
     hasSentSlices: false,

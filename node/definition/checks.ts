@@ -1,6 +1,4 @@
-/** Checks values against their schemas, and finds mistakes in the use of the library. */
-import type { BuiltInRefusal, Refuser } from './refusals.ts';
-import type { SchemaResult, StandardSchema } from './types.ts';
+/** Finds mistakes in the use of the library. */
 
 /** A mistake in the code that uses the library. */
 export class DefinitionMistake extends TypeError {
@@ -37,34 +35,24 @@ export function checkSchema(owner: string, schema: unknown): void {
   demand(isSchema, `${owner} needs a Standard Schema, such as one of Valibot or Zod`);
 }
 
-/** Returns the schema's output, or refuses the call. */
-export type ValueParser = (value: unknown) => unknown;
+/** An argument such as `{ merge: true }` must not be ignored. Null and undefined count as absent. */
+export function checkSurplus(count: number, name: string, given: readonly unknown[]): void {
+  // As in `ids.map(db.accounts.get)`, which also passes an index and the array.
+  const [item, index, array] = given;
+  const isCallback = given.length === 3 && Array.isArray(array) && array[index as number] === item;
+  if ((count === 1 && isCallback) || given.slice(count).every((one) => one == null)) return;
+  const expected = count === 1 ? '1 argument' : `${count} arguments`;
+  throw new DefinitionMistake(`${name} takes ${expected}, but got ${given.length}`);
+}
 
-/** @param subject - Begins the path of a field in a refusal. */
-export function parserOf(
-  schema: StandardSchema | undefined,
-  subject: string,
-  code: BuiltInRefusal,
-  refuse: Refuser,
-): ValueParser {
-  if (schema === undefined)
-    return (value) => (value == null ? undefined : refuse(code, `expected no ${subject}`));
-  const standard = schema['~standard'];
-  // Zod compiles a schema at its first use. That must happen in the build, or each call would pay for it.
-  try {
-    const trial = standard.validate({});
-    if ('then' in trial) trial.catch(() => undefined);
-  } catch {}
-  return (value) => {
-    const result = standard.validate(value) as SchemaResult;
-    if ('then' in result)
-      throw new DefinitionMistake(`the schema of ${subject} has thrown, or is asynchronous`);
-    if (result.issues === undefined) return result.value;
-    // JSON has null in place of an omitted input.
-    const omitted = value === null ? standard.validate(undefined) : result;
-    if ('value' in omitted && omitted.issues === undefined) return omitted.value;
-    const { path = [], message } = result.issues[0]!;
-    const names = path.map((part) => String(typeof part === 'object' ? part.key : part));
-    return refuse(code, `${[subject, ...names].join('.')}: ${message}`);
+/** Wraps a function, so that it throws for more than `count` arguments. */
+export function taking<First, Second, Result>(
+  count: 0 | 1 | 2,
+  name: string,
+  call: (first: First, second: Second) => Result,
+): (first?: First, second?: Second) => Result {
+  return (...given) => {
+    if (given.length > count) checkSurplus(count, name, given);
+    return call(given[0] as First, given[1] as Second);
   };
 }

@@ -4,13 +4,14 @@
  *
  * - `program.ts` turns a definition into `transact`, and `bulk.ts` into `step`.
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `events.ts` and `ids.ts` keep the other rows.
+ * - `stored.ts` takes rows through their schemas, and `schemas.ts` inputs and events.
  * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
  *
  * The build bundles this folder into programs from its source, so it imports nothing else. Its code is part of
- * runtime 2, and never changes, because that would change the programs' ids. Its comments and types can change.
+ * runtime 3. Programs of runtime 2 get a frozen copy, `programs/runtime/javascript-2/definition.json`.
  * docs/reference/definition-format.md describes the keys and messages.
  */
-import { checkFields, checkSchema, demand } from './checks.ts';
+import { checkFields, checkSchema, checkSurplus, demand, taking } from './checks.ts';
 import { idLifetimeMsMin } from './ids.ts';
 import { builtInRefusals } from './refusals.ts';
 import type {
@@ -89,7 +90,9 @@ export function collection<
 >(
   schema: S,
   indexes?: Indexes & Record<string, IndexFunctions<SchemaOutput<S>>>,
+  ...surplus: never[]
 ): CollectionDeclaration<S, NoInfer<Indexes>> {
+  checkSurplus(2, 'collection', [schema, indexes, ...surplus]);
   return { schema, indexes: indexes ?? ({} as Indexes) };
 }
 
@@ -169,15 +172,17 @@ function splitOperationOf(
  */
 export function defineData<const Data extends DataDeclaration>(
   data: Data,
+  ...surplus: never[]
 ): OperationBuilders<WithData<Data>> {
+  checkSurplus(1, 'defineData', [data, ...surplus]);
   checkData(data);
   return {
     data,
     transaction: callOf.bind(null, 'transaction'),
     signed: callOf.bind(null, 'signed'),
     query: callOf.bind(null, 'query'),
-    bulk: splitOperationOf.bind(null, data, 'bulk'),
-    import: splitOperationOf.bind(null, data, 'import'),
+    bulk: taking(1, 'data.bulk', splitOperationOf.bind(null, data, 'bulk')),
+    import: taking(1, 'data.import', splitOperationOf.bind(null, data, 'import')),
   } as OperationBuilders<WithData<Data>>;
 }
 
@@ -208,7 +213,9 @@ export function defineTable<
   { data }: WithData<Data>,
   operations: Operations,
   options: DefinitionOptions<WithData<NoInfer<Data>>> = {},
+  ...surplus: never[]
 ): TableDefinition<Data, Operations> {
+  checkSurplus(3, 'defineTable', [data, operations, options, ...surplus]);
   demand(data !== undefined, 'defineTable takes the result of defineData, and then the operations');
   // A client with `then` could not be awaited, and the command line has its own `reindex`.
   checkNames('operation', operations, ['then', 'reindex']);

@@ -5,25 +5,30 @@
  * removed, and the horizon never moves back, so a retry of a removed id never runs.
  */
 import { demand } from './checks.ts';
-import { callerKey, fitsBytes } from './keys.ts';
-import type { RunningCall } from './rows.ts';
+import { callerKey, fitsBytes, sweepKey } from './keys.ts';
+import type { RunningCall } from './runtime.ts';
 
 /** No program can have removed a younger id, so its call need not read the horizon. */
 export const idLifetimeMsMin = 3_600_000;
 export const idLifetimeMsDefault = 86_400_000;
 const clockErrorMsMax = 86_400_000;
-/** Sweeps read the replies of earlier calls, so large ones could use up a call's fuel. */
+/** Sweeps scan the replies of earlier calls, so large ones would make others pay. */
 const replyBytesMax = 1_024;
 /**
- * One call in eight looks at this many ids, so a sweep is four times as fast as ids are added. Even with
- * the largest replies, it leaves half of a call's default fuel.
+ * One call in 128 *sweeps*: it looks at the next ids, and removes the expired ones faster than ids are added.
+ * Those calls read and write the same rows, so they must be rare for the others to run in parallel. This many
+ * of the largest rows still fit into a range.
  */
-const sweptCount = 32;
+const sweptCount = 448;
+const removedCountMax = 256;
+/** Every call with an old `createdMs` reads the horizon, so it is written only when it has moved this far. */
+const horizonStepMs = 600_000;
 const idPattern = /^[\w.:@-]{1,64}$/;
 
+/** `createdMs` is the first field in a stored row, so it can be read alone. */
 type IdRow = { readonly createdMs: number; readonly digest: string; readonly reply: unknown };
 /** The next sweep begins at the id `from`, but not before `resumeMs`. */
-type SweepRow = { readonly horizonMs: number; readonly from: string; readonly resumeMs: number };
+type SweepRow = { readonly from: string; readonly resumeMs: number };
 
 export type IdentifiedCall = {
   readonly caller: string;
@@ -36,22 +41,34 @@ export type IdentifiedCall = {
 
 export type CallReply = { readonly reply: unknown; readonly repeated?: true };
 
-function sweepOf({ rows, timeMs }: RunningCall, key: string, lifetimeMs: number): SweepRow {
-  const row = (rows.get(key) as SweepRow | null) ?? { horizonMs: 0, from: '', resumeMs: 0 };
-  return { ...row, horizonMs: Math.max(row.horizonMs, timeMs - lifetimeMs) };
+function storedHorizon({ rows }: RunningCall, caller: string): number {
+  return (rows.get(callerKey(caller)) as { readonly horizonMs: number } | null)?.horizonMs ?? 0;
 }
 
-function removeExpired(call: RunningCall, key: string, lifetimeMs: number): void {
-  const { rows, timeMs } = call;
-  const { horizonMs, from, resumeMs } = sweepOf(call, key, lifetimeMs);
-  if (timeMs < resumeMs || horizonMs === 0) return;
-  const prefix = `${key}/`;
-  const found = rows.range(prefix, { from: prefix + from, limit: sweptCount });
-  for (const one of found) if ((one.value as IdRow).createdMs < horizonMs) rows.set(one.key, null);
-  const next = found[sweptCount - 1]?.key.slice(prefix.length);
+function removeExpired(call: RunningCall, caller: string, lifetimeMs: number): void {
+  const { rows, timeMs, runtime } = call;
+  const stateKeyCount = 2;
+  const removedMax = runtime.spareKeys(removedCountMax + stateKeyCount) - stateKeyCount;
+  if (removedMax < 1) return;
+  const { from, resumeMs } = (rows.get(sweepKey(caller)) as SweepRow) ?? { from: '', resumeMs: 0 };
+  if (timeMs < resumeMs) return;
+  let horizonMs = storedHorizon(call, caller);
+  if (timeMs - lifetimeMs >= horizonMs + horizonStepMs) {
+    horizonMs = timeMs - lifetimeMs;
+    rows.set(callerKey(caller), { horizonMs });
+  }
+  const prefix = `${callerKey(caller)}/`;
+  const range = {
+    prefix,
+    from: prefix + from,
+    limit: sweptCount,
+    removedMax,
+    keptFromMs: horizonMs,
+  };
+  const next = runtime.removeExpired(range)?.slice(prefix.length);
   // After a whole pass, another one would find little.
   const pauseMs = next === undefined ? Math.floor(lifetimeMs / 4) : 0;
-  rows.set(key, { horizonMs, from: next ?? '', resumeMs: timeMs + pauseMs });
+  rows.set(sweepKey(caller), { from: next ?? '', resumeMs: timeMs + pauseMs });
 }
 
 export function runOnce(
@@ -65,21 +82,20 @@ export function runOnce(
   if (typeof createdMs !== 'number' || !Number.isInteger(createdMs))
     return refuse('invalid-input', 'an id needs createdMs, in whole milliseconds since 1970');
   demand(typeof caller === 'string', 'the caller of ids must be a string');
-  const ownKey = callerKey(caller);
-  const key = `${ownKey}/${id}`;
+  const key = `${callerKey(caller)}/${id}`;
   const earlier = rows.get(key) as IdRow | null;
   if (earlier?.digest === digest) return { reply: earlier.reply, repeated: true };
   if (earlier !== null)
     return refuse('id-reused', 'the id has run with another operation, input or createdMs');
   if (createdMs > timeMs + clockErrorMsMax) refuse('invalid-input', 'createdMs is in the future');
   const isYoung = timeMs - createdMs <= idLifetimeMsMin;
-  if (!isYoung && createdMs < sweepOf(call, ownKey, lifetimeMs).horizonMs)
+  if (!isYoung && createdMs < Math.max(timeMs - lifetimeMs, storedHorizon(call, caller)))
     refuse('may-have-run', 'createdMs is older than the lifetime of ids');
   const reply = run();
   rows.set(key, { createdMs, digest, reply });
   const isShort = fitsBytes(JSON.stringify(reply), replyBytesMax);
   demand(isShort, 'the reply of a call with an id can have at most 1 KiB');
-  const isSweeping = digest[0] === '0' || digest[0] === '1';
-  if (isSweeping) removeExpired(call, ownKey, lifetimeMs);
+  const isSweeping = digest < '02';
+  if (isSweeping) removeExpired(call, caller, lifetimeMs);
   return { reply };
 }

@@ -4,9 +4,10 @@
  * Every write to a collection first updates the collection's *index state*, by dropping the indexes that this
  * program does not maintain. An index in that row has therefore missed no write, under any program.
  */
-import { demand, parserOf } from './checks.ts';
+import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
 import type { Refuser } from './refusals.ts';
+import { type StoredText, storedValues } from './stored.ts';
 import type { CollectionDeclaration, IndexFunctions } from './types.ts';
 
 export type IndexKind = 'group' | 'sort' | 'group and sort' | 'id';
@@ -30,7 +31,10 @@ export function builtSlices(state: IndexState, index: string, kind: IndexKind): 
 /** The rules of one collection, which transactions and bulk operations share. */
 export type CollectionRules = {
   readonly hasIndexes: boolean;
-  readonly parse: (row: unknown) => unknown;
+  /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
+  readonly read: (key: string, stored: unknown) => unknown;
+  /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
+  readonly parse: (key: string, given: unknown, storedOf: () => unknown) => unknown;
   /** Refuses the call if an entry fails. The row's fields must be sorted, as they are when it is read. */
   readonly entriesFor: (id: string, row: unknown) => EntryKeys;
   /** Never fails, so that a row from before an index or from an edit can be replaced. */
@@ -43,9 +47,11 @@ export function collectionRules(
   name: string,
   { schema, indexes }: CollectionDeclaration,
   refuse: Refuser,
+  textOf: StoredText,
 ): CollectionRules {
   const names = Object.keys(indexes).sort();
-  const parse = parserOf(schema, name, 'invalid-row', refuse);
+  const { read, write } = storedValues(schema, name, textOf);
+  const invalid = (text: string): never => refuse('invalid-row', text);
   const entryKey = (index: string, id: string, row: unknown): string | null => {
     if (row === null) return null;
     const { group: groupOf, sort: sortOf } = indexes[index] as IndexFunctions<unknown>;
@@ -63,13 +69,15 @@ export function collectionRules(
   };
   return {
     hasIndexes: names.length > 0,
-    parse: (row) => parse(row) ?? refuse('invalid-row', `a row of ${name} cannot be null`),
+    read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
+    parse: (key, given, storedOf) =>
+      write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
     entriesFor: (id, row) =>
       names.map((index) => {
         try {
           return storableKey(index, id, row);
         } catch (thrown) {
-          return refuse('invalid-row', `${name}.${index}: ${Object(thrown).message}`);
+          return invalid(`${name}.${index}: ${Object(thrown).message}`);
         }
       }),
     storedEntries: (id, row) =>

@@ -32,7 +32,7 @@ export function fitsBytes(text: string, bytes: number): boolean {
 }
 
 export function isStorable(key: string): boolean {
-  return key.isWellFormed() && fitsBytes(key, keyBytesMax);
+  return key.length <= keyBytesMax && key.isWellFormed() && fitsBytes(key, keyBytesMax);
 }
 
 export function rowKey(collection: string, id: string): string {
@@ -49,12 +49,14 @@ export function idOfKey(collection: string, key: string): string | null {
 }
 
 /** FNV-1a. Two more rounds carry the last character into the highest byte. */
-export function sliceOf(id: string): number {
+export function textHash(text: string): number {
   let hash = 0x811c9dc5;
-  for (let at = 0; at < id.length + 2; at++)
-    hash = Math.imul(hash ^ (id.charCodeAt(at) || 0), 0x01000193);
-  return hash >>> 24;
+  for (let at = 0; at < text.length + 2; at++)
+    hash = Math.imul(hash ^ (text.charCodeAt(at) || 0), 0x01000193);
+  return hash >>> 0;
 }
+
+export const sliceOf = (id: string): number => textHash(id) >>> 24;
 
 export function shardOf(id: string): string {
   return shardNames[sliceOf(id) % shardNames.length]!;
@@ -68,18 +70,26 @@ export function groupPrefix(collection: string, index: string, group: IndexGroup
 
 const padded = (number: number): string => `${number}`.padStart(numberDigits, '0');
 
-/** Sorts like the value. Its characters are all above the space, which can therefore end it. */
+const escapedLow = (low: string): string => `!${low.charCodeAt(0).toString(16).padStart(2, '0')}`;
+
+/**
+ * Sorts like the value. Its characters are all above the space, which can therefore end it. A string is cut
+ * once it is too long for any key, which changes neither that nor its order among keys.
+ */
 export function sortText(value: IndexSortValue): string {
-  if (typeof value === 'string')
-    return value.replace(
-      /[^"-\uffff]/g,
-      (low) => `!${low.charCodeAt(0).toString(16).padStart(2, '0')}`,
-    );
+  if (typeof value === 'string') {
+    const cut = (text: string): string => text.slice(0, keyBytesMax + 1);
+    return cut(cut(value).replace(/[^"-\uffff]/g, escapedLow));
+  }
   demand(Number.isSafeInteger(value), 'a sort value must be a string or a whole number');
   return value < 0 ? `-${padded(2 ** 53 + value)}` : padded(value);
 }
+
+/** Whether a position in a sorted index begins as that of a number does. */
+export const beginsWithNumber = (position: string): boolean => /^-?\d{16} /.test(position);
 
 export const streamKey = (stream: string): string => `_events:${stream}`;
 export const eventKey = (stream: string, number: number): string =>
   `_events:${stream}/${padded(number)}`;
 export const callerKey = (caller: string): string => `_ids:${escaped(caller)}`;
+export const sweepKey = (caller: string): string => `_sweep:${escaped(caller)}`;

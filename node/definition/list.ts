@@ -1,7 +1,9 @@
 /** Reads one page of an index. It yields its reads, so that both a program and a client can answer them. */
 import { checkFields, demand } from './checks.ts';
+import { markOf, readCursor } from './cursors.ts';
 import { builtSlices, type IndexState, indexKindOf } from './indexes.ts';
 import {
+  beginsWithNumber,
   groupPrefix,
   indexStatePrefix,
   isStorable,
@@ -11,7 +13,7 @@ import {
   sortText,
 } from './keys.ts';
 import type { Refuser } from './refusals.ts';
-import type { AnyListOptions, CollectionDeclaration, IndexPage } from './types.ts';
+import type { AnyListOptions, CollectionDeclaration, IndexFunctions, IndexPage } from './types.ts';
 
 /** Leaves half of a transaction's keys for its other rows. */
 const pageRowsMax = 500;
@@ -22,27 +24,40 @@ export type KeyedValue = { readonly key: string; readonly value: unknown };
 export type RowRead = string | RangeRead;
 export type ReadingRows<T> = Generator<readonly RowRead[], T, readonly unknown[]>;
 
-type IndexEntry = { readonly position: string; readonly rank: string; readonly id: string };
+/** Compares two strings of up to a few hundred characters by their UTF-8 bytes. */
+export type TextOrder = (a: string, b: string) => number;
+
+export type ListedCollection = Pick<CollectionDeclaration, 'indexes'> & {
+  readonly name: string;
+  /** The table's address, in hexadecimal. */
+  readonly table: string;
+  /** False for a table of runtime 2. */
+  readonly marksCursors: boolean;
+  readonly refuse: Refuser;
+  readonly compare: TextOrder;
+  /** Turns a stored row into the value of a page. */
+  readonly read: (key: string, stored: unknown) => unknown;
+};
+
+type IndexEntry = { readonly position: string; readonly id: string };
 /** Positions from `start` on, except `after`, and below `end`. */
 type PositionBounds = {
   readonly start: string;
   readonly after: string | null;
   readonly end: string | null;
 };
+/** `sample` is any entry that was read, even outside the bounds. */
+type FoundEntries = { readonly entries: IndexEntry[]; readonly sample: IndexEntry | undefined };
 
-/** Moves surrogates above all other code units, so that `<` has the order of UTF-8. */
-function rankOf(position: string): string {
-  return position.replace(/[\ud800-\uffff]/g, (unit) =>
-    String.fromCharCode(unit.charCodeAt(0) + (unit < '\ue000' ? 0x2000 : -0x800)),
-  );
-}
-
-function boundsOf({ min, max, after = null }: AnyListOptions): PositionBounds {
-  demand(after === null || typeof after === 'string', '"after" must be the "next" of a page');
+function boundsOf(
+  { min, max }: AnyListOptions,
+  after: string | null,
+  compare: TextOrder,
+): PositionBounds {
   const lowest = min === undefined ? '' : sortText(min);
-  const start = after !== null && rankOf(after) > rankOf(lowest) ? after : lowest;
+  const start = after !== null && compare(after, lowest) > 0 ? after : lowest;
   // A space follows the sort value, and "!" is the next character.
-  return { start, after, end: max === undefined ? null : rankOf(`${sortText(max)}!`) };
+  return { start, after, end: max === undefined ? null : `${sortText(max)}!` };
 }
 
 /** The first entries of all partitions together. Reads on only in those that can still contribute. */
@@ -50,11 +65,13 @@ function* firstEntries(
   prefixes: readonly string[],
   { start, after, end }: PositionBounds,
   count: number,
-): ReadingRows<IndexEntry[]> {
+  compare: TextOrder,
+): ReadingRows<FoundEntries> {
   // Entries are spread evenly, and a range begins with the entry that was already seen.
   let limit = Math.min(count, Math.ceil((1.25 * count) / prefixes.length) + 2) + 1;
   let open = prefixes.map((prefix) => ({ prefix, start, seen: after }));
-  let found: IndexEntry[] = [];
+  let found: string[] = [];
+  const ids = new Map<string, string>();
   while (open.length > 0) {
     const ranges = yield open.map(({ prefix, start }) => ({ prefix, from: prefix + start, limit }));
     const unfinished = open.flatMap(({ prefix, seen }, at) => {
@@ -62,58 +79,118 @@ function* firstEntries(
       let position = '';
       for (const { key, value } of range) {
         position = key.slice(prefix.length);
-        const rank = rankOf(position);
-        if (end !== null && rank >= end) return [];
-        if (position !== seen) found.push({ position, rank, id: `${value}` });
+        ids.set(position, `${value}`);
+        if (end !== null && compare(position, end) >= 0) return [];
+        if (position !== seen) found.push(position);
       }
       return range.length < limit ? [] : [{ prefix, start: position, seen: position }];
     });
-    if (prefixes.length > 1) found.sort((a, b) => (a.rank < b.rank ? -1 : 1));
+    if (prefixes.length > 1) found.sort(compare);
     found = found.slice(0, count);
     const last = found[count - 1];
-    open = unfinished.filter(({ seen }) => last === undefined || rankOf(seen) < last.rank);
+    open = unfinished.filter(({ seen }) => last === undefined || compare(seen, last) < 0);
     limit = Math.min(count + 1, 2 * limit);
   }
-  return found;
+  const entryAt = (position: string): IndexEntry => ({ position, id: ids.get(position)! });
+  const [sampled] = ids.keys();
+  return {
+    entries: found.map(entryAt),
+    sample: sampled === undefined ? sampled : entryAt(sampled),
+  };
 }
 
-type ListedCollection = Pick<CollectionDeclaration, 'indexes'> & {
-  readonly name: string;
-  readonly refuse: Refuser;
-};
+/** Returns the position in a cursor, unless that clearly belongs to another list. */
+function* positionAfter(
+  { name, indexes, refuse }: ListedCollection,
+  index: string,
+  cursor: string,
+  ownMark: string,
+): ReadingRows<string> {
+  const { position, mark } = readCursor(cursor);
+  const foreign = (): never =>
+    refuse(
+      'invalid-input',
+      `"after" must be the "next" of a page of ${index}, with the same group`,
+    );
+  if (!isStorable(position)) refuse('invalid-input', '"after" is too long');
+  if (mark !== null) return mark === ownMark ? position : foreign();
+  if (indexes[index]!.sort === undefined || position === '') return position;
+  // In a sorted index, a position is a sort value, a space and an id. A row's id can have a space too.
+  const space = position.indexOf(' ');
+  if (space === -1) foreign();
+  const keys = [position, position.slice(space + 1)].map((id) => rowKey(name, id));
+  if (beginsWithNumber(position) || !keys.every(isStorable)) return position;
+  const [rowOfWhole, rowOfRest] = yield keys;
+  return rowOfWhole !== null && rowOfRest === null ? foreign() : position;
+}
+
+/** Numbers and strings are written differently, so a bound of the other type would select arbitrary rows. */
+function* checkSortType(
+  { name, indexes, refuse }: ListedCollection,
+  index: string,
+  given: Readonly<Record<string, unknown>>,
+  { position, id }: IndexEntry,
+): ReadingRows<void> {
+  const names = Object.keys(given).filter((option) => given[option] !== undefined);
+  let type = beginsWithNumber(position) ? 'number' : 'string';
+  // Only its row can tell a string of 16 digits from a number.
+  if (type === 'number' && names.some((option) => typeof given[option] === 'string')) {
+    const [row] = yield [rowKey(name, id)];
+    const { sort } = indexes[index] as Required<IndexFunctions<unknown>>;
+    if (row !== null && typeof sort(row, id) === 'string') type = 'string';
+  }
+  const wrong = names.find((option) => typeof given[option] !== type);
+  if (wrong !== undefined)
+    refuse('invalid-input', `"${wrong}" does not fit the index ${index}, which sorts by ${type}s`);
+}
 
 export function* listRows(
-  { name, indexes, refuse }: ListedCollection,
+  listed: ListedCollection,
   index: string,
   options: AnyListOptions = {},
 ): ReadingRows<IndexPage<unknown>> {
+  const { name, indexes, refuse, compare } = listed;
   demand(Object.hasOwn(indexes, index), `the collection ${name} has no index "${index}"`);
   const { group, sort } = indexes[index]!;
   const fields = [...(group ? ['group'] : []), ...(sort ? ['min', 'max'] : []), 'after', 'limit'];
   checkFields(`a list of ${index}`, options, fields);
-  const { limit = pageRowsMax } = options;
+  const { limit = pageRowsMax, min, max, after: cursor = null } = options;
   const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageRowsMax;
   demand(isLimit, `the limit of a list must be from 1 to ${pageRowsMax}`);
+  demand(cursor === null || typeof cursor === 'string', '"after" must be the "next" of a page');
   const groups = group ? [options.group!] : [...shardNames];
   const prefixes = groups.map((one) => groupPrefix(name, index, one)).filter(isStorable);
+  const mark = (): string => markOf(listed.table, prefixes[0] ?? '');
   const incomplete = (): never => refuse('index-incomplete', `reindex ${name} to read ${index}`);
 
   const state = (yield [indexStatePrefix + name])[0] as IndexState | null;
   if (state !== null && builtSlices(state, index, indexKindOf(indexes[index]!)) !== sliceCount)
     incomplete();
-  const bounds = boundsOf(options);
+  const after = cursor === null ? null : yield* positionAfter(listed, index, cursor, mark());
+  const bounds = boundsOf(options, after, compare);
   if (prefixes.length > 0 && !isStorable(prefixes[0] + bounds.start))
     refuse('invalid-input', '"min" or "after" is too long');
-  const entries = yield* firstEntries(prefixes, bounds, limit + 1);
-  const hasMore = entries.length > limit;
+  const found = yield* firstEntries(prefixes, bounds, limit + 1, compare);
+  // A cursor that begins with a number could also be of a string.
+  const typed = { min, max, after: sort && after && !beginsWithNumber(after) ? after : undefined };
+  if ((min ?? max ?? typed.after) !== undefined) {
+    const unbounded = { start: '', after: null, end: null };
+    const needsSample = found.sample === undefined && bounds.start !== '';
+    const { sample } = needsSample ? yield* firstEntries(prefixes, unbounded, 1, compare) : found;
+    if (sample !== undefined) yield* checkSortType(listed, index, typed, sample);
+  }
+  const hasMore = found.entries.length > limit;
   demand(
     !hasMore || options.limit !== undefined,
     `the list of ${index} has more than ${pageRowsMax} rows: give it a limit, and follow "next"`,
   );
-  const page = entries.slice(0, limit);
-  const values = yield page.map(({ id }) => rowKey(name, id));
+  const page = found.entries.slice(0, limit);
+  const keys = page.map(({ id }) => rowKey(name, id));
+  const values = yield keys;
   // An owner's edit has deleted a row without its entries.
   if (values.includes(null)) incomplete();
-  const rows = page.map(({ id }, at) => ({ id, value: values[at] }));
-  return { rows, next: hasMore ? page[limit - 1]!.position : null };
+  const rows = page.map(({ id }, at) => ({ id, value: listed.read(keys[at]!, values[at]) }));
+  if (!hasMore) return { rows, next: null };
+  const { position } = page[limit - 1]!;
+  return { rows, next: listed.marksCursors ? position + mark() : position };
 }

@@ -1,11 +1,13 @@
 /** Turns a definition into the two entry points of a table's program. */
 import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
-import { demand, hasOnly, parserOf } from './checks.ts';
-import { emitterOf } from './events.ts';
+import { demand, hasOnly, taking } from './checks.ts';
+import { emitterOf, removeExpiredEvents } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { settingsKey } from './keys.ts';
-import { type Refuser, refusalText } from './refusals.ts';
-import { databasesOf, type PlainRows, type RunningCall } from './rows.ts';
+import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
+import { databasesOf } from './rows.ts';
+import type { PlainRows, RunningCall, RuntimeFunctions } from './runtime.ts';
+import { parserOf } from './schemas.ts';
 import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `transact`. */
@@ -20,8 +22,8 @@ type PlainContext = {
 type PlainTransact = (message: unknown, rows: PlainRows, context: PlainContext) => unknown;
 export type PlainProgram = { readonly transact: PlainTransact; readonly step: PlainStep };
 
-/** The parts of `anwansi:requests` and `anwansi:crypto` that a definition needs. */
-export type ProvidedFunctions = {
+/** The parts of the runtime, `anwansi:requests` and `anwansi:crypto` that a definition needs. */
+export type ProvidedFunctions = RuntimeFunctions & {
   readonly runSigned: (
     ...given: [
       ...Parameters<PlainTransact>,
@@ -69,17 +71,25 @@ function handlersFor(
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
   const emit = emitterOf(call, data);
-  const refuse: Refuser = (code, text) => {
+  const refuse = taking(2, 'refuse', (code: BuiltInRefusal, text?: string) => {
     demand(data.refusals?.includes(code) === true, `add "${code}" to the declared refusals`);
     return call.refuse(code, text);
-  };
+  }) as (code: string, text?: string) => never;
   const callerOf = ({ table, timeMs, from: { writer } }: PlainContext): string =>
     ids.caller ? ids.caller({ db: reading as never, table, timeMs, refuse, writer }) : writer;
 
   return (operation) => {
     const parse = parserOf(operation.input, 'input', 'invalid-input', call.refuse);
-    const run = (context: object, input: unknown): unknown =>
-      operation.run!(context, parse(input ?? null)) ?? null;
+    const run = (context: object, input: unknown): unknown => {
+      const reply = operation.run!(context, parse(input)) ?? null;
+      if (call.emitted.length > 0) removeExpiredEvents(call, data);
+      return reply;
+    };
+    // A request's body is null in both cases.
+    const checkedBody = (body: unknown): unknown =>
+      body === null && parse(null) === null && parse(undefined) != null
+        ? call.refuse('invalid-input', 'a signed call cannot tell null from an omitted input')
+        : body;
     switch (operation.kind) {
       case 'transaction':
         return (message, plain) => {
@@ -101,7 +111,7 @@ function handlersFor(
             message,
             call.rows,
             plain,
-            ({ body, signer }) => run({ ...shared, signer }, body),
+            ({ body, signer }) => run({ ...shared, signer }, checkedBody(body)),
             { passkeys },
           );
         };
@@ -113,7 +123,7 @@ function handlersFor(
       case 'import':
         return ({ prepare }, { from: { writer } }): { reply: PreparedBulk } => {
           checkAllowed(operation, { writer, settings: reading.settings.get() }, call.refuse);
-          parse(prepare ?? null);
+          parse(prepare);
           const settings = call.rows.get(settingsKey);
           return { reply: { collection: operation.collection!, settings } };
         };
@@ -128,7 +138,15 @@ export function programOfDefinition(
   demand(definition?.operations !== undefined, 'expected the result of defineTable');
   let running: PlainContext;
   const refuse: Refuser = (code, text) => running.refuse(refusalText(code, text));
-  const call: RunningCall = { rows: null as never, timeMs: 0, written: [], refuse };
+  const call: RunningCall = {
+    rows: null as never,
+    table: '',
+    timeMs: 0,
+    written: [],
+    emitted: [],
+    refuse,
+    runtime: provided,
+  };
   const handlerOf = handlersFor(call, definition, provided);
   const operations = new Map(
     Object.entries(definition.operations).map(([name, operation]) => [
@@ -139,8 +157,10 @@ export function programOfDefinition(
   const transact: PlainTransact = (message, rows, context) => {
     running = context;
     call.rows = rows;
+    call.table = context.table;
     call.timeMs = context.timeMs;
     call.written = [];
+    call.emitted = [];
     const { key } = context;
     if (key === '$describe') return { reply: outlineOf(definition) };
     const { kind, handle } = operations.get(key) ?? refuse('unknown-operation', key);
@@ -149,5 +169,5 @@ export function programOfDefinition(
     const fields = messageFields[kind].join(', ');
     return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);
   };
-  return { transact, step: stepOf(definition) };
+  return { transact, step: stepOf(definition, provided.storedText) };
 }

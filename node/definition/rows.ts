@@ -1,54 +1,49 @@
 /** The `db` of an operation: typed collections and settings over the table's plain rows. */
-import { demand, parserOf, type ValueParser } from './checks.ts';
-import { collectionRules, type IndexState, moveEntries } from './indexes.ts';
+import { taking } from './checks.ts';
+import { type CollectionRules, collectionRules, type IndexState, moveEntries } from './indexes.ts';
 import { fitsBytes, indexStatePrefix, isStorable, rowKey, settingsKey } from './keys.ts';
-import { type KeyedValue, listRows, type RowRead } from './list.ts';
+import { listRows, type RowRead } from './list.ts';
 import type { Refuser } from './refusals.ts';
+import type { RunningCall } from './runtime.ts';
+import { type StoredText, type StoredValues, storedValues } from './stored.ts';
 import type { AnyListOptions, CollectionDeclaration, DataDeclaration } from './types.ts';
 
 /** The message of a bulk operation has 4 KiB, for a copy of the settings and for its input. */
 const settingsBytesMax = 2_048;
 
-/** The `db` that the runtime gives to `transact`. */
-export type PlainRows = {
-  readonly get: (key: string) => unknown;
-  readonly set: (key: string, value: unknown) => void;
-  readonly range: (prefix: string, options: { from: string; limit: number }) => KeyedValue[];
+type OpenedCollection = Pick<CollectionDeclaration, 'indexes'> & {
+  readonly name: string;
+  readonly rules: CollectionRules;
 };
 
-/** The call that is running. All functions are made at build time, and find their call here. */
-export type RunningCall = {
-  rows: PlainRows;
-  timeMs: number;
-  /** The collections whose index state this call has updated. */
-  written: string[];
-  readonly refuse: Refuser;
-};
+function storedRow({ rows }: RunningCall, key: string): unknown {
+  return isStorable(key) ? rows.get(key) : null;
+}
 
-function collectionReader(call: RunningCall, name: string, { indexes }: CollectionDeclaration) {
+function collectionReader(call: RunningCall, { name, indexes, rules }: OpenedCollection) {
+  const { refuse, runtime } = call;
   const answer = (read: RowRead): unknown =>
     typeof read === 'string'
       ? call.rows.get(read)
       : call.rows.range(read.prefix, { from: read.from, limit: read.limit });
+  const listed = { name, indexes, refuse, read: rules.read, compare: runtime.compare };
   return {
-    key: (id: string): string => rowKey(name, id),
-    get: (id: string): unknown => {
+    key: taking(1, `db.${name}.key`, (id: string) => rowKey(name, id)),
+    get: taking(1, `db.${name}.get`, (id: string) => {
       const key = rowKey(name, id);
-      return isStorable(key) ? call.rows.get(key) : null;
-    },
-    list: (index: string, options?: AnyListOptions) => {
-      const work = listRows({ name, indexes, refuse: call.refuse }, index, options);
+      return rules.read(key, storedRow(call, key));
+    }),
+    list: taking(2, `db.${name}.list`, (index: string, options?: AnyListOptions) => {
+      const work = listRows({ ...listed, table: call.table, marksCursors: true }, index, options);
       let next = work.next();
       while (!next.done) next = work.next(next.value.map(answer));
       return next.value;
-    },
+    }),
   };
 }
 
-function collectionWriter(call: RunningCall, name: string, declared: CollectionDeclaration) {
+function collectionWriter(call: RunningCall, { name, rules }: OpenedCollection) {
   const { refuse } = call;
-  const rules = collectionRules(name, declared, refuse);
-  const reader = collectionReader(call, name, declared);
   const stateKey = indexStatePrefix + name;
   const completeState = JSON.stringify(rules.nextState(null));
   const updateState = (): void => {
@@ -57,8 +52,7 @@ function collectionWriter(call: RunningCall, name: string, declared: CollectionD
     call.written.push(name);
   };
   /** Once the row is set, only a refusal can follow, so an author's `catch` cannot separate it from its entries. */
-  const write = (id: string, row: unknown): void => {
-    const key = rowKey(name, id);
+  const store = (id: string, key: string, row: unknown): void => {
     if (id === '' || !isStorable(key))
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (!call.written.includes(name)) updateState();
@@ -67,49 +61,68 @@ function collectionWriter(call: RunningCall, name: string, declared: CollectionD
     if (before !== null)
       moveEntries(id, before, rules.entriesFor(id, call.rows.get(key)), call.rows.set);
   };
+  const write = (id: string, key: string, given: unknown): unknown => {
+    const row = rules.parse(key, given, () => storedRow(call, key));
+    store(id, key, row);
+    return row;
+  };
   return {
-    ...reader,
-    set: (id: string, row: unknown): void => write(id, rules.parse(row)),
-    insert: (id: string, row: unknown): void => {
-      if (reader.get(id) !== null) refuse('row-exists', rowKey(name, id));
-      write(id, rules.parse(row));
-    },
-    update: (id: string, change: (row: unknown) => unknown): unknown => {
-      const row = rules.parse(change(reader.get(id) ?? refuse('no-row', rowKey(name, id))));
-      write(id, row);
-      return row;
-    },
-    delete: (id: string): void => write(id, null),
+    set: taking(2, `db.${name}.set`, (id: string, row: unknown) => {
+      write(id, rowKey(name, id), row);
+    }),
+    insert: taking(2, `db.${name}.insert`, (id: string, row: unknown) => {
+      const key = rowKey(name, id);
+      if (storedRow(call, key) !== null) refuse('row-exists', key);
+      write(id, key, row);
+    }),
+    update: taking(2, `db.${name}.update`, (id: string, change: (row: unknown) => unknown) => {
+      const key = rowKey(name, id);
+      const row = rules.read(key, storedRow(call, key)) ?? refuse('no-row', key);
+      return write(id, key, change(row));
+    }),
+    delete: taking(1, `db.${name}.delete`, (id: string) => store(id, rowKey(name, id), null)),
   };
 }
 
-/** Turns the row of the settings, which can be null, into what an operation sees. */
-export function settingsParser({ settings }: DataDeclaration, refuse: Refuser): ValueParser {
-  if (settings === undefined) return () => undefined;
-  const parse = parserOf(settings, 'settings', 'no-settings', refuse);
-  return (row) => parse(row ?? {});
+/** `read` turns the row of the settings, which can be null, into what an operation sees. */
+export function settingsRules(
+  { settings }: DataDeclaration,
+  refuse: Refuser,
+  textOf: StoredText,
+): { readonly read: (row: unknown) => unknown; readonly write: StoredValues['write'] } {
+  const { read, write } = storedValues(settings, 'settings', textOf);
+  const missing = (text: string): never => refuse('no-settings', text);
+  return { read: (row) => settings && read(row ?? {}, 'settings', missing), write };
+}
+
+function settingsOf(call: RunningCall, data: DataDeclaration) {
+  const { read, write } = settingsRules(data, call.refuse, call.runtime.storedText);
+  const invalid = (text: string): never => call.refuse('invalid-row', text);
+  const stored = (): unknown => call.rows.get(settingsKey);
+  return {
+    get: taking(0, 'db.settings.get', () => read(stored())),
+    set: taking(1, 'db.settings.set', (given: unknown) => {
+      const value = write(given, 'settings', stored, invalid) ?? null;
+      if (!fitsBytes(JSON.stringify(value), settingsBytesMax))
+        invalid(`the settings can have at most ${settingsBytesMax} bytes`);
+      call.rows.set(settingsKey, value);
+    }),
+  };
 }
 
 /** The `db` of a query has no function that writes. */
 export function databasesOf(call: RunningCall, data: DataDeclaration) {
-  const parseStored = settingsParser(data, call.refuse);
-  const parseNew = parserOf(data.settings, 'settings', 'invalid-row', call.refuse);
-  const get = (): unknown => parseStored(call.rows.get(settingsKey));
-  const set = (given: unknown): void => {
-    const value = parseNew(given) ?? null;
-    const text = JSON.stringify(value);
-    const isStable = JSON.stringify(parseNew(value) ?? null) === text;
-    demand(isStable, 'the schema of the settings must accept its own output unchanged');
-    if (!fitsBytes(text, settingsBytesMax))
-      call.refuse('invalid-row', `the settings can have at most ${settingsBytesMax} bytes`);
-    call.rows.set(settingsKey, value);
-  };
-  const each = (open: typeof collectionReader): object =>
-    Object.fromEntries(
-      Object.entries(data.rows).map(([name, one]) => [name, open(call, name, one)]),
-    );
+  const settings = settingsOf(call, data);
+  const reading: Record<string, object> = {};
+  const writing: Record<string, object> = {};
+  for (const [name, declared] of Object.entries(data.rows)) {
+    const rules = collectionRules(name, declared, call.refuse, call.runtime.storedText);
+    const opened = { name, indexes: declared.indexes, rules };
+    reading[name] = collectionReader(call, opened);
+    writing[name] = { ...reading[name], ...collectionWriter(call, opened) };
+  }
   return {
-    reading: { ...each(collectionReader), settings: { get } },
-    writing: { ...each(collectionWriter), settings: { get, set } },
+    reading: { ...reading, settings: { get: settings.get } },
+    writing: { ...writing, settings },
   };
 }

@@ -1,6 +1,6 @@
 /** The types that an author of a definition sees. */
 
-type SchemaIssue = {
+export type SchemaIssue = {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 };

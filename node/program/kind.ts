@@ -19,8 +19,16 @@ export function isTableProgram(program: Uint8Array): boolean {
 /** Holds the version of the keys and messages in docs/reference/definition-format.md. */
 const definitionSection = 'anwansi.definition';
 
-export function packDefinitionMark(program: Uint8Array): Uint8Array {
-  return withSection(program, definitionSection, '1');
+/** Holds the runtime of a definition, from runtime 3 on. */
+const runtimeSection = 'anwansi.runtime';
+
+export function packDefinitionMark(program: Uint8Array, runtime: number): Uint8Array {
+  const marked = withSection(program, definitionSection, '1');
+  return runtime < 3 ? marked : withSection(marked, runtimeSection, `${runtime}`);
+}
+
+export function definitionRuntime(program: Uint8Array): number {
+  return Number(sectionText(program, runtimeSection) ?? 2);
 }
 
 /** Whether the program says that it was built from a table's definition. */

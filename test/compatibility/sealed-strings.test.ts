@@ -2,12 +2,14 @@
 // programs and engines. Nodes that word a failure differently would compute different state roots.
 // Method: provoke each failure and compare its `detail` with a literal. Limits that take too long to
 // reach are compared with the source instead. Sources and JavaScript builds are compared by hash.
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { buildProgram } from '../../node/authoring/build.ts';
+import { definitionSources } from '../../node/authoring/javascript/definition-module.ts';
 import type { ProgramSources } from '../../node/authoring/languages/compiler.ts';
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import { utf8 } from '../../protocol/bytes.ts';
@@ -24,6 +26,7 @@ import { runTransition } from '../../protocol/table/table.ts';
 import { type MessageRows, runMessage } from '../../protocol/table/transact/message.ts';
 import { builtIn, idle, logging, MachineWorld } from '../support/machines/world.ts';
 import { projectFiles } from '../support/project-files.ts';
+import { hasCommit } from '../support/released/commit-sources.ts';
 import { TableHost } from '../support/tables/model.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -364,7 +367,18 @@ describe('released programs', () => {
     expect(await hashOfBuild(files, { runtime: 2 })).toBe('99a82049eff4aa600ac6fb61dad561c2');
   });
 
-  // The code of node/definition/ is part of the program. Its comments and types are not.
+  test.skipIf(!hasCommit('63ef2038'))(
+    'the frozen library of definitions is that of release 0.7',
+    () => {
+      const git = (...words: string[]) =>
+        execFileSync('git', words, { cwd: root, encoding: 'utf8' });
+      const folder = '63ef2038:node/definition';
+      const names = git('ls-tree', '--name-only', folder).trim().split('\n');
+      const released = names.map((name) => [name, git('show', `${folder}/${name}`)]);
+      expect(Object.entries(definitionSources(2))).toEqual(released);
+    },
+  );
+
   test('so does a definition: its library, the encoder and the provided modules', async () => {
     const program = [
       "import * as crypto from 'anwansi:crypto';",

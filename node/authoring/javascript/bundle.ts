@@ -7,6 +7,7 @@ import { join, relative, resolve } from 'node:path';
 import { type BuildOptions, build, type Message, type Plugin } from 'esbuild';
 import {
   buildFailed,
+  newestRuntime,
   type ProgramSources,
   type RuntimeVersion,
   sourceless,
@@ -54,8 +55,8 @@ export async function plainBundle({
   return rebundle({ folder: resolve(source), start, runtime, disabled: null });
 }
 
-/** The same files for runtime 2. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
-function portableBundle({ folder, start, bytesByFile }: Bundle): Promise<Bundle> {
+/** The same files for later runtimes. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
+function portableBundle({ folder, start, runtime, bytesByFile }: Bundle): Promise<Bundle> {
   const real = realpathSync(folder);
   const marked = [...bytesByFile.keys()].flatMap(
     (path) => /^\(disabled\):(.*)/.exec(path)?.[1] ?? [],
@@ -63,7 +64,7 @@ function portableBundle({ folder, start, bytesByFile }: Bundle): Promise<Bundle>
   return rebundle({
     folder: real,
     start,
-    runtime: 2,
+    runtime,
     disabled: new Set(marked.map((path) => resolve(real, path))),
   });
 }
@@ -76,7 +77,7 @@ function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Pr
   const { exports, runtime, folder } = plain;
   const flaw = [
     (!isTable || runtime === 1) &&
-      'a definition needs "table": true and "runtime": 2 in program.json',
+      `a definition needs "table": true and "runtime": ${newestRuntime} in program.json`,
     !exports.includes('default') && 'write "export default defineTable(data, {…})"',
     (exports.includes('transact') || exports.includes('step')) &&
       'a definition cannot also export transact or step, because they would bypass its rules',

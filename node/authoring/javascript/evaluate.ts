@@ -12,10 +12,10 @@ import type { Bundle } from './bundle.ts';
 import type { OpenedEngine } from './engine.ts';
 import { clearFreeMemory } from './free-memory.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
-import { libraries } from './libraries.ts';
+import { type EngineLibraryName, libraries } from './libraries.ts';
 import { promiseWatch } from './promises.ts';
 import { cryptoModule } from './provided-modules.ts';
-import { secondRuntimeScript } from './runtime-2.ts';
+import { runtimeScript } from './runtime-script.ts';
 
 /**
  * `now` is evaluated during the build, and `later` during calls. If both are set, `now` provides
@@ -183,12 +183,12 @@ async function loadRuntime(
     withText(name, (at) => c.QTS_NewFunction!(context, at, 1, 0, reference));
   const read = transacts ? [hostFunction('read', 1)] : [];
   let kit = inner;
-  if (runtime === 2) {
-    const [script] = run('runtime.js', await secondRuntimeScript({ steps, transacts }), false);
-    const encode = libraryData.has('encoder')
-      ? [hostFunction('encode', libraries.encoder.reference)]
-      : [];
-    const [extend] = call(script, ...encode, ...read);
+  if (runtime !== 1) {
+    const [script] = run('runtime.js', await runtimeScript({ runtime, steps, transacts }), false);
+    const compiled = (name: string, library: EngineLibraryName): number[] =>
+      libraryData.has(library) ? [hostFunction(name, libraries[library].reference)] : [];
+    const given = [...compiled('encode', 'encoder'), ...read, ...compiled('native', 'native')];
+    const [extend] = call(script, ...given);
     const flag = c.QTS_NewArrayBuffer!(context, promiseWatch.flagAt, 1);
     const [made, thrown] = call(extend, inner, flag);
     assert(thrown === 0, 'the runtime is right');

@@ -22,10 +22,12 @@
  * reads reach the host through `read-rows.ts`. A script that imports one of the `anwansi:` modules
  * gets compiled code from `programs/runtime/signatures/`, through `libraries.ts`.
  *
- * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-2.ts`) replaces `table.js` and
+ * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-script.ts`) replaces `table.js` and
  * `transact.js` with `programs/runtime/javascript-2/`. It also fails a call that uses a promise
  * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`). A table's
  * program gets a second library, which checks and encodes its values. Runtime 2 never changes either.
+ * *Runtime 3* replaces its transactions with `programs/runtime/javascript-3/`, which has a third library, and
+ * gets the current `node/definition/` in place of a frozen copy (`definition-module.ts`).
  *
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
@@ -52,7 +54,7 @@ export const javaScript: Compiler = {
     const read = makesFiles ? { ...recipe, input: { kind: 'files' } as const } : recipe;
     const linked = await scriptModule(bundled, read, options);
     const module = makesFiles ? packOutput(linked, 'files') : linked;
-    const marked = isDefinition(bundled) ? packDefinitionMark(module) : module;
+    const marked = isDefinition(bundled) ? packDefinitionMark(module, bundled.runtime) : module;
     await writeFile(target, packSource(marked, bundled.code));
   },
 };

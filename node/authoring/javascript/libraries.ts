@@ -13,6 +13,7 @@ import {
   type OpenedModule,
   openModule,
 } from '../../program/linker/module.ts';
+import { sectionIds } from '../../program/linker/sections.ts';
 import { get, when } from './instructions.ts';
 import { hostFunctionIndex } from './read-rows.ts';
 
@@ -20,6 +21,7 @@ import { hostFunctionIndex } from './read-rows.ts';
 export const libraries = {
   crypto: { file: 'signatures/crypto.wasm', entry: 'anwansi_crypto', reference: 2 },
   encoder: { file: 'javascript-2/encoder/encoder.wasm', entry: 'anwansi_encode', reference: 3 },
+  native: { file: 'javascript-3/native/native.wasm', entry: 'anwansi_native', reference: 4 },
 } as const;
 
 export type EngineLibraryName = keyof typeof libraries;
@@ -36,7 +38,8 @@ export async function openLibrary(name: EngineLibraryName): Promise<EngineLibrar
   const module = openModule(
     new Uint8Array(await readFile(new URL(libraries[name].file, runtimes))),
   );
-  return { name, module, data: shimData(module) };
+  const hasData = module.sections.has(sectionIds.data);
+  return { name, module, data: hasData ? shimData(module) : new Uint8Array() };
 }
 
 /**
@@ -49,7 +52,10 @@ export function withLibrary(
   { name, module }: EngineLibrary,
   dataAt: number,
 ): LinkableEngine {
-  const imported = importNames(module, 'function').map((one) => functions.get(one));
+  // The import of transactions is function 0.
+  const imported = importNames(module, 'function').map((one) =>
+    one === 'anw_read' && engine.imported !== undefined ? 0 : functions.get(one),
+  );
   const globals = importNames(module, 'global');
   const earlier = engine.library ?? [];
   const first = engine.stubs.length + engine.bodies.length + earlier.length;

@@ -32,6 +32,7 @@ export async function scriptModule(
   const libraries: EngineLibraryName[] = [];
   if (bundled.files.includes(cryptoModule)) libraries.push('crypto');
   if (isTable && runtime > 1) libraries.push('encoder');
+  if (transacts && runtime > 2) libraries.push('native');
   const engine = await openEngine({
     readsRows: transacts,
     libraries,

@@ -1,4 +1,4 @@
-/** Makes the engine tell runtime 2 when a call first creates or settles a promise. */
+/** Makes the engine tell the runtime when a call first creates or settles a promise. */
 import { assert } from '../../../protocol/assert.ts';
 import { joinBytes } from '../../../protocol/bytes.ts';
 import { call, constant, typeCodes } from '../../program/linker/instructions.ts';

@@ -11,7 +11,7 @@ export const cryptoModule = 'anwansi:crypto';
 const namespace = 'anwansi';
 const runtimes = new URL('../../../programs/runtime/', import.meta.url);
 
-/** The modules of runtime 1 are named like `crypto`, and those of runtime 2 by their files. */
+/** The modules of runtime 1 are named like `crypto`, and later ones by their files. */
 export function providedModules(runtime: RuntimeVersion): Plugin {
   const provided = (path: string) => ({ namespace, path, sideEffects: false });
   return {
@@ -19,9 +19,12 @@ export function providedModules(runtime: RuntimeVersion): Plugin {
     setup: (bundler) => {
       bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, (asked) => {
         const name = asked.path.slice('anwansi:'.length);
+        const isReplaced = runtime === 3 && name === 'requests';
+        const isInRuntime = asked.namespace === namespace;
+        if (isReplaced && (!isInRuntime || asked.importer.startsWith('table/')))
+          return provided(`javascript-3/modules/${name}.js`);
         // The modules of runtime 2 import those of runtime 1.
-        const isFirst = runtime === 1 || asked.namespace === namespace;
-        return provided(isFirst ? name : `javascript-2/modules/${name}.js`);
+        return provided(runtime === 1 || isInRuntime ? name : `javascript-2/modules/${name}.js`);
       });
       bundler.onResolve({ filter: /^anwansi(\/table|:definition)$/ }, ({ path }) =>
         provided(definitionModules[path]!),
@@ -30,7 +33,7 @@ export function providedModules(runtime: RuntimeVersion): Plugin {
         provided(posix.join(importer, '..', path)),
       );
       bundler.onLoad({ filter: /./, namespace }, async ({ path }) => {
-        if (path.startsWith('table/')) return loadDefinitionFile(path);
+        if (path.startsWith('table/')) return loadDefinitionFile(runtime, path);
         const file = path.endsWith('.js') ? path : `signatures/${path}.js`;
         return { contents: await readFile(new URL(file, runtimes), 'utf8') };
       });

@@ -9,9 +9,9 @@ import { AuthoringError } from '../../program/error.ts';
 const run = promisify(execFile);
 
 /** The versions of the code that is linked into JavaScript programs. A released one never changes. */
-export const runtimeVersions = [1, 2] as const;
+export const runtimeVersions = [1, 2, 3] as const;
 export type RuntimeVersion = (typeof runtimeVersions)[number];
-export const newestRuntime: RuntimeVersion = 2;
+export const newestRuntime: RuntimeVersion = 3;
 
 /** The sources of a program. */
 export type ProgramSources = {

@@ -10,40 +10,62 @@ import { markerKeptMs, markerKeyOf, type SignedRequest } from '../../client/requ
 import { refusalsIn } from '../../client/tables/read/read.ts';
 import { checkedRequest } from '../../client/tables/write/request.ts';
 import { failureError } from '../../client/tables/write/result.ts';
+import { checkDeadline } from '../../client/tables/write/write-deadline.ts';
 import type { OpenedVersion, SentBatch, SentCall, TableAccess } from '../../client/typed/access.ts';
 import { beforeWrite } from '../../client/typed/calls.ts';
 import { readRows } from '../../client/typed/reads.ts';
+import { demand } from '../../definition/checks.ts';
 import { separator } from '../../definition/keys.ts';
+import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { driveTable, TableBlobs, type TableSandbox } from '../../program/local-table.ts';
 import { LocalTries } from '../../program/local-tries.ts';
+import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { runLoneTransaction } from '../lone-transaction.ts';
 import { zeroAddress } from '../table-test-file.ts';
+
+/** The installed program, and its JavaScript runtime. */
+export type MemoryProgram = { readonly sandbox: TableSandbox; readonly runtime: number };
+
+export async function builtProgram(bytes: Uint8Array): Promise<MemoryProgram> {
+  demand(isDefinitionProgram(bytes), 'the program was not built from a definition');
+  const executor = threadExecutor();
+  const { signal } = new AbortController();
+  const sandbox = { executor, programPath: await executor.files.write(bytes), signal };
+  return { sandbox, runtime: definitionRuntime(bytes) };
+}
 
 /** What all clients of one table in memory share. */
 export type MemoryState = {
   readonly clock: { timeMs: number };
   readonly createdMs: number;
   readonly owner: Uint8Array;
-  sandbox: TableSandbox;
+  /** The limit of each transaction. */
+  readonly fuel: bigint;
+  program: MemoryProgram;
   view: TrieView;
   version: number;
   /** The last write. Each begins when the one before it has ended. */
   queue: Promise<unknown>;
 };
 
-export function emptyState(owner: Uint8Array, sandbox: TableSandbox, timeMs: number): MemoryState {
+export function emptyState(
+  owner: Uint8Array,
+  program: MemoryProgram,
+  timeMs: number,
+  fuel = transactionFuel,
+): MemoryState {
   const view = new TrieView(separator, null);
   const queue = Promise.resolve();
-  return { clock: { timeMs }, createdMs: timeMs, owner, sandbox, view, version: 0, queue };
+  return { clock: { timeMs }, createdMs: timeMs, owner, fuel, program, view, version: 0, queue };
 }
 
 function noProof(): Promise<never> {
   return Promise.reject(new TableError('USAGE', 'a table in memory has no proofs'));
 }
 
-function hostOf({ view, sandbox }: MemoryState) {
+function hostOf({ view, program: { sandbox } }: MemoryState) {
   const tries = new LocalTries();
   tries.add(view);
   return { blobs: new TableBlobs(), tries, sandbox };
@@ -55,7 +77,7 @@ function commit(state: MemoryState, { top }: TrieView): number {
   return ++state.version;
 }
 
-function latestVersion({ view, version, clock, createdMs, sandbox }: MemoryState): OpenedVersion {
+function latestVersion({ view, version, clock, createdMs, program }: MemoryState): OpenedVersion {
   return {
     version,
     timeMs: clock.timeMs,
@@ -63,14 +85,15 @@ function latestVersion({ view, version, clock, createdMs, sandbox }: MemoryState
     rowCount: view.top?.rows ?? 0,
     open: async () => view,
     proveRange: noProof,
-    withProgram: (use) => use(sandbox),
+    runtime: async () => program.runtime,
+    withProgram: (use) => use(program.sandbox),
   };
 }
 
 async function sendLine(state: MemoryState, writer: Uint8Array, line: string): Promise<SentCall> {
-  const { view, clock, createdMs, owner } = state;
+  const { view, clock, createdMs, owner, fuel } = state;
   const host = hostOf(state);
-  const terms = { writer, fuel: transactionFuel, timeMs: clock.timeMs, owners: [owner], createdMs };
+  const terms = { writer, fuel, timeMs: clock.timeMs, owners: [owner], createdMs };
   const { root, failure, ran } = await runLoneTransaction(host, view.root, line, terms);
   if (failure !== null) throw failureError(failure, null, () => 'the order has failed');
   const { outcome, source } = ran!;
@@ -84,11 +107,16 @@ async function sendLine(state: MemoryState, writer: Uint8Array, line: string): P
   return { ...common, reply: outcome.reply, refusal: null, ...requestField(line, outcome.reply) };
 }
 
+/** It has no tokens, and no batch that could be interrupted. */
+const networkOptions = ['tickets', 'budget'] as const;
+
 async function applyToRows(
   state: MemoryState,
   writer: Uint8Array,
   ...[batch, options]: Parameters<TableAccess['apply']>
 ): Promise<SentBatch> {
+  for (const name of networkOptions)
+    demand(options[name] === undefined, `a table in memory cannot honor the option ${name}`);
   const host = hostOf(state);
   const work = runTransition({
     table: zeroAddress,
@@ -141,15 +169,17 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
   return {
     address: hex(zeroAddress),
     writer: hex(writer),
-    latest: async ({ minVersion = 0 }) => {
+    latest: async ({ minVersion = 0, signal }) => {
+      signal?.throwIfAborted();
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
     },
-    send: async ({ key, message }, { signal }) => {
-      const line = await beforeWrite(
-        () => `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`,
-      );
-      return inTurn(() => sendLine(state, writer, line), signal);
+    send: async ({ key, message }, deadline) => {
+      const line = await beforeWrite(() => {
+        checkDeadline(deadline);
+        return `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`;
+      });
+      return inTurn(() => sendLine(state, writer, line), deadline.signal);
     },
     apply: (batch, options) =>
       inTurn(() => applyToRows(state, writer, batch, options), options.signal),

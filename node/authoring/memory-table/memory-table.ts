@@ -7,19 +7,18 @@
  */
 import { resolve } from 'node:path';
 import { hash } from '../../../protocol/crypto/hash.ts';
+import { transactionFuel } from '../../base/defaults.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import { type RequestSigner, signerId } from '../../client/requests/request.ts';
+import { checkTerms } from '../../client/tables/write/request.ts';
 import { typedClient } from '../../client/typed/client.ts';
 import type { TableClient } from '../../client/typed/client-types.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { TableDefinition } from '../../definition/types.ts';
-import { isDefinitionProgram } from '../../program/kind.ts';
-import type { TableSandbox } from '../../program/local-table.ts';
-import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { loadProgram } from '../load-program.ts';
 import { testSigner } from '../test-signers.ts';
-import { emptyState, memoryAccess } from './memory-access.ts';
-import { sourceExecutor } from './source-sandbox.ts';
+import { builtProgram, emptyState, type MemoryProgram, memoryAccess } from './memory-access.ts';
+import { sourceProgram } from './source-sandbox.ts';
 
 /** The options of {@link memoryTable}. */
 export type MemoryTableOptions = {
@@ -30,6 +29,8 @@ export type MemoryTableOptions = {
   readonly program?: string | Uint8Array | null | undefined;
   /** The chain's time at the start. Default: the present. */
   readonly timeMs?: number | undefined;
+  /** The limit of each transaction, as for `openTable`. Only a built program can have a lower one. Default: 2^26. */
+  readonly fuel?: bigint | undefined;
 };
 
 /** A client of a table in memory. */
@@ -42,22 +43,23 @@ type TestControls<T extends TableDefinition> = {
   readonly $signer: (name: string) => RequestSigner & { readonly id: string };
   /** The chain's time, which moves only when you set it. */
   readonly $clock: { timeMs: number };
-  /** Replaces the program with the source of a definition, and returns a client for it. */
-  readonly $install: <Next extends TableDefinition>(definition: Next) => Promise<MemoryTable<Next>>;
+  /** Replaces the program with the source of a definition or its built program, and returns a client for it. */
+  readonly $install: <Next extends TableDefinition>(
+    definition: Next,
+    program?: MemoryTableOptions['program'],
+  ) => Promise<MemoryTable<Next>>;
   /** The fuel of the last transaction or query. It is 0 unless a built program runs. */
   readonly $fuel: () => bigint;
 };
 
-async function openSandbox(
+async function openProgram(
   definition: TableDefinition,
   program: string | Uint8Array | null,
-): Promise<TableSandbox> {
-  const { signal } = new AbortController();
-  if (!program) return { executor: await sourceExecutor(definition), programPath: '', signal };
-  const bytes = typeof program === 'string' ? (await loadProgram(program, resolve)).bytes : program;
-  demand(isDefinitionProgram(bytes), 'the program was not built from a definition');
-  const executor = threadExecutor();
-  return { executor, programPath: await executor.files.write(bytes), signal };
+): Promise<MemoryProgram> {
+  if (!program) return sourceProgram(definition);
+  return builtProgram(
+    typeof program === 'string' ? (await loadProgram(program, resolve)).bytes : program,
+  );
 }
 
 const accountOf = (name: string): Uint8Array => hash('dev', `writer ${name}`);
@@ -80,22 +82,24 @@ export async function memoryTable<T extends TableDefinition>(
   definition: T,
   options: MemoryTableOptions = {},
 ): Promise<MemoryTable<T>> {
-  checkFields('memoryTable', options, ['program', 'timeMs']);
+  checkFields('memoryTable', options, ['program', 'timeMs', 'fuel']);
   const { program = process.env.ANWANSI_TEST_PROGRAM ?? null, timeMs = Date.now() } = options;
+  const { fuel: fuelMax = transactionFuel } = options;
+  checkTerms({ fuel: fuelMax });
   let fuel = 0n;
-  const metered = ({ executor, ...sandbox }: TableSandbox): TableSandbox => {
+  const metered = async (...wanted: Parameters<typeof openProgram>): Promise<MemoryProgram> => {
+    const canHonorFuel = Boolean(wanted[1]) || fuelMax >= transactionFuel;
+    demand(canHonorFuel, 'the source counts no fuel, so a lower limit needs the option program');
+    const { sandbox, runtime } = await openProgram(...wanted);
     const transact: Executor['transact'] = async (...given) => {
-      const outcome = await executor.transact!(...given);
+      const outcome = await sandbox.executor.transact!(...given);
       if (outcome.kind === 'transacted') fuel = outcome.notes[0]?.fuel ?? 0n;
       return outcome;
     };
-    return { ...sandbox, executor: { ...executor, transact } };
+    return { sandbox: { ...sandbox, executor: { ...sandbox.executor, transact } }, runtime };
   };
-  const state = emptyState(
-    accountOf('owner'),
-    metered(await openSandbox(definition, program)),
-    timeMs,
-  );
+  const first = await metered(definition, program);
+  const state = emptyState(accountOf('owner'), first, timeMs, BigInt(fuelMax));
   const clientOf = <Own extends TableDefinition>(own: Own, writer: string): MemoryTable<Own> =>
     Object.assign(
       typedClient(own, memoryAccess(state, accountOf(writer))),
@@ -108,8 +112,8 @@ export async function memoryTable<T extends TableDefinition>(
     $as: (name) => clientOf(own, name),
     $signer: (name) => ({ ...testSigner(name), id: signerId(testSigner(name)) }),
     $clock: state.clock,
-    $install: async (next) => {
-      state.sandbox = metered(await openSandbox(next, null));
+    $install: async (next, built = null) => {
+      state.program = await metered(next, built);
       return clientOf(next, writer);
     },
     $fuel: () => fuel,

@@ -1,6 +1,6 @@
 /**
- * Runs a definition in this process, in place of a sandbox. It uses the scripts of the real runtime, so
- * values, refusals and signed requests behave as in a built program. It counts no fuel.
+ * Runs a definition in this process, in place of a sandbox. It uses the scripts of the newest runtime, so
+ * values, refusals, promises and signed requests behave as in a built program. It counts no fuel.
  */
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256 } from '@noble/curves/nist.js';
@@ -17,16 +17,21 @@ import {
   type ProvidedFunctions,
   programOfDefinition,
 } from '../../definition/program.ts';
+import type { RuntimeFunctions } from '../../definition/runtime.ts';
 import type { TableDefinition } from '../../definition/types.ts';
 import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { cryptoModule, providedModules } from '../javascript/provided-modules.ts';
-import { secondRuntimeScript } from '../javascript/runtime-2.ts';
+import { runtimeScript } from '../javascript/runtime-script.ts';
+import type { MemoryProgram } from './memory-access.ts';
+import { withProgramLimits } from './source-limits.ts';
+import { nativeOf, type RowReader } from './source-native.ts';
 
 type RuntimeKit = {
   readonly connect: (program: PlainProgram) => void;
   readonly transact: (input: string) => string;
   readonly render: (input: string) => string;
   readonly where: () => string;
+  readonly promiseError: () => Error | null;
 };
 
 const crypto = {
@@ -43,18 +48,13 @@ const crypto = {
 /** The first frame of a stack that is in the author's files. */
 function placeIn(stack = ''): string {
   const isOwn = (line: string): boolean =>
-    /^\s+at .*:\d+/.test(line) && !/node_modules|node[\\/]definition|eval at/.test(line);
+    /^\s+at .*:\d+/.test(line) &&
+    !/node_modules|node[\\/](definition|authoring)|node:|eval at/.test(line);
   return stack.split('\n').find(isOwn)?.trim() ?? '';
 }
 
-/** What the runtime needs from the prelude. */
-const prelude = {
-  connect: () => undefined,
-  hidden: () => '',
-  where: () => '',
-  explain: ({ name, message, stack }: Error) =>
-    `${name}: ${message}${stack ? `, ${placeIn(stack)}` : ''}`,
-};
+const explain = ({ name, message, stack }: Error): string =>
+  `${name}: ${message}${stack ? `, ${placeIn(stack)}` : ''}`;
 
 async function loadRuntime() {
   const { outputFiles } = await build({
@@ -68,49 +68,77 @@ async function loadRuntime() {
         setup: (bundler) =>
           bundler.onResolve({ filter: new RegExp(cryptoModule) }, () => ({ external: true })),
       },
-      providedModules(2),
+      providedModules(3),
     ],
   });
   const requests = new Function('require', `${outputFiles[0]!.text} return requests;`)(
     () => crypto,
   );
+  // The runtime changes its console and its global object, so it gets its own.
+  const script = await runtimeScript({ runtime: 3, steps: true, transacts: true });
+  const globals: Record<symbol, RuntimeFunctions> = {};
+  const extend = new Function('console', 'globalThis', `return ${script}`)({}, globals);
+  // A definition is connected once, but each call has a fresh runtime.
+  const current = (): RuntimeFunctions => globals[Symbol.for('anwansi:definition')]!;
   const provided: ProvidedFunctions = {
     runSigned: requests.runSigned,
     hashJson: (text) => bytesToHex(sha256(utf8ToBytes(text))),
+    storedText: (value) => current().storedText(value),
+    compare: (a, b) => current().compare(a, b),
+    spareKeys: (wanted) => current().spareKeys(wanted),
+    timeOf: (key) => current().timeOf(key),
+    removeExpired: (range) => current().removeExpired(range),
   };
-  // The runtime replaces the functions of its console, so it gets one of its own.
-  const script = await secondRuntimeScript({ steps: true, transacts: true });
-  const extend = new Function('console', `return ${script}`)({});
   const declineToEncode = (): undefined => undefined;
-  const start = (program: PlainProgram, read?: (request: string) => string): RuntimeKit => {
-    const kit: RuntimeKit = extend(declineToEncode, read)(prelude, new ArrayBuffer(1));
+  const run = <T>(program: PlainProgram, read: RowReader, call: (kit: RuntimeKit) => T): T => {
+    let lacked: Error | null = null;
+    const hidden = (): string => (lacked === null ? '' : explain(lacked));
+    const prelude = { connect: () => undefined, hidden, where: () => '', explain };
+    const isSynchronous = new Uint8Array(1);
+    const extendKit = extend(declineToEncode, read, nativeOf(read));
+    const kit: RuntimeKit = extendKit(prelude, isSynchronous.buffer);
     kit.connect(program);
-    return kit;
+    const onPromise = (): void => {
+      isSynchronous[0] = 0;
+      kit.promiseError();
+    };
+    return withProgramLimits({ onPromise, onLack: (error) => (lacked ??= error) }, () => call(kit));
   };
-  return { provided, start };
+  return { provided, run };
 }
+
+const noReads: RowReader = () => {
+  throw new Error('a step reads no rows');
+};
 
 let runtime: ReturnType<typeof loadRuntime> | undefined;
 
-export async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
-  const { provided, start } = await (runtime ??= loadRuntime());
+async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
+  const { provided, run } = await (runtime ??= loadRuntime());
   const program = programOfDefinition(definition, provided);
   const runMessage = (input: Uint8Array, read: ImportReader) => {
     let hasTrapped = false;
-    const kit = start(program, (request) => {
+    const readRow: RowReader = (request) => {
       const answer = read(utf8ToBytes(request));
       if (answer !== null) return textOfBytes(answer);
       hasTrapped = true;
       throw new Error('the read is not allowed');
+    };
+    return run(program, readRow, (kit) => {
+      const value = utf8ToBytes(kit.transact(textOfBytes(input)));
+      return { value, hasTrapped, source: kit.where() };
     });
-    const value = utf8ToBytes(kit.transact(textOfBytes(input)));
-    return { value, hasTrapped, source: kit.where() };
   };
   return {
     ...threadExecutor(),
     render: async (_path, _parameters, input) => {
-      const value = utf8ToBytes(start(program).render(textOfBytes(input)));
-      return { kind: 'ok', value, wallMs: 0, fuel: 0n };
+      try {
+        const output = run(program, noReads, (kit) => kit.render(textOfBytes(input)));
+        return { kind: 'ok', value: utf8ToBytes(output), wallMs: 0, fuel: 0n };
+      } catch (error) {
+        // The runtime throws if a step has caught the error of something that programs lack.
+        return { kind: 'failed', class: 'trap', reason: `${error}`, fuel: 0n };
+      }
     },
     transact: async ({ task, rows }) => {
       const notes: MessageNote[] = [];
@@ -124,4 +152,10 @@ export async function sourceExecutor(definition: TableDefinition): Promise<Execu
       return { kind: 'transacted', result: end.value, notes };
     },
   };
+}
+
+export async function sourceProgram(definition: TableDefinition): Promise<MemoryProgram> {
+  const { signal } = new AbortController();
+  const sandbox = { executor: await sourceExecutor(definition), programPath: '', signal };
+  return { sandbox, runtime: 3 };
 }

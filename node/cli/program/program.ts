@@ -28,6 +28,7 @@ import { sandboxProgram } from '../../authoring/workspace.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { plainText, shellWord } from '../../base/text.ts';
+import { isDefinitionProgram } from '../../program/kind.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -109,8 +110,12 @@ export const programNew = defineCommand({
 
 const upgradeNote =
   'program.json names no runtime, so this build uses runtime 1 and keeps its id. That runtime silently ' +
-  'drops asynchronous work, and changes values such as dates. To make those errors, add "runtime": 2, ' +
+  'drops asynchronous work, and changes values such as dates. To make those errors, add "runtime": 3, ' +
   'which gives the program a new id. "runtime": 1 hides this note.';
+
+const definitionNote =
+  'runtime 2 lets a schema change stored rows, reads old rows without their defaults, and lets large ' +
+  'events or replies block later calls. "runtime": 3 in program.json fixes that, and gives the program a new id.';
 
 export const programBuild = defineCommand({
   name: 'program build',
@@ -140,6 +145,7 @@ export const programBuild = defineCommand({
     await writeTarget(stampPath(project), Buffer.from(stampText(project, bytes, sources)));
     await rm(asidePath(project), { force: true });
     if (isJavaScript(recipe.language) && recipe.runtime === undefined) output.note(upgradeNote);
+    if (recipe.runtime === 2 && isDefinitionProgram(bytes)) output.note(definitionNote);
     const cid = formatCid(blobCid(bytes));
     output.note(`${bytes.length} bytes, ${cid}`);
     output.result({ file: target, bytes: bytes.length, cid }, target);

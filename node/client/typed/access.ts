@@ -26,6 +26,8 @@ export type OpenedVersion = ReadPoint & {
   /** Everything that it shows is checked against the version's root. */
   readonly open: TrieOpener;
   readonly proveRange: (prefix: string) => Promise<Uint8Array>;
+  /** The JavaScript runtime of the program that is installed at this version. */
+  readonly runtime: () => Promise<number>;
   /** Lends a sandbox with the program that is installed at this version. */
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
 };

@@ -96,10 +96,11 @@ export async function describeTable(
 /** The batch cannot name its ticket, because its copy of the settings and its fuel can differ between attempts. */
 function operationTicket(
   { address, writer }: TableAccess,
-  { key, message }: TableMessage,
+  key: string,
+  input: unknown,
   tickets: TicketKeeper,
 ): TicketKeeper {
-  const each = `${key} ${checkedValue(message, key, null)}`;
+  const each = `${key} ${checkedValue({ prepare: input ?? null }, key, null)}`;
   const name = batchName(unhex(writer)!, {
     table: unhex(address)!,
     cid: null,
@@ -115,7 +116,7 @@ function operationTicket(
 export async function runBulkOperation(
   access: TableAccess,
   name: string,
-  input: unknown = null,
+  input: unknown,
   { tickets, ...options }: TicketedOptions = {},
 ): Promise<BulkOutcome> {
   const line = { key: name, message: { prepare: input } };
@@ -126,7 +127,7 @@ export async function runBulkOperation(
     },
   );
   const each = { bulk: name, settings: value.settings, input };
-  const terms = { ...options, tickets: tickets && operationTicket(access, line, tickets) };
+  const terms = { ...options, tickets: tickets && operationTicket(access, name, input, tickets) };
   return bulkOutcomeOf([await applyToEach(access, each, terms)], version);
 }
 

@@ -1,5 +1,5 @@
 /** Sends transactions and signed calls, and gives both the same kind of outcome. */
-import { checkFields, demand } from '../../definition/checks.ts';
+import { checkFields, checkSurplus, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { readRefusal, refusalText } from '../../definition/refusals.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
@@ -52,6 +52,18 @@ export async function beforeWrite<T>(work: () => Promise<T> | T, mayBeApplied = 
   }
 }
 
+/** Wraps a method, so that it rejects a surplus argument. That could be an id, which must not be ignored. */
+export function takingAtMost<Given extends unknown[], Result>(
+  count: number,
+  name: string,
+  method: (...given: Given) => Promise<Result>,
+): (...given: Given) => Promise<Result> {
+  return async (...given) => {
+    if (given.length > count) await beforeWrite(() => checkSurplus(count, name, given));
+    return method(...given);
+  };
+}
+
 /** @param isRepeatable - Whether other attempts can exist, about which this one proves nothing. */
 async function send(
   access: Pick<TableAccess, 'send'>,
@@ -83,7 +95,7 @@ async function send(
 export async function attemptTransaction(
   access: Pick<TableAccess, 'send'>,
   name: string,
-  input: unknown = null,
+  input: unknown,
   options: OnceOptions = {},
 ): Promise<OperationOutcome> {
   const { id, createdMs, ...deadline } = options;

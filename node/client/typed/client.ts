@@ -1,24 +1,17 @@
 /**
  * The typed client of a table that runs a definition (`node/definition/`).
  *
- * The caller's copy of the definition gives only names and types: every decision comes from the program that
- * is installed. The other files here therefore work by name, and also serve the command line.
+ * The caller's copy of the definition gives only names, types and the defaults of rows: every decision comes
+ * from the program that is installed.
+ * The other files here therefore work by name, and also serve the command line.
  *
  * - `calls.ts` sends transactions and signed calls, and `bulk-calls.ts` the batches that are split.
- * - `reads.ts` reads proved rows and runs queries on them, and `events.ts` follows a stream.
+ * - `reads.ts` reads proved rows and runs queries on them. `collections.ts` reads collections with it, and
+ *   `events.ts` follows a stream.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
-import { demand } from '../../definition/checks.ts';
-import { groupPrefix, isStorable, rowKey } from '../../definition/keys.ts';
-import { listRows } from '../../definition/list.ts';
-import type { Refuser } from '../../definition/refusals.ts';
-import type {
-  AnyListOptions,
-  CollectionDeclaration,
-  IndexGroup,
-  TableDefinition,
-  TableOperation,
-} from '../../definition/types.ts';
+import { demand, taking } from '../../definition/checks.ts';
+import type { TableDefinition, TableOperation } from '../../definition/types.ts';
 import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
@@ -35,19 +28,21 @@ import {
   type SigningOptions,
   signCall,
   submitRequest,
+  takingAtMost,
 } from './calls.ts';
 import type { TableClient } from './client-types.ts';
-import { RefusalError } from './errors.ts';
-import { followEvents, readEvents } from './events.ts';
+import { collectionOf } from './collections.ts';
+import { type EventReadOptions, followEvents, readEvents } from './events.ts';
 import { networkAccess } from './network.ts';
-import { answerReads, askProgram, openRecent, readRows } from './reads.ts';
+import { askProgram } from './reads.ts';
 
 function refusable<Given extends unknown[]>(
   name: string,
   attempt: (...given: Given) => Promise<OperationOutcome>,
 ): object {
-  const call = async (...given: Given) => replyOrThrow(name, await attempt(...given));
-  return Object.assign(call, { attempt });
+  const checked = takingAtMost(2, name, attempt);
+  const call = async (...given: Given) => replyOrThrow(name, await checked(...given));
+  return Object.assign(call, { attempt: checked });
 }
 
 function signedMethod(access: TableAccess, name: string): object {
@@ -60,7 +55,10 @@ function signedMethod(access: TableAccess, name: string): object {
     demand(request?.key === name, `expected a request for ${name}`);
     return access.outcome(request, options);
   };
-  return Object.assign(refusable(name, attempt), { sign, outcome });
+  return Object.assign(refusable(name, attempt), {
+    sign: takingAtMost(2, 'sign', sign),
+    outcome: takingAtMost(2, 'outcome', outcome),
+  });
 }
 
 function methodOf(access: TableAccess, name: string, { kind }: TableOperation): object {
@@ -70,50 +68,22 @@ function methodOf(access: TableAccess, name: string, { kind }: TableOperation): 
     case 'signed':
       return signedMethod(access, name);
     case 'query':
-      return (query: unknown = null, recency?: RecencyOptions) =>
-        askProgram(access, { key: name, message: { query } }, recency);
+      return takingAtMost(2, name, (query: unknown, recency?: RecencyOptions) =>
+        askProgram(access, { key: name, message: { query } }, recency),
+      );
     case 'bulk':
-      return runBulkOperation.bind(null, access, name);
+      return takingAtMost(2, name, runBulkOperation.bind(null, access, name));
     case 'import':
-      return importRows.bind(null, access, name);
+      return takingAtMost(2, name, importRows.bind(null, access, name));
   }
 }
 
-function collectionOf(
-  access: TableAccess,
-  name: string,
-  { indexes }: CollectionDeclaration,
-): object {
-  const refuse: Refuser = (refusal, reason = '') => {
-    throw new RefusalError(`a list of ${name}`, { refusal, reason });
-  };
+function streamOf(access: TableAccess, name: string, closed: AbortSignal): object {
   return {
-    key: (id: string) => rowKey(name, id),
-    proveGroup: async (index: string, group: IndexGroup) => {
-      // A list rejects an index that is unknown, incomplete or without groups.
-      const firstRow = listRows({ name, indexes, refuse }, index, { group, limit: 1 });
-      const opened = await openRecent(access);
-      await answerReads(opened, firstRow);
-      return opened.proveRange(groupPrefix(name, index, group));
-    },
-    get: async (id: string, recency?: RecencyOptions) => {
-      const opened = await openRecent(access, recency);
-      const [value = null] = await readRows(opened, [rowKey(name, id)].filter(isStorable));
-      return { value, version: opened.version, timeMs: opened.timeMs };
-    },
-    list: async (index: string, options: AnyListOptions & RecencyOptions = {}) => {
-      const { maxAgeMs, minVersion, signal, ...bounds } = options;
-      const opened = await openRecent(access, { maxAgeMs, minVersion, signal });
-      const page = await answerReads(opened, listRows({ name, indexes, refuse }, index, bounds));
-      return { ...page, version: opened.version, timeMs: opened.timeMs };
-    },
-  };
-}
-
-function streamOf(access: TableAccess, name: string): object {
-  return {
-    read: readEvents.bind(null, access, name),
-    follow: followEvents.bind(null, access, name),
+    read: takingAtMost(1, 'read', readEvents.bind(null, access, name)),
+    follow: taking(1, 'follow', (options?: EventReadOptions) =>
+      followEvents(access, name, closed, options),
+    ),
   };
 }
 
@@ -121,6 +91,7 @@ export function typedClient<T extends TableDefinition>(
   { data, operations }: T,
   access: TableAccess,
 ): TableClient<T> {
+  const closing = new AbortController();
   const each = <Part>(
     parts: Readonly<Record<string, Part>>,
     open: (access: TableAccess, name: string, part: Part) => object,
@@ -129,12 +100,15 @@ export function typedClient<T extends TableDefinition>(
   return {
     ...each(operations, methodOf),
     $rows: each(data.rows, collectionOf),
-    $events: each(data.events ?? {}, streamOf),
-    $submit: submitRequest.bind(null, access),
-    $reindex: buildIndexes.bind(null, access),
+    $events: each(data.events ?? {}, (_, name) => streamOf(access, name, closing.signal)),
+    $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
+    $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),
     $address: access.address,
     $writer: access.writer,
-    $close: access.close,
+    $close: () => {
+      closing.abort();
+      return access.close();
+    },
   } as unknown as TableClient<T>;
 }
 

@@ -5,7 +5,7 @@ import { type EventRow, emptyStream, type StreamBounds } from '../../definition/
 import { eventKey, streamKey } from '../../definition/keys.ts';
 import type { KeyedValue } from '../../definition/list.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { ReadPoint, RecencyOptions, TableAccess } from './access.ts';
+import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
 import { openRecent, readRows } from './reads.ts';
 
 declare module '../../verifier/tables/error.ts' {
@@ -38,28 +38,95 @@ export type StreamPage<Value> = ReadPoint & {
   readonly hasMore: boolean;
 };
 
+/**
+ * The last event that a reader has handled. An owner's edit can undo events, whose numbers are then used again,
+ * so a cursor also has the event's time, if that is known. Cursors of runtime 2 end after the number.
+ */
+type EventCursor = {
+  readonly createdMs: number;
+  readonly handled: number;
+  readonly emittedMs: number | null;
+};
+
+function parseCursor(cursor: string, stream: string): EventCursor {
+  const parts = /^(\d{1,15})-(\d{1,15})(?:-([A-Za-z][A-Za-z\d]*)(?:-(\d{1,16}))?)?$/.exec(
+    `${cursor}`.trim(),
+  );
+  demand(parts !== null, '"after" must be the cursor of an event');
+  const [, createdMs, handled, issuer = stream, emittedMs] = parts;
+  demand(issuer === stream, `"after" is a cursor of the stream ${issuer}, not of ${stream}`);
+  return {
+    createdMs: Number(createdMs),
+    handled: Number(handled),
+    emittedMs: emittedMs === undefined ? null : Number(emittedMs),
+  };
+}
+
+/** The number of the last event that was emitted by a time. Times never decrease along a stream. */
+async function lastEventBy(
+  opened: OpenedVersion,
+  stream: string,
+  { first, last }: StreamBounds,
+  timeMs: number,
+): Promise<number> {
+  let low = first - 1;
+  let high = last;
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2);
+    const [row] = await readRows(opened, [eventKey(stream, middle)]);
+    if (row === null || (row as EventRow).timeMs <= timeMs) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}
+
+/** Whether the stream has a later event in place of the one that a cursor names. */
+async function isUndone(
+  opened: OpenedVersion,
+  stream: string,
+  { last }: StreamBounds,
+  { handled, emittedMs }: EventCursor,
+  handledRow: EventRow | null,
+): Promise<boolean> {
+  if (emittedMs === null) return false;
+  if (handled <= last) return handledRow !== null && handledRow.timeMs !== emittedMs;
+  const [newest] = await readRows(opened, [eventKey(stream, last)]);
+  return newest !== null && (newest as EventRow).timeMs > emittedMs;
+}
+
 /** @throws TableError TABLE_EVENTS_MISSED, TABLE_READ_STALE */
 export async function readEvents(
   access: TableAccess,
   stream: string,
   { after = null, limit = pageEventsMax, ...recency }: EventReadOptions = {},
 ): Promise<StreamPage<unknown>> {
-  const isCursor = after === null || /^\d{1,15}-\d{1,15}$/.test(`${after}`.trim());
-  demand(isCursor, '"after" must be the cursor of an event');
+  const given = after === null ? null : parseCursor(after, stream);
   const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageEventsMax;
   demand(isLimit, `the limit of events must be from 1 to ${pageEventsMax}`);
   const opened = await openRecent(access, recency);
   const { version, timeMs, scope } = opened;
-  const cursorOf = (number: number): string => `${scope.createdMs}-${number}`;
+  const isSecond = (await opened.runtime()) === 2;
+  const cursorOf = (number: number, emittedMs?: number | null): string =>
+    [scope.createdMs, number, ...(isSecond ? [] : [stream, emittedMs ?? []].flat())].join('-');
   const missed = (why: string, next: number): TableError =>
     new TableError('TABLE_EVENTS_MISSED', `events of ${stream} are gone, because ${why}`, {
       cursor: cursorOf(next - 1),
     });
 
-  const [bounds] = await readRows(opened, [streamKey(stream)]);
-  const { first, last } = (bounds as StreamBounds | null) ?? emptyStream;
-  const [createdMs = scope.createdMs, handled = first - 1] = after?.split('-').map(Number) ?? [];
+  const keys = [streamKey(stream), ...(given === null ? [] : [eventKey(stream, given.handled)])];
+  const [stored, handledRow = null] = (await readRows(opened, keys)) as [StreamBounds?, EventRow?];
+  const bounds = stored ?? emptyStream;
+  const { first, last } = bounds;
+  const cursor = given ?? { createdMs: scope.createdMs, handled: first - 1, emittedMs: null };
+  const { createdMs, handled } = cursor;
   if (createdMs < scope.createdMs) throw missed('the cursor is of an earlier table', first);
+  if (
+    createdMs === scope.createdMs &&
+    (await isUndone(opened, stream, bounds, cursor, handledRow))
+  ) {
+    const kept = await lastEventBy(opened, stream, bounds, cursor.emittedMs!);
+    throw missed("an owner's edit has undone events that were already read", kept + 1);
+  }
   if (createdMs > scope.createdMs || handled > last)
     throw new TableError(
       'TABLE_READ_STALE',
@@ -79,22 +146,38 @@ export async function readEvents(
     .filter(({ key }, at) => key === eventKey(stream, handled + 1 + at))
     .map((row, at) => {
       const { value, timeMs: emittedMs } = row.value as EventRow;
-      return { value, emittedMs, cursor: cursorOf(handled + 1 + at) };
+      return { value, emittedMs, cursor: cursorOf(handled + 1 + at, emittedMs) };
     });
   if (count > 0 && events.length === 0) throw missed('an owner has deleted one', handled + 2);
-  const reached = handled + events.length;
-  return { events, cursor: cursorOf(reached), hasMore: reached < last, version, timeMs };
+  const reached =
+    events.at(-1)?.cursor ?? cursorOf(handled, cursor.emittedMs ?? handledRow?.timeMs);
+  return { events, cursor: reached, hasMore: handled + events.length < last, version, timeMs };
 }
 
+/** Ends without an error once `closed` is aborted. */
 export async function* followEvents(
   access: TableAccess,
   stream: string,
-  { after, maxAgeMs = followAgeMsMax, ...options }: EventReadOptions = {},
+  closed: AbortSignal,
+  { after, maxAgeMs = followAgeMsMax, signal: own, ...options }: EventReadOptions = {},
 ): AsyncGenerator<StreamEvent<unknown> & ReadPoint> {
-  for (let cursor = after; ; ) {
-    const page = await readEvents(access, stream, { ...options, maxAgeMs, after: cursor });
-    for (const event of page.events) yield { ...event, version: page.version, timeMs: page.timeMs };
-    cursor = page.cursor;
-    await wait(page.hasMore ? 0 : pollMs, options.signal);
+  const signal = AbortSignal.any(own ? [closed, own] : [closed]);
+  try {
+    for (let cursor = after; !closed.aborted; ) {
+      const page = await readEvents(access, stream, {
+        ...options,
+        maxAgeMs,
+        signal,
+        after: cursor,
+      });
+      for (const event of page.events) {
+        if (closed.aborted) return;
+        yield { ...event, version: page.version, timeMs: page.timeMs };
+      }
+      cursor = page.cursor;
+      await wait(page.hasMore ? 0 : pollMs, signal);
+    }
+  } catch (error) {
+    if (!closed.aborted) throw error;
   }
 }

@@ -3,7 +3,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { poll } from '../../base/async.ts';
 import { spanText } from '../../base/text.ts';
 import { separator } from '../../definition/keys.ts';
-import { isDefinitionProgram } from '../../program/kind.ts';
+import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { provedRange } from '../tables/read/range.ts';
@@ -36,6 +36,7 @@ async function openLatest(session: TableSession, table: Uint8Array): Promise<Ope
     rowCount: head.rows,
     open: remoteTrie(session.ask, table, head),
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
+    runtime: async () => definitionRuntime((await programOf(session, program)).bytes),
     withProgram: async (use) => {
       const { bytes } = await programOf(session, program);
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);

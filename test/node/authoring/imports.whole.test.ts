@@ -149,7 +149,7 @@ describe.each([undefined, 2])('a build with the runtime %s', (runtime) => {
   test('has a note on upgrading only if it names no runtime', async () => {
     write(root, folders);
     const { err, exitCode } = await program(`build ${root}/shop`);
-    expect([exitCode, err.includes('add "runtime": 2')]).toEqual([0, runtime === undefined]);
+    expect([exitCode, err.includes('add "runtime": 3')]).toEqual([0, runtime === undefined]);
   });
 
   test.each(['this release', '0.6'])(

@@ -1,4 +1,4 @@
-// Goal: in runtime 2, no call takes effect in part, no value changes on its way into a row, and no argument
+// Goal: from runtime 2 on, no call takes effect in part, no value changes on its way into a row, and no argument
 // is ignored.
 // Method: one program evaluates seeded snippets as a transaction, a signed handler or a step. Node evaluates
 // the same values for comparison. Runtime 1 is the control that must fail.

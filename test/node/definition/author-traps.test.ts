@@ -90,3 +90,36 @@ test('settings are not transformed twice, and an optional input gets its default
   await expect(table.setFee(2)).rejects.toThrow('its own output unchanged');
   expect((await table.echo()).value).toBe(5);
 });
+
+test('an index on a new field with a default lists the old rows too', async () => {
+  const table = await memoryTable(definition);
+  await table.put(box(1));
+  const Colored = v.object({ ...Box.entries, color: v.optional(v.string(), 'brown') });
+  const colored = defineData({
+    rows: { boxes: collection(Colored, { byColor: { group: ({ color }) => color } }) },
+  });
+  const paint = colored.transaction(({ db }) =>
+    db.boxes.update('a', (row) => ({ ...row, color: 'red' })),
+  );
+  const next = await table.$install(defineTable(colored, { paint }));
+  const countOf = async (group: string) =>
+    (await next.$rows.boxes.list('byColor', { group })).rows.length;
+  await next.$reindex({ collection: 'boxes' });
+  expect([await countOf('brown'), await countOf('red')]).toEqual([1, 0]);
+  await next.paint();
+  expect([await countOf('brown'), await countOf('red')]).toEqual([0, 1]);
+});
+
+test('a row that changes its variant loses the fields of the old one', async () => {
+  const Offer = v.variant('state', [
+    v.object({ state: v.literal('open'), endMs: v.number() }),
+    v.object({ state: v.literal('closed'), fee: v.optional(v.number(), 2) }),
+  ]);
+  const offers = defineData({ rows: { offers: collection(Offer) } });
+  const close = offers.transaction(({ db }) => {
+    db.offers.set('a', { state: 'open', endMs: 1 });
+    return db.offers.update('a', (offer) => ({ ...offer, state: 'closed' }));
+  });
+  const table = await memoryTable(defineTable(offers, { close }));
+  expect(await table.close()).toEqual({ state: 'closed', fee: 2 });
+});

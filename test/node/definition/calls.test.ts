@@ -86,7 +86,9 @@ describe.each(['source', 'built'])('the %s program', (kind) => {
     expect(error.code).toBe('TABLE_EVENTS_MISSED');
     expect(await valuesAfter(error.detail.cursor)).toEqual([3, 4]);
     await expect(read({ after: '1-3' })).rejects.toThrow('earlier table');
-    await expect(read({ after: `${cursor}0` })).rejects.toMatchObject({ code: 'TABLE_READ_STALE' });
+    await expect(read({ after: cursor.replace(/-1-.*/, '-10') })).rejects.toMatchObject({
+      code: 'TABLE_READ_STALE',
+    });
   });
 
   test('an exception names its source line, and missing settings are a refusal', async () => {

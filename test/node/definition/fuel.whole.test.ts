@@ -1,51 +1,127 @@
-// Goal: the library's own work leaves a call enough of its default fuel.
-// Method: run a built definition with the longest ranges that it reads, and compare each call's fuel.
-import { expect, test } from 'vitest';
+// Goal: no stored value makes the library's own work use up the fuel or the keys of a later call.
+// Method: fill ids, markers, events and indexes of a built definition with the most expensive legal values,
+// let them expire, and compare the fuel of later calls. Runtime 2 is the twin that fails.
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { transactionFuel } from '../../../node/base/defaults.ts';
+import { signWithLifetime } from '../../../node/client/requests/requests.ts';
+import { hasClang } from '../../../programs/build.ts';
+import { buildNative, nativePath } from '../../../programs/runtime/javascript-3/native/build.ts';
+import { buildDefinition } from '../../support/definition/model.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
-import { buildTableProgram } from '../../support/tables/transactions.ts';
 
-const program = await buildTableProgram(`
-import { collection, defineData, defineTable } from 'anwansi/table';
-const any = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } };
-const indexes = { byTag: { group: (row) => row.tag }, byRank: { sort: (row) => row.rank } };
-const data = defineData({ rows: { items: collection(any, indexes) } });
-export default defineTable(data, {
-  echo: data.transaction(any, (_, reply) => reply),
-  put: data.transaction(any, ({ db }, rank) => db.items.set('item-' + rank, { tag: 'north', rank })),
-  putAndList: data.transaction(any, ({ db }, { index, ...options }) => {
-    db.items.set(index, { tag: 'north', rank: 7 });
-    return db.items.list(index, { ...options, limit: 500 }).rows.length;
-  }),
-});`);
+const program = await buildDefinition('costs.ts');
 
+type Table = Awaited<ReturnType<typeof memoryTable>>;
 const shareOf = ({ fuel }: { fuel: bigint }) => Number(fuel) / Number(transactionFuel);
+const dayMs = 86_400_000;
+const signer = testSigner('ama');
 
-test.each([
-  ['short', { left: 70 }, 0.1],
-  ['the most expensive', Array(340).fill([]), 0.5],
-])('removing expired ids with %s replies leaves fuel for the call', async (_, input, shareMax) => {
-  const table = await memoryTable(program);
+/** Each is given the bytes that it may have. */
+const expensiveValues: Record<string, (bytes: number) => unknown> = {
+  numbers: (bytes) => Array(Math.min(1_400, Math.floor(bytes / 7))).fill(3e-295),
+  arrays: (bytes) => Array(Math.floor(bytes / 3)).fill([]),
+  'one string of escapes': (bytes) => '"\u{1f600}'.repeat(Math.floor(bytes / 6)),
+  'false keys': (bytes) =>
+    Array(Math.floor(bytes / 48)).fill(['signed-request/0', { createdMs: 1 }, ']"]']),
+};
+
+const kinds = {
+  ids: async (table: Table, name: string, input: object) => ({
+    key: 'note',
+    message: { input, id: name.padEnd(64, '-'), createdMs: table.timeMs },
+  }),
+  markers: (table: Table, _: string, body: object) =>
+    signWithLifetime(signer, { key: 'signedNote', body, lifetimeMs: undefined }, async () => table),
+};
+
+async function runAll(table: Table, count: number, lineOf: (at: number) => unknown) {
   const calls = [];
-  const send = (id: string) =>
-    table.run([{ key: 'echo', message: { input, id, createdMs: table.timeMs } }]);
-  for (let at = 0; at < 80; at++) await send(`old-${at}`);
-  table.timeMs += 2 * 86_400_000;
-  // These ids sort after the others, so a sweep has to merge its call's own id into its range.
-  for (let at = 0; at < 40; at++) calls.push(...(await send(`recent-${at}`)));
-  expect(Math.max(...calls.map(shareOf))).toBeLessThan(shareMax);
+  for (let from = 0; from < count; from += 25) {
+    const length = Math.min(25, count - from);
+    const lines = await Promise.all(Array.from({ length }, (_, at) => lineOf(from + at)));
+    calls.push(...(await table.run(lines as never)));
+  }
+  return calls;
+}
 
-  // An id that was still stored would be refused, because its `createdMs` differs.
-  const [again] = await send('old-0');
-  expect(again!.outcome).toEqual(['done', { reply: input }]);
+/** Sends small calls until one has removed rows. One in 128 does, so 3,000 fail less than once in 10^10 runs. */
+async function untilSweep(table: Table, lineOf: (at: number) => unknown) {
+  const calls = [];
+  for (let from = 0; from < 3_000; from += 50) {
+    const before = table.rowCount();
+    calls.push(...(await runAll(table, 50, (at) => lineOf(from + at))));
+    if (table.rowCount() < before) return calls;
+  }
+  throw new Error('nothing was removed');
+}
+
+describe.each(Object.entries(expensiveValues))('after %s have expired', (_, valueFor) => {
+  test.each(Object.entries(kinds))('a call that removes %s stays cheap', async (_, lineOf) => {
+    const table = await memoryTable(program);
+    const input = { reply: valueFor(1_020), times: 0 };
+    const filling = await runAll(table, 256, (at) => lineOf(table, `a${at}`, input));
+    for (const { outcome } of filling)
+      expect(outcome).toMatchObject(['done', { reply: input.reply }]);
+    table.timeMs += 3 * dayMs;
+    const calls = await untilSweep(table, (at) => lineOf(table, `b${at}`, { reply: 1, times: 0 }));
+    for (const { outcome } of calls) expect(outcome).toMatchObject(['done', { reply: 1 }]);
+    // All 256 old rows are gone, and no other.
+    expect(table.rowCount() - calls.length).toBe(lineOf === kinds.ids ? 2 : 0);
+    expect(Math.max(...calls.map(shareOf))).toBeLessThan(0.25);
+  });
+
+  test('a call that removes events stays cheap', async () => {
+    const table = await memoryTable(program);
+    const emit = (input: object) => table.run([{ key: 'note', message: { input } }]);
+    for (let at = 0; at < 22; at++) await emit({ event: valueFor(16_000) });
+    expect(table.rowCount()).toBe(23);
+    table.timeMs += dayMs;
+    const calls = [...(await emit({ event: 1 })), ...(await emit({ event: 1, times: 10 }))];
+    expect(table.rowCount()).toBe(12);
+    expect(Math.max(...calls.map(shareOf))).toBeLessThan(0.05);
+  });
 });
 
-test('a transaction can list a full page that includes its own write', async () => {
+test('in runtime 2, such events use more than a quarter of the fuel', async () => {
+  const table = await memoryTable(await buildDefinition('costs.ts', 2));
+  const emit = (event: unknown) => table.run([{ key: 'note', message: { input: { event } } }]);
+  await emit(expensiveValues.numbers!(16_000));
+  table.timeMs += dayMs;
+  expect(shareOf((await emit(1))[0]!)).toBeGreaterThan(0.25);
+});
+
+test('the removal of rows takes only the keys that a call has left', async () => {
   const table = await memoryTable(program);
-  await table.run(Array.from({ length: 510 }, (_, input) => ({ key: 'put', message: { input } })));
-  for (const input of [{ index: 'byTag', group: 'north' }, { index: 'byRank' }]) {
-    const [listed] = await table.run([{ key: 'putAndList', message: { input } }]);
+  await runAll(table, 256, (at) => kinds.ids(table, `a${at}`, { reply: 1 }));
+  table.timeMs += 3 * dayMs;
+  const before = table.rowCount();
+  // With its id, its event and its stream, the call has 1,003 keys. The id `b-10` starts a sweep.
+  const [call] = await table.run([await kinds.ids(table, 'b-10', { reply: 1, reads: 1_000 })]);
+  expect(call!.outcome).toEqual(['done', { reply: 1 }]);
+  expect(before + 2 - table.rowCount()).toBe(1_024 - 1_003 - 2);
+});
+
+test.each([
+  ['letters', 'abcd'],
+  ['emoji', '\u{1f600}'],
+  ['half-width kana', '\uff76'],
+])('a transaction can list a full page of ids with %s, and its own write', async (_, text) => {
+  const table = await memoryTable(program);
+  const idOf = (rank: number) => text.repeat(3) + rank;
+  await runAll(table, 510, (rank) => ({
+    key: 'put',
+    message: { input: { id: idOf(rank), rank } },
+  }));
+  for (const options of [{ index: 'byTag', group: 'north' }, { index: 'byRank' }]) {
+    const input = { ...options, own: idOf(1_000), limit: 500 };
+    const [listed] = await table.run([{ key: 'list', message: { input } }]);
     expect(listed!.outcome).toEqual(['done', { reply: 500 }]);
     expect(shareOf(listed!)).toBeLessThan(0.8);
   }
+});
+
+test.skipIf(!hasClang())('native.wasm is built from its source', () => {
+  expect(buildNative().equals(readFileSync(nativePath))).toBe(true);
 });

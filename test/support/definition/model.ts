@@ -9,19 +9,25 @@ import type { TestItem } from './items.ts';
 type ItemsClient = TableClient<typeof items>;
 type ItemsModel = Map<string, TestItem>;
 
-let built: Promise<Uint8Array> | undefined;
-export const buildItems = (): Promise<Uint8Array> =>
-  (built ??= buildProgram({
+export const buildDefinition = (
+  entry: string,
+  runtime: 2 | 3 = 3,
+  folder = import.meta.dirname,
+): Promise<Uint8Array> =>
+  buildProgram({
     name: 'items',
     version: '1',
     language: 'ts',
-    runtime: 2,
+    runtime,
     cut: { kind: 'lines' },
-    sources: [import.meta.dirname],
-    entry: 'items.ts',
+    sources: [folder],
+    entry,
     isOwn: true,
     isTable: true,
-  }));
+  });
+
+let built: Promise<Uint8Array> | undefined;
+export const buildItems = (): Promise<Uint8Array> => (built ??= buildDefinition('items.ts'));
 
 const unit = fc.constantFrom('a', '/', '%', '%2F', ' ', '!', '\0', ':', '\uff5e', '\u{1f600}');
 const id = fc.string({ unit, minLength: 1, maxLength: 2 });

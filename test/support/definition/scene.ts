@@ -1,6 +1,6 @@
 /** The table of `items.ts` in memory, with access to its raw messages and rows. */
 import { emptyState, memoryAccess } from '../../../node/authoring/memory-table/memory-access.ts';
-import { sourceExecutor } from '../../../node/authoring/memory-table/source-sandbox.ts';
+import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';
 import { oneBatch, type TableMessage } from '../../../node/verifier/tables/batch.ts';
@@ -11,13 +11,7 @@ import items from './items.ts';
 const [owner, stranger] = [0, 1].map((number) => devAccount(number).publicKey);
 
 export async function itemsScene() {
-  const { signal } = new AbortController();
-  const sandboxOf = async (definition: TableDefinition) => ({
-    executor: await sourceExecutor(definition),
-    programPath: '',
-    signal,
-  });
-  const state = emptyState(owner!, await sandboxOf(items), Date.UTC(2027, 0, 1));
+  const state = emptyState(owner!, await sourceProgram(items), Date.UTC(2027, 0, 1));
   const writerOf = (key: Uint8Array) => {
     const access = memoryAccess(state, key);
     return {
@@ -36,7 +30,7 @@ export async function itemsScene() {
     settings,
     stranger: writerOf(stranger!),
     install: async (definition: TableDefinition) => {
-      state.sandbox = await sandboxOf(definition);
+      state.program = await sourceProgram(definition);
     },
     rows: (): Record<string, unknown> =>
       Object.fromEntries(

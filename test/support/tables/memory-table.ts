@@ -31,6 +31,7 @@ export async function memoryTable(
     scope: { table: hex(address), createdMs: 1_700_000_000_000 },
     timeMs: 1_800_000_000_000,
     root: first.root,
+    rowCount: (): number => tries.get(table.root)?.top?.rows ?? 0,
     /** Returns the outcome, fuel and log of each transaction. */
     run: async (lines: readonly Line[], entry: 'transact' | 'step' = 'transact') => {
       const order = {

@@ -6,7 +6,10 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 
 /** Builds a table's program from one file of TypeScript. */
-export async function buildTableProgram(source: string, runtime: 1 | 2 = 2): Promise<Uint8Array> {
+export async function buildTableProgram(
+  source: string,
+  runtime: 1 | 2 | 3 = 3,
+): Promise<Uint8Array> {
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-transact-'));
   try {
     writeFileSync(join(folder, 'program.ts'), source);

@@ -1,0 +1,151 @@
+/**
+ * Finds out quickly that a stored value has the type of its schema, by looking into schemas of Valibot and Zod.
+ *
+ * This only saves fuel, because running a schema on every row that is read would use up a call's limit. The
+ * check says no to whatever it does not know, and `stored.ts` then runs the schema.
+ */
+import { isRecord } from './checks.ts';
+import type { SchemaResult, StandardSchema } from './types.ts';
+
+export type TypeCheck = (value: unknown) => boolean;
+
+/** A schema of Valibot, or the definition of one of Zod. Each library uses some of these names. */
+type SchemaParts = {
+  readonly type?: string;
+  readonly kind?: string;
+  readonly pipe?: readonly SchemaParts[];
+  readonly options?: readonly unknown[];
+  readonly literal?: unknown;
+} & Readonly<Partial<Record<'wrapped' | 'innerType' | 'item' | 'element', StandardSchema>>> &
+  Readonly<Partial<Record<'key' | 'keyType' | 'value' | 'valueType', StandardSchema>>> &
+  Readonly<Partial<Record<'entries' | 'shape', Readonly<Record<string, StandardSchema>>>>> &
+  Readonly<Partial<Record<'rest' | 'catchall' | 'in' | 'out', StandardSchema>>>;
+
+function partsOf(schema: StandardSchema): SchemaParts {
+  const { vendor } = Object(schema['~standard']);
+  if (vendor === 'valibot') return schema as SchemaParts;
+  return (vendor === 'zod' && Object(schema)._zod?.def) || {};
+}
+
+/** The schemas directly inside one of Zod. */
+export function innerSchemas(schema: StandardSchema): StandardSchema[] {
+  if (!('_zod' in schema)) return [];
+  const parts = partsOf(schema);
+  const { innerType, element, valueType, shape = {}, options = [] } = parts;
+  const inner = [innerType, element, valueType, parts.in, parts.out, ...Object.values(shape)];
+  return [...inner, ...options].filter((one) => one !== undefined) as StandardSchema[];
+}
+
+/** The transformations of Valibot that keep a value's type. All checks of Zod do. */
+const typeKeeping = /^(brand|flavor|readonly|normalize|trim(_start|_end)?|to_(lower|upper)_case)$/;
+
+function keepsType({ pipe }: SchemaParts): boolean {
+  if (pipe === undefined || !Array.isArray(pipe)) return true;
+  const isHarmless = ({ kind, type }: SchemaParts): boolean =>
+    kind === 'validation' || kind === 'metadata' || typeKeeping.test(type!);
+  return keepsType(pipe[0]!) && pipe.slice(1).every(isHarmless);
+}
+
+const isUnknown: TypeCheck = () => false;
+const primitives = ['string', 'number', 'boolean'];
+
+/** Most fields are primitive, and a call for each would double the cost. */
+function objectCheck(
+  fields: Readonly<Record<string, StandardSchema>>,
+  checkOf: (schema: StandardSchema) => TypeCheck,
+): TypeCheck {
+  const typeOf = (name: string): string | undefined => {
+    const parts = partsOf(fields[name]!);
+    return primitives.find((type) => type === parts.type && keepsType(parts));
+  };
+  const names = Object.keys(fields);
+  const types = names.map(typeOf);
+  const checks = names.map((name) => checkOf(fields[name]!));
+  return (value) => {
+    if (!isRecord(value)) return false;
+    for (let at = 0; at < names.length; at++) {
+      const field = value[names[at]!];
+      if (typeof field !== types[at] && !checks[at]!(field)) return false;
+    }
+    return true;
+  };
+}
+
+/**
+ * True means that a value has the schema's type and lacks no default. It says nothing about limits such as a
+ * maximum length, or about fields that the schema does not know.
+ */
+export function typeCheckOf(
+  outermost: StandardSchema,
+  probe: (schema: StandardSchema, value: unknown) => SchemaResult | null,
+): TypeCheck {
+  const known = new Map<StandardSchema, TypeCheck>();
+  const checkOf = (schema: StandardSchema): TypeCheck => {
+    // The first entry stays in place for a schema that contains itself.
+    if (!known.has(schema)) known.set(schema, isUnknown).set(schema, newCheckOf(schema));
+    return known.get(schema)!;
+  };
+  const keeps = (schema: StandardSchema, value: unknown): boolean => {
+    const result = probe(schema, value);
+    return result !== null && result.issues === undefined && result.value === value;
+  };
+  const newCheckOf = (schema: StandardSchema): TypeCheck => {
+    const parts = partsOf(schema);
+    const type = keepsType(parts) ? parts.type : undefined;
+    switch (type) {
+      case 'string':
+      case 'number':
+      case 'boolean':
+        return (value) => typeof value === type;
+      case 'null':
+        return (value) => value === null;
+      case 'any':
+      case 'unknown':
+        return (value) => value !== undefined;
+      case 'literal':
+      case 'picklist':
+      case 'enum': {
+        const values = [...(Object(schema)._zod?.values ?? parts.options ?? [parts.literal])];
+        return (value) => values.includes(value);
+      }
+      case 'optional':
+      case 'nullable':
+      case 'nullish':
+      case 'default':
+      case 'prefault':
+      case 'readonly': {
+        const inner = checkOf((parts.wrapped ?? parts.innerType)!);
+        const mayBeAbsent = keeps(schema, undefined);
+        const mayBeNull = keeps(schema, null);
+        return (value) => {
+          if (value == null) return value === null ? mayBeNull : mayBeAbsent;
+          return inner(value);
+        };
+      }
+      case 'array': {
+        const item = checkOf((parts.item ?? parts.element)!);
+        return (value) => Array.isArray(value) && value.every(item);
+      }
+      case 'record': {
+        if (partsOf((parts.key ?? parts.keyType)!).type !== 'string') return isUnknown;
+        const item = checkOf((parts.value ?? parts.valueType)!);
+        return (value) => isRecord(value) && Object.values(value).every(item);
+      }
+      case 'object':
+      case 'strict_object':
+      case 'loose_object': {
+        const typesOthers =
+          parts.catchall && !/^(never|unknown)$/.test(partsOf(parts.catchall).type!);
+        return typesOthers ? isUnknown : objectCheck((parts.entries ?? parts.shape)!, checkOf);
+      }
+      case 'union':
+      case 'variant': {
+        const options = (parts.options as readonly StandardSchema[]).map(checkOf);
+        return (value) => options.some((option) => option(value));
+      }
+      default:
+        return isUnknown;
+    }
+  };
+  return checkOf(outermost);
+}

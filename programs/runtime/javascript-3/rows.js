@@ -1,0 +1,93 @@
+// The `db` of a transaction: the host's rows, overlaid with the message's own writes.
+import { checkSurplus, optionsOf, taking } from '../javascript-2/arguments.js';
+import { shown } from '../javascript-2/show.js';
+import { checkedText, keyBytesMax, keyText } from '../javascript-2/values.js';
+
+const { parse, stringify } = JSON;
+/** The host's limit is higher, because the message's own deletions can hide rows. */
+const rangeRowsMax = 1000;
+/** Only `anwansi:requests` writes these rows, so that no other code can revive a used request. */
+export const markerPrefix = 'signed-request/';
+export const reservedReason = `keys that begin with ${markerPrefix} are reserved for signed requests`;
+
+/** Returns the key as JSON. */
+function checkedKey(key, what) {
+  const text = keyText(key);
+  if (text !== null) return text;
+  throw new TypeError(`${what} must be a string of 1 to ${keyBytesMax} bytes, not ${shown(key)}`);
+}
+
+/** The position that a key has, or would have, among sorted pairs of a key and a value. */
+function positionOf(key, rows, compare) {
+  let low = 0;
+  let high = rows.length;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(rows[middle][0], key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function checkedRange(prefix, options, separator) {
+  const { from: given, limit } = optionsOf('db.range', options, ['limit', 'from']);
+  checkedKey(prefix, 'a prefix');
+  const from = given ?? prefix;
+  checkedKey(from, '"from"');
+  if (separator === null)
+    throw new TypeError(
+      'db.range needs a table that was created with a separator: create it again with --separator, or begin a test with {"separator":"/"}',
+    );
+  if (!prefix.includes(separator))
+    throw new TypeError(`the prefix must contain the table's separator, ${stringify(separator)}`);
+  if (!from.startsWith(prefix)) throw new TypeError('"from" must begin with the prefix');
+  if (!Number.isInteger(limit) || limit < 1 || limit > rangeRowsMax)
+    throw new RangeError(`db.range needs { limit } from 1 to ${rangeRowsMax}`);
+  return { from, limit };
+}
+
+/**
+ * @param read - The host's function, from a request to its answer.
+ * @param compare - Orders two keys by their UTF-8 bytes.
+ * @param access - Collects the keys that the message reads, and its writes by key. Each write has the JSON of
+ *   its key and of its row.
+ */
+export function databaseOf(read, compare, { reads, writes }, separatorOf) {
+  const get = (key, ...more) => {
+    if (more.length > 0) checkSurplus(1, 'db.get', [key, ...more]);
+    const own = writes.get(key);
+    if (own !== undefined) return parse(own[1]);
+    const request = checkedKey(key, 'a key');
+    reads.push(key);
+    return parse(read(request));
+  };
+  const set = (key, value, ...more) => {
+    if (more.length > 0) checkSurplus(2, 'db.set', [key, value, ...more]);
+    const name = checkedKey(key, 'a key');
+    if (key.startsWith(markerPrefix)) throw new TypeError(reservedReason);
+    writes.set(key, [name, checkedText(value, 'a row')]);
+  };
+  const range = (prefix, options) => {
+    const { from, limit } = checkedRange(prefix, options, separatorOf());
+    const own = [...writes].filter(([key]) => key.startsWith(prefix) && compare(key, from) >= 0);
+    const deletedCount = own.filter(([, [, text]]) => text === 'null').length;
+    const rows = parse(read(stringify([prefix, from, limit + deletedCount])));
+    if (own.length === 0) return rows.map((row) => ({ key: row[0], value: row[1] }));
+    // The stored rows are in order. Sorting them again could use up the message's fuel.
+    for (const [key, [, text]] of own) {
+      const at = positionOf(key, rows, compare);
+      const replacedCount = rows[at]?.[0] === key ? 1 : 0;
+      if (text === 'null') rows.splice(at, replacedCount);
+      else rows.splice(at, replacedCount, [key, null]);
+    }
+    return rows
+      .slice(0, limit)
+      .map((row) => ({ key: row[0], value: writes.has(row[0]) ? get(row[0]) : row[1] }));
+  };
+  return {
+    get,
+    set,
+    delete: taking(1, 'db.delete', (key) => set(key, null)),
+    range: taking(2, 'db.range', range),
+  };
+}

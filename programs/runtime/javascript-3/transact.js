@@ -1,0 +1,220 @@
+// Stands between the ABI of spec/protocol/transactions.md and the author's `transact`. Each call has a
+// fresh copy of this state.
+import { createBuiltIns } from '../javascript-2/built-ins.js';
+import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from '../javascript-2/show.js';
+import { notAJob } from '../javascript-2/step.js';
+import { checkedText, Flaw, keyText, textOf } from '../javascript-2/values.js';
+import { cleanupOf } from './cleanup.js';
+import { databaseOf, markerPrefix, reservedReason } from './rows.js';
+
+const { parse, stringify } = JSON;
+/** As in protocol/table/transact/message.ts. */
+const reasonLengthMax = 200;
+/** Requests scan the oldest markers, so large ones would make others pay. A marker adds one level. */
+const forMarker = { bytesMax: 1024, depth: 1 };
+/** As in node/client/requests/request.ts. */
+const markerKeptMs = 3_600_000;
+const idDigits = 64;
+/**
+ * One request in 128 removes this many markers, so they are removed twice as fast as they are added. Those
+ * requests read the same rows, so they must be rare for the others to run in parallel.
+ */
+const removedCountMax = 256;
+
+let kit;
+let db;
+let cleanup;
+let transact;
+let input;
+const reads = [];
+const writes = new Map();
+const removals = [];
+/** An Error that was created where the message was refused or has failed. */
+let ending = null;
+let refusal = null;
+let log = '';
+let hasRequest = false;
+/** The output of a message that `anwansi:requests` has ended, whatever the program does afterward. */
+let finalOutput = null;
+
+function refuse(...parts) {
+  refusal ??= reasonOf(parts);
+  ending ??= new Error('the message is refused');
+  throw ending;
+}
+
+function write(...parts) {
+  if (log.length < shownLengthMax) log += `${parts.map(sentenceOf).join(' ')}\n`;
+}
+
+/**
+ * Decides the outcome of a handler: `{ reply }` as JSON, `{ refused }` or `{ failed }`. The program cannot
+ * undo a promise, a refusal or the use of a missing API by catching an exception.
+ */
+function outcomeOf(handle, limits) {
+  let outcome;
+  try {
+    // Getters in the reply are the author's code too, so they run before the checks.
+    outcome = { reply: checkedText(handle() ?? null, 'a reply', limits) };
+  } catch (thrown) {
+    outcome = { thrown };
+  }
+  if (finalOutput !== null) return outcome;
+  const promiseError = kit.promiseError();
+  if (promiseError === null && refusal !== null) return { refused: refusal };
+  if (promiseError !== null || outcome.reply === undefined) {
+    ending = promiseError ?? outcome.thrown;
+    return { failed: failureOf(kit, ending, false) };
+  }
+  return kit.hidden() === ''
+    ? outcome
+    : { failed: 'a catch hid the use of something that programs lack' };
+}
+
+function successOf(replyText) {
+  // Each `+` would copy the text so far.
+  const parts = removals.slice();
+  writes.forEach((texts) => void parts.push('=[', texts[0], ',', texts[1], ']\n'));
+  parts.push('<', replyText, '\n');
+  return parts.join('');
+}
+
+function end(replyText) {
+  finalOutput = successOf(replyText);
+  throw 'a signed request has ended the message';
+}
+
+/** The writes before a request's handler take effect even if the handler fails, so they must be sound. */
+function checkNotEnded() {
+  if (refusal !== null) throw ending;
+  if (kit.promiseError() !== null) throw kit.promiseError();
+  if (kit.hidden() !== '') throw new Error(`a catch hid this: ${kit.hidden()}`);
+}
+
+/** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
+function attempt(signer, handle) {
+  checkNotEnded();
+  const before = writes.size === 0 ? [] : [...writes];
+  const { reply, refused, failed } = outcomeOf(handle, forMarker);
+  if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
+  if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
+  writes.clear();
+  for (const [key, texts] of before) writes.set(key, texts);
+  const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();
+  return stringify({ signer, refused: cut(refused), failed: cut(failed) });
+}
+
+function removeOldMarkers() {
+  const limit = cleanup.spareKeys(removedCountMax);
+  const range = {
+    prefix: markerPrefix,
+    from: markerPrefix,
+    limit,
+    removedMax: limit,
+    isTimeInKey: true,
+  };
+  if (limit > 0) cleanup.removeExpired({ ...range, keptFromMs: input.timeMs - markerKeptMs });
+}
+
+const requestRuntime = {
+  check: (body) => checkedText(body, 'a body'),
+  repeat: (outcome) => {
+    writes.clear();
+    end(stringify({ ...outcome, repeated: true }));
+  },
+  run: (marker, signer, handle) => {
+    const text = attempt(signer, handle);
+    writes.set(marker, [keyText(marker), text]);
+    const id = marker.slice(-idDigits);
+    if (id < '02') removeOldMarkers();
+    end(text);
+  },
+};
+
+/** Gives `anwansi:requests` access to the markers. */
+function openRequest() {
+  checkNotEnded();
+  if (hasRequest) throw new Error('a message can have only one signed request');
+  if (input.separator !== '/')
+    throw new TypeError(
+      'signed requests need a table with the separator /: create it again with --separator /, or begin a test with {"separator":"/"}',
+    );
+  hasRequest = true;
+  return requestRuntime;
+}
+
+/** Made before the snapshot, because setting a field is much cheaper than adding one. */
+const context = {
+  table: '',
+  key: '',
+  from: { writer: '' },
+  owners: [],
+  timeMs: 0,
+  createdMs: 0,
+  refuse,
+};
+const handleInput = () => transact(input.message, db, context);
+
+function run(text) {
+  input = parse(text);
+  context.table = input.table;
+  context.key = input.key;
+  context.from.writer = input.writer;
+  context.owners = input.owners;
+  context.timeMs = input.timeMs;
+  context.createdMs = input.createdMs;
+  const { reply, refused, failed } = outcomeOf(handleInput);
+  if (finalOutput !== null) return finalOutput;
+  if (reply !== undefined) return successOf(reply);
+  return refused === undefined ? `?${stringify(failed)}\n` : `!${stringify(refused)}\n`;
+}
+
+function where() {
+  if (!(ending instanceof Error)) return kit.hidden() || kit.where();
+  const bare = Object.assign(new Error(), { name: '', message: '', stack: ending.stack });
+  return kit.explain(bare).slice(': , '.length);
+}
+
+function connect(module) {
+  if (typeof module.transact !== 'function')
+    throw new TypeError(`the export transact is not a function, but ${shown(module.transact)}`);
+  transact = module.transact;
+  log = '';
+  // A batch for each row passes over markers. What another row sends must not vanish.
+  const step = (row, message, context) => {
+    if (!context.key.startsWith(markerPrefix)) return module.step(row, message, context);
+    return context.round === 1 ? row : context.refuse(reservedReason);
+  };
+  kit.connect({ map: notAJob, combine: notAJob, step });
+}
+
+/** The stored text of a value, or null if a table cannot store it. */
+function storedText(value) {
+  try {
+    return textOf(value);
+  } catch (thrown) {
+    if (thrown instanceof Flaw) return null;
+    throw thrown;
+  }
+}
+
+/** Extends a kit of `synchronous.js` or `step.js`. */
+export function withTransact(inner, read, native) {
+  kit = inner;
+  createBuiltIns();
+  db = databaseOf(read, native, { reads, writes }, () => input.separator);
+  cleanup = cleanupOf(native, { reads, writes, removals });
+  // `RuntimeFunctions` in node/definition/runtime.ts.
+  globalThis[Symbol.for('anwansi:definition')] = { ...cleanup, compare: native, storedText };
+  db[Symbol.for('anwansi:requests')] = openRequest;
+  for (const name of ['log', 'info', 'warn', 'error', 'debug', 'trace', 'dir', 'table'])
+    console[name] = write;
+  console.assert = (holds, ...parts) => void (holds || write('Assertion failed:', ...parts));
+  return {
+    ...kit,
+    transact: run,
+    log: () => sentenceOf(log).replaceAll('\0', ' '),
+    where,
+    connect,
+  };
+}
