@@ -25,7 +25,7 @@ export type RowRead = string | RangeRead;
 export type ReadingRows<T> = Generator<readonly RowRead[], T, readonly unknown[]>;
 
 /** Compares two strings of up to a few hundred characters by their UTF-8 bytes. */
-export type TextOrder = (a: string, b: string) => number;
+export type KeyOrder = (a: string, b: string) => number;
 
 export type ListedCollection = Pick<CollectionDeclaration, 'indexes'> & {
   readonly name: string;
@@ -34,7 +34,7 @@ export type ListedCollection = Pick<CollectionDeclaration, 'indexes'> & {
   /** False for a table of runtime 2. */
   readonly marksCursors: boolean;
   readonly refuse: Refuser;
-  readonly compare: TextOrder;
+  readonly compare: KeyOrder;
   /** Turns a stored row into the value of a page. */
   readonly read: (key: string, stored: unknown) => unknown;
 };
@@ -52,7 +52,7 @@ type FoundEntries = { readonly entries: IndexEntry[]; readonly sample: IndexEntr
 function boundsOf(
   { min, max }: AnyListOptions,
   after: string | null,
-  compare: TextOrder,
+  compare: KeyOrder,
 ): PositionBounds {
   const lowest = min === undefined ? '' : sortText(min);
   const start = after !== null && compare(after, lowest) > 0 ? after : lowest;
@@ -65,7 +65,7 @@ function* firstEntries(
   prefixes: readonly string[],
   { start, after, end }: PositionBounds,
   count: number,
-  compare: TextOrder,
+  compare: KeyOrder,
 ): ReadingRows<FoundEntries> {
   // Entries are spread evenly, and a range begins with the entry that was already seen.
   let limit = Math.min(count, Math.ceil((1.25 * count) / prefixes.length) + 2) + 1;

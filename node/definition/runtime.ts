@@ -1,5 +1,5 @@
 /** What a definition gets from the runtime, in `programs/runtime/javascript-3/`. */
-import type { KeyedValue, RangeRead, TextOrder } from './list.ts';
+import type { KeyedValue, KeyOrder, RangeRead } from './list.ts';
 import type { Refuser } from './refusals.ts';
 import type { StoredText } from './stored.ts';
 
@@ -13,7 +13,7 @@ export type PlainRows = {
 /** `cleanup.js` explains all but the first two. */
 export type RuntimeFunctions = {
   readonly storedText: StoredText;
-  readonly compare: TextOrder;
+  readonly compare: KeyOrder;
   readonly spareKeys: (wanted: number) => number;
   readonly timeOf: (key: string) => number;
   readonly removeExpired: (

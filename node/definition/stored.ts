@@ -29,9 +29,14 @@ export function sorted(value: unknown): unknown {
 }
 
 /** Gets each part of a schema's input that its output lacks or has changed, and returns the part to keep. */
-type Resolver = (path: FieldPath, input: unknown, output: unknown) => unknown;
+type PartResolver = (path: FieldPath, input: unknown, output: unknown) => unknown;
 
-function merged(input: unknown, output: unknown, resolve: Resolver, path: FieldPath = []): unknown {
+function merged(
+  input: unknown,
+  output: unknown,
+  resolve: PartResolver,
+  path: FieldPath = [],
+): unknown {
   if (input === undefined || input === output) return sorted(output);
   if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
     return input.map((item, at) => merged(item, output[at], resolve, [...path, at]));

@@ -367,17 +367,14 @@ describe('released programs', () => {
     expect(await hashOfBuild(files, { runtime: 2 })).toBe('99a82049eff4aa600ac6fb61dad561c2');
   });
 
-  test.skipIf(!hasCommit('63ef2038'))(
-    'the frozen library of definitions is that of release 0.7',
-    () => {
-      const git = (...words: string[]) =>
-        execFileSync('git', words, { cwd: root, encoding: 'utf8' });
-      const folder = '63ef2038:node/definition';
-      const names = git('ls-tree', '--name-only', folder).trim().split('\n');
-      const released = names.map((name) => [name, git('show', `${folder}/${name}`)]);
-      expect(Object.entries(definitionSources(2))).toEqual(released);
-    },
-  );
+  test('the frozen library of definitions is that of release 0.7', (context) => {
+    if (!hasCommit('63ef2038')) context.skip('the clone lacks that commit');
+    const git = (...words: string[]) => execFileSync('git', words, { cwd: root, encoding: 'utf8' });
+    const folder = '63ef2038:node/definition';
+    const names = git('ls-tree', '--name-only', folder).trim().split('\n');
+    const released = names.map((name) => [name, git('show', `${folder}/${name}`)]);
+    expect(Object.entries(definitionSources(2))).toEqual(released);
+  });
 
   test('so does a definition: its library, the encoder and the provided modules', async () => {
     const program = [

@@ -91,7 +91,7 @@ export const tableCall = defineCommand({
   writes: async (context, { id, dataDir }) =>
     id !== undefined || !(await (await ticketsOf(context, dataDir)).isEmpty()),
   run: async (context, values) => {
-    const input = parseJsonArgument('the input', values.input) ?? null;
+    const input = parseJsonArgument('the input', values.input);
     if ((values.id === undefined) !== (values.createdMs === undefined))
       throw usageError(
         '--id and --created-ms must be given together',

@@ -122,6 +122,7 @@ test.each([
   }
 });
 
-test.skipIf(!hasClang())('native.wasm is built from its source', () => {
+test('native.wasm is built from its source', (context) => {
+  if (!hasClang()) context.skip('clang is missing');
   expect(buildNative().equals(readFileSync(nativePath))).toBe(true);
 });

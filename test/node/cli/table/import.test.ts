@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
 import * as z from 'zod';
 import { emptyState, memoryAccess } from '../../../../node/authoring/memory-table/memory-access.ts';
-import { sourceExecutor } from '../../../../node/authoring/memory-table/source-sandbox.ts';
+import { sourceProgram } from '../../../../node/authoring/memory-table/source-sandbox.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
 import { rowsToImport } from '../../../../node/cli/table/import/import.ts';
 import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
@@ -30,10 +30,8 @@ async function tableOf(schema: StandardSchema) {
     load: data.import({ into: 'items', allow }),
     loadNotes: data.import({ into: 'notes', allow }),
   });
-  const { signal } = new AbortController();
-  const sandbox = { executor: await sourceExecutor(definition), programPath: '', signal };
   const owner = new Uint8Array(32);
-  const state = emptyState(owner, sandbox, 0);
+  const state = emptyState(owner, await sourceProgram(definition), 0);
   const all = (): [string, unknown][] =>
     state.view.pieces(spanQuery(grains.rows)).map(({ line }) => JSON.parse(line!));
   return { access: memoryAccess(state, owner), all };
