@@ -9,6 +9,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts'
 import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, LatestPage, Page } from '../../client/http/http.ts';
+import type { ListedNode } from '../../client/http/node-list.ts';
 import type { Retrier } from '../../client/http/retry.ts';
 import { readNodeToken } from '../../validator/api/token-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
@@ -50,9 +51,7 @@ export async function openClient(
   const api = values.api ?? (await localApi(values, context));
   const urls = api.split(/, ?(?=https?:)/i);
   const isList = urls.length > 1;
-  const nodes = await Promise.all(
-    urls.map(async (url) => ({ url, token: await tokenFor(url, values, context, isList) })),
-  );
+  const nodes = await Promise.all(urls.map((url) => nodeAt(url, values, context, isList)));
   const client = createClient({ ...(isList ? { nodes } : nodes[0]!), retries, onStale });
   for (const { url, token } of nodes) {
     const { protocol, hostname } = new URL(url);
@@ -74,12 +73,31 @@ export async function localApi({ dataDir }: NodeValues, context: Context): Promi
   return (await settledApi(dataDirectory(context, dataDir), context.environment)) ?? defaultApi;
 }
 
+/**
+ * A URL with its token. `localhost` has two addresses, at which different servers can listen. If there is a
+ * token for only one of them, that address replaces the name.
+ */
+export async function nodeAt(
+  url: string,
+  values: NodeValues,
+  context: Context,
+  isListed = false,
+): Promise<ListedNode> {
+  const withAddress = (address: string): string =>
+    url.replace(/(?<=^http:\/\/)localhost(?=[:/]|$)/i, address);
+  for (const one of new Set([url, withAddress('127.0.0.1'), withAddress('[::1]')])) {
+    const token = await tokenFor(one, values, context, isListed);
+    if (token !== undefined) return { url: one, token };
+  }
+  return { url };
+}
+
 /** The token from the options or the environment, or else from the user's own node at that URL. */
-export async function tokenFor(
+async function tokenFor(
   url: string,
   { tokenFile, dataDir }: NodeValues,
   context: Context,
-  isListed = false,
+  isListed: boolean,
 ): Promise<string | undefined> {
   const { environment, resolvePath } = context;
   const named = environment.ANWANSI_TOKEN_FILE?.trim() ?? '';

@@ -7,7 +7,7 @@ import { ClientError } from '../../program/error.ts';
 import { acceptsConnections } from '../../validator/operator/port-probe.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { localApi, type NodeValues, openClient, tokenFor } from './connect.ts';
+import { localApi, type NodeValues, nodeAt, openClient } from './connect.ts';
 
 /** Where to look for a node, and for how long in milliseconds. */
 export type NodeSearch = {
@@ -44,8 +44,8 @@ export async function findNode(
     ...defaultTimes,
   };
   const { output, signal } = context;
-  const token = await tokenFor(url, values, context);
-  const ask = (answerMs: number): Promise<Probed> => probe({ url, token, answerMs, signal });
+  const node = await nodeAt(url, values, context);
+  const ask = (answerMs: number): Promise<Probed> => probe({ ...node, answerMs, signal });
   const until = performance.now() + slowProbeMs;
   let found = await ask(needsNode ? slowProbeMs : probeMs);
   if (found.kind === 'silent' && !needsNode)
@@ -81,7 +81,7 @@ type Probed =
 
 type Probe = {
   readonly url: string;
-  readonly token: string | undefined;
+  readonly token?: string | undefined;
   readonly answerMs: number;
   readonly signal: AbortSignal;
 };

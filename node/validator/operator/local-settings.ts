@@ -1,6 +1,8 @@
 /** Reads the API address and token of a local node from its settings. */
 
+import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
+import { isIPv4 } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { readTokenFile } from '../api/token-file.ts';
@@ -50,16 +52,29 @@ export async function requiredTokenFile(
   return tokenFileOf(api, paths, splitClosedMark(genesis).closed !== null);
 }
 
-/** The token file of a data directory's node, if the URL points to that node and it has a token. */
+/** Whether only the node can be listening at a host name. Another server can have its port on another address. */
+async function isOwnHost(host: string, configured: string): Promise<boolean> {
+  // This name has an address in both families, and a server binds only the first.
+  const bound = configured === 'localhost' ? (await lookup(configured)).address : bare(configured);
+  if (host === 'localhost') return bound === '::';
+  const isCovered = bound === '::' || (bound === '0.0.0.0' && isIPv4(host));
+  return host === bound || (isCovered && isLoopback(host));
+}
+
+function bare(host: string): string {
+  return host.replace(/^\[|\]$/g, '');
+}
+
+/** The token file of a data directory's node, if the URL can reach only that node and it has a token. */
 export async function settledTokenFile(
   url: string,
   directory: string | null,
   environment: Variables,
 ): Promise<string | null> {
   const { api } = await settingsOf(directory, environment);
-  const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, '');
-  const isOwn = (isLoopback(host) || host === api.host) && Number(port) === api.port;
+  const { hostname, port, protocol } = new URL(url);
+  const isOwnPort = Number(port || (protocol === 'https:' ? 443 : 80)) === api.port;
+  const isOwn = isOwnPort && (await isOwnHost(bare(hostname), api.host));
   return isOwn ? requiredTokenFile(directory, environment) : null;
 }
 
