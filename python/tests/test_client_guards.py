@@ -149,6 +149,12 @@ class Requests(ClientTest):
             self.assertIn("429", error.message)
             self.assertEqual(pauses, expected)
 
+    def test_a_proxy_that_cannot_reach_its_node_is_busy(self) -> None:
+        for status in range(520, 526):
+            url, _ = self.serve(b"HTTP/1.1 %d Down\r\n\r\n" % status)
+            code = "CLIENT_PROXY_BUSY" if status < 525 else "CLIENT_PROXY_REFUSED"
+            self.assert_code(code, Node(url, None, 30).fetch, "/", 2)
+
     def test_a_silent_address_gets_a_part_of_the_timeout_once(self) -> None:
         url, _ = self.serve(OK + b"\r\n12")
         silent, working = ("127.0.0.1", 0), ("127.0.0.1", int(url.split(":")[2]))
@@ -233,6 +239,10 @@ class Values(ClientTest):
             self.assert_code("TABLE_BATCH", self.encode, value)
         for name in ("id", "private"):
             self.assert_code("USAGE", encode_batch, [{"key": "k", "message": 1, name: "a"}])
+
+    def test_the_error_for_a_number_names_what_is_wrong_with_it(self) -> None:
+        for value, word in ((float("nan"), "NaN"), (-float("inf"), "infinity"), (2.0**53, "2^53")):
+            self.assertIn(word, self.assert_code("TABLE_BATCH", self.encode, [value]).message)
 
     def test_tuples_and_enums_are_plain_values(self) -> None:
         values = (enum.IntEnum("Size", "one").one, enum.StrEnum("Color", "red").red)

@@ -1,5 +1,6 @@
 """Encodes messages as the lines of an order, byte for byte as the JavaScript library does."""
 
+import math
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -110,6 +111,9 @@ def _plain(value: object, depth: int) -> object:
     """Returns only the exact types that `canonical` knows, and refuses what JSON would change."""
     if value is None or isinstance(value, str | bool):
         return value
+    if isinstance(value, float) and not math.isfinite(value):
+        name = "NaN" if math.isnan(value) else "infinity"
+        raise Refused(f"JSON has no {name}; use None for a missing number, or a string")
     if isinstance(value, int | float):
         need(abs(value) < 2**53, "a number is between -(2^53 - 1) and 2^53 - 1")
         return int(value) if isinstance(value, int) else float(value)

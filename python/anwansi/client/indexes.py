@@ -117,7 +117,8 @@ def _group_text(group: str | float) -> str:
     if isinstance(group, str):
         return _escaped(group)
     is_valid = type(group) in (bool, int, float) and abs(group) < 2**53
-    demand(is_valid, "the group of an index must be a string, a number or a boolean")
+    expected = "a string, a boolean, or a number that is below 2^53 in magnitude and not NaN"
+    demand(is_valid, f"the group of an index must be {expected}")
     return str(canonical(group))
 
 

@@ -23,10 +23,13 @@ JSON_BYTES_MAX = 2**20
 RETRY_PAUSE_SECONDS = 0.5
 # The wait for one address while the host has others. TCP repeats a lost packet twice in this time.
 CONNECT_SECONDS_MAX = 4
-TRANSIENT_STATUSES = (408, 429, 502, 503, 504)
+# Cloudflare uses the statuses from 520 where other proxies use 502 and 504.
+TRANSIENT_STATUSES = (408, 429, 502, 503, 504, 520, 521, 522, 523, 524)
 TRANSIENT_CODES = ("CLIENT_UNREACHABLE", "CLIENT_BROKEN_OFF", "CLIENT_TIMEOUT", "CLIENT_PROXY_BUSY")
 BEHIND_CODE = "CLIENT_NODE_BEHIND"
 STALE_MS = 20_000
+# How long a read waits for nodes that are behind.
+CATCH_UP_SECONDS = 10
 
 T = TypeVar("T")
 
@@ -34,8 +37,12 @@ T = TypeVar("T")
 class Source(ABC):
     """One node, or a list of nodes."""
 
-    timeout: float
-    _deadline: float | None = None
+    def __init__(self, timeout: float) -> None:
+        self.timeout = timeout
+        self._deadline: float | None = None
+        # The copies of this object share the lock, and the list with the latest verified block.
+        self._lock = threading.Lock()
+        self._block = [(0, 0)]
 
     @abstractmethod
     def ask(self, attempt: Callable[["Node"], T], flaw_of: Callable[[T], float] | None = None) -> T:
@@ -45,8 +52,10 @@ class Source(ABC):
         """
 
     def latest_block(self, verified: tuple[int, int] = (0, 0)) -> tuple[int, int]:
-        """The epoch and height that a current proof must reach. A list advances to `verified`."""
-        return 0, 0
+        """The epoch and height that a current proof must reach, after advancing to `verified`."""
+        with self._lock:
+            self._block[0] = max(self._block[0], verified)
+            return self._block[0]
 
     def move_on(self, waiting_since: float | None = None) -> bool:
         """Prefers another node, at once or after a long wait. True if the wait has seen a move."""
@@ -105,7 +114,8 @@ class Node(Source):
             raise invalid
         if tls is not None and parts.scheme != "https":
             raise ClientError("CLIENT_URL", "an `ssl_context` needs an https URL")
-        self.url, self.timeout = url, timeout
+        super().__init__(timeout)
+        self.url = url
         self._address, self._base = (parts.hostname, port), parts.path.rstrip("/")
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self._headers = {"User-Agent": "anwansi-python"}
@@ -118,7 +128,15 @@ class Node(Source):
         self._reached: list[object] = [None]
 
     def ask(self, attempt: Callable[["Node"], T], flaw_of: Callable[[T], float] | None = None) -> T:
-        return attempt(self)
+        # A write waits until its own deadline.
+        ends = self._deadline or time.monotonic() + CATCH_UP_SECONDS
+        while True:
+            try:
+                return attempt(self)
+            except ClientError as error:
+                if error.code != BEHIND_CODE or time.monotonic() >= ends:
+                    raise
+            time.sleep(RETRY_PAUSE_SECONDS)
 
     def fetch(self, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
         return self._repeat(lambda timeout: self._exchange(path, bytes_max, body, timeout))

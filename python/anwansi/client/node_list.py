@@ -5,24 +5,32 @@ and then to the others, until one passes. That node is preferred from then on. A
 signs, so the next node gets the same bytes, and a move adds no risk to a write.
 """
 
-import threading
 import time
 from collections.abc import Callable
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from os import PathLike
 from typing import NotRequired, TypedDict
 
 from ..errors import AnwansiError
-from .errors import ApiError
-from .node import BEHIND_CODE, RETRY_PAUSE_SECONDS, TRANSIENT_CODES, Node, Source, T, is_transient
+from .errors import ApiError, ClientError
+from .node import (
+    BEHIND_CODE,
+    CATCH_UP_SECONDS,
+    RETRY_PAUSE_SECONDS,
+    TRANSIENT_CODES,
+    Node,
+    Source,
+    T,
+    is_transient,
+)
 
 # How long a node is asked only as a last resort, after each kind of failure.
 LEFT_OUT_SECONDS = {"down": 30, "wrong": 600}
 # A transaction lives for 30 s, and must still have time on the next nodes.
 MOVE_SECONDS = 5
-# The other nodes can be some blocks behind the one that has just failed.
-CATCH_UP_SECONDS = 10
+# A longer pause is cut to this, because a node is often back before the announced time.
+PAUSE_SECONDS_MAX = 30
 
 
 class ListedNode(TypedDict):
@@ -39,22 +47,17 @@ class _Shared:
     nodes: list[Node]
     left_out_until: dict[Node, float]
     moved_at: float = 0
-    block: tuple[int, int] = (0, 0)
+    # The end of the pause that a node's proxy has asked for, and its message.
+    pauses: dict[Node, tuple[float, str]] = field(default_factory=dict)
 
 
 class NodeList(Source):
     def __init__(self, nodes: list[Node], timeout: float) -> None:
-        self.timeout = timeout
+        super().__init__(timeout)
         self._shared = _Shared(nodes, dict.fromkeys(nodes, 0))
-        self._lock = threading.Lock()
 
     def ask(self, attempt: Callable[[Node], T], flaw_of: Callable[[T], float] | None = None) -> T:
         return self._repeat(lambda _: self._best_answer(attempt, flaw_of))
-
-    def latest_block(self, verified: tuple[int, int] = (0, 0)) -> tuple[int, int]:
-        with self._lock:
-            self._shared.block = max(self._shared.block, verified)
-            return self._shared.block
 
     def move_on(self, waiting_since: float | None = None) -> bool:
         shared, now = self._shared, time.monotonic()
@@ -69,15 +72,17 @@ class NodeList(Source):
         attempt: Callable[[Node], T],
         flaw_of: Callable[[T], float] | None,
         first_failed_at: float | None = None,
+        timeouts: dict[Node, AnwansiError] | None = None,
     ) -> T:
         nodes = self._shared.nodes
         answers: list[tuple[float, Node, T]] = []
-        errors: dict[Node, AnwansiError] = {}
-        for node in sorted(nodes, key=self._is_left_out):
+        # A node costs one request at most one timeout.
+        errors = dict(timeouts or {})
+        for node in sorted((one for one in nodes if one not in errors), key=self._is_left_out):
             if self._is_left_out(node) and (answers or _agreed(list(errors.values()))):
                 continue
             try:
-                value = attempt(self._with_time_share(node))
+                value = self._unless_paused(node, attempt)
                 flaw = flaw_of(value) if flaw_of else 0
             except AnwansiError as error:
                 errors[node] = error
@@ -100,9 +105,26 @@ class NodeList(Source):
         # The nodes that are left may deny a version that they are about to reach.
         may_be_early = first_failed_at is None and "denied" in kinds and len(kinds) > 1
         if not (may_be_early or (may_wait and "behind" in kinds)):
-            raise _best_error(list(errors.values()))
+            raise _error_of(errors)
         time.sleep(RETRY_PAUSE_SECONDS)
-        return self._best_answer(attempt, flaw_of, failed_at)
+        timeouts = {node: error for node, error in errors.items() if error.code == "CLIENT_TIMEOUT"}
+        return self._best_answer(attempt, flaw_of, failed_at, timeouts)
+
+    def _unless_paused(self, node: Node, attempt: Callable[[Node], T]) -> T:
+        """During its pause, a node is not asked, and counts as giving the same answer."""
+        ends, message = self._shared.pauses.get(node, (0, ""))
+        if (left := ends - time.monotonic()) > 0:
+            repeated = ClientError("CLIENT_PROXY_BUSY", message)
+            repeated.retry_after_seconds = left
+            raise repeated
+        try:
+            return attempt(self._with_time_share(node))
+        except AnwansiError as error:
+            error.retry_after_seconds = min(error.retry_after_seconds, PAUSE_SECONDS_MAX)
+            if error.code == "CLIENT_PROXY_BUSY":
+                ends = time.monotonic() + error.retry_after_seconds
+                self._shared.pauses[node] = ends, error.message
+            raise
 
     def _with_time_share(self, node: Node) -> Node:
         """A node that hangs must leave time for the others."""
@@ -138,7 +160,21 @@ def _agreed(errors: list[AnwansiError]) -> AnwansiError | None:
     return next((error for error in errors if codes.count(error.code) > 1), None)
 
 
-def _best_error(errors: list[AnwansiError]) -> AnwansiError:
+def _error_of(errors: dict[Node, AnwansiError]) -> AnwansiError:
+    """The deciding error, with the other nodes' reasons, and the shortest pause of any node."""
+    deciding = _deciding_error(list(errors.values()))
+    # A node with a lasting error will not answer sooner.
+    waited = [error for error in errors.values() if is_transient(error) or error is deciding]
+    deciding.retry_after_seconds = min(error.retry_after_seconds for error in waited)
+    deciding.message += "".join(
+        f"; {node.url} failed with {error.code}: {error.message}"
+        for node, error in errors.items()
+        if error.message != deciding.message
+    )
+    return deciding
+
+
+def _deciding_error(errors: list[AnwansiError]) -> AnwansiError:
     """One node's wrong answer must not end a call that could wait for the others."""
     rank = ("behind", "denied", "down", "wrong").index
     return _agreed(errors) or min(errors, key=lambda e: (rank(_kind_of(e)), not is_transient(e)))

@@ -44,6 +44,10 @@ class Entry:
         return self.state.carried.final.epoch, self.state.carried.final.height
 
 
+# Says why an entry is too old for a read, or returns None.
+Lag = Callable[[Entry], str | None]
+
+
 @dataclass(frozen=True)
 class Reader:
     node: Source
@@ -62,8 +66,8 @@ class Reader:
                 raise self._unknown() from error
             raise
 
-    def head(self) -> Entry:
-        entry = self.entry(b"table/" + self.table)
+    def head(self, lag_of: Lag | None = None) -> Entry:
+        entry = self.entry(b"table/" + self.table, lag_of)
         head = entry.value and proved_entry(entry.state, "table")[1]
         if head is None or head.isDeleted:
             raise self._unknown()
@@ -88,27 +92,32 @@ class Reader:
         [(_, value)] = found.value.rows
         return json.loads(value or "null"), replace(found, value=found.value.entry)
 
-    def entry(self, key: bytes) -> Entry:
-        def attempt(node: Node) -> Entry:
-            data = node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
-            state = _verified(audited, data, self.trust)
-            if not isinstance(state, StateProof):
-                raise wrong_answer("a file that is not a state proof")
-            self._check_subject(state, key)
-            return Entry(state.carried.value, state, data)
+    def entry(self, key: bytes, lag_of: Lag | None = None) -> Entry:
+        return self._latest(lambda node: self._entry_from(node, key), lag_of)
 
-        return self._latest(attempt)
+    def _entry_from(self, node: Node, key: bytes) -> Entry:
+        data = node.fetch(f"/v1/state/{key.hex()}?proof=true", types["state proof"].bytes_max)
+        state = _verified(audited, data, self.trust)
+        if not isinstance(state, StateProof):
+            raise wrong_answer("a file that is not a state proof")
+        self._check_subject(state, key)
+        return Entry(state.carried.value, state, data)
 
     def entries_after(self, time_ms: int, *keys: bytes) -> list[Entry] | None:
         """Proves entries in order, after a chain time. None if a proof is too old."""
-        entries = [self.entry(b"epoch")]
+
+        def entry(key: bytes) -> Entry:
+            # It does not wait for a newer proof, because the write may get its receipt meanwhile.
+            return self.node.ask(lambda node: self._entry_from(node, key), _staleness_of)
+
+        entries = [entry(b"epoch")]
         epoch = entries[0].value
         # Blocks past the end of an epoch get votes too, but the chain continues earlier (Q29).
         if entries[0].time_ms <= time_ms or epoch and types["epoch"].read(epoch).closed is not None:
             return None
         for key in keys:
-            entries.append(self.entry(key))
-            before, after = (entry.state.carried.final for entry in entries[-2:])
+            entries.append(entry(key))
+            before, after = (one.state.carried.final for one in entries[-2:])
             if after.epoch < before.epoch or after.height < before.height:
                 return None
         return entries[1:]
@@ -141,16 +150,19 @@ class Reader:
         self.node.latest_block(receipt.block)
         return receipt
 
-    def _latest(self, prove: Callable[[Node], Entry]) -> Entry:
+    def _latest(self, prove: Callable[[Node], Entry], lag_of: Lag | None = None) -> Entry:
+        """Accepts no earlier block than before, so that a client reads its own writes."""
         # Concurrent calls keep advancing it, and this one need not include those.
         needed = self.node.latest_block()
 
         def attempt(node: Node) -> Entry:
             if (entry := prove(node)).block < needed:
                 raise ClientError(BEHIND_CODE, f"{node.url} lacks a block that was verified before")
+            if lag_of is not None and (lag := lag_of(entry)) is not None:
+                raise ClientError(BEHIND_CODE, f"{node.url} serves {lag}")
             return entry
 
-        entry = self.node.ask(attempt, lambda entry: staleness(entry.time_ms))
+        entry = self.node.ask(attempt, _staleness_of)
         self.node.latest_block(entry.block)
         return entry
 
@@ -170,6 +182,10 @@ class Reader:
     def _unknown(self) -> TableError:
         reason = f"the node lacks the table {self.table.hex()}, or is in another network"
         return TableError("TABLE_UNKNOWN", reason)
+
+
+def _staleness_of(entry: Entry) -> float:
+    return staleness(entry.time_ms)
 
 
 def _verified(audit: Callable[..., Any], data: bytes, trust: Any) -> Any:

@@ -29,9 +29,10 @@ from .programs import entries_of, fetch_program, is_definition
 from .ranges import read_range
 from .reader import Entry, Reader
 from .transaction import MESSAGE_FUEL_MAX, Write
-from .versions import POLL_SECONDS, Versions, no_definition
+from .versions import no_definition, open_latest
 
 ID_BYTES_MAX = 200
+POLL_SECONDS = 0.25
 # A follower would otherwise never notice a node that keeps serving one old version.
 FOLLOW_AGE_MS_MAX = 300_000
 
@@ -120,9 +121,9 @@ class Client:
 class Table:
     """One table. `address` is in hexadecimal.
 
-    `call`, `row`, `list`, `events` and `follow` need a table with a definition. Those reads never
-    go back behind an earlier read or write of this object, or behind `min_version`. `max_age_ms`
-    limits the age of the proving block, by this computer's clock.
+    No read goes back behind an earlier read or write of the same client. `call`, `row`, `list`,
+    `events` and `follow` need a table with a definition. Those reads also take `min_version`, and
+    `max_age_ms`, which limits the age of the proving block by this computer's clock.
     """
 
     def __init__(self, client: Client, address: bytes) -> None:
@@ -130,7 +131,6 @@ class Table:
         self._client = client
         self._reader = Reader(client._node, client._trust.checkpoint, client._network, address)
         self._programs: dict[bytes, tuple[str, ...]] = {}
-        self._versions = Versions(self._reader)
         self._has_definition = False
 
     def get(self, key: str) -> Row:
@@ -190,9 +190,7 @@ class Table:
             raise
         reader = self._reader.retrying(timeout)
         write = Write(reader, account, batch, entry, fuel, budget, expected, self._programs)
-        applied = IdWrite(write, id, first_sent_ms).apply(is_dev=self._client._is_dev)
-        self._versions.advance(applied.version)
-        return applied
+        return IdWrite(write, id, first_sent_ms).apply(is_dev=self._client._is_dev)
 
     def call(
         self,
@@ -227,7 +225,7 @@ class Table:
     def row(
         self, collection: str, id: str, *, max_age_ms: float | None = None, min_version: int = 0
     ) -> CollectionRow:
-        return read_row(self._versions.latest(max_age_ms, min_version), collection, id)
+        return read_row(open_latest(self._reader, max_age_ms, min_version), collection, id)
 
     def list(
         self,
@@ -243,7 +241,7 @@ class Table:
         min_version: int = 0,
     ) -> IndexPage:
         """Reads one page of an index. Without `limit`, it fails if there are more than 500 rows."""
-        opened = self._versions.latest(max_age_ms, min_version)
+        opened = open_latest(self._reader, max_age_ms, min_version)
         return read_page(opened, collection, index, group, (min, max), after, limit)
 
     def events(
@@ -256,7 +254,7 @@ class Table:
         min_version: int = 0,
     ) -> EventPage:
         """Reads up to 500 events after a cursor, or from the oldest stored event."""
-        return read_events(self._versions.latest(max_age_ms, min_version), stream, after, limit)
+        return read_events(open_latest(self._reader, max_age_ms, min_version), stream, after, limit)
 
     def follow(
         self,
@@ -285,7 +283,6 @@ class Table:
         self._has_definition = True
 
     def _read_fields(self, head: Entry) -> dict[str, Any]:
-        self._versions.advance(head.value.version, head.time_ms)
         age_ms = now_ms() - head.time_ms
         causes = [f"its block is {age_ms // 1_000} s old"] if age_ms > STALE_MS else []
         with suppress(AnwansiError):
