@@ -1,12 +1,11 @@
 /** Declares the routes for uploading and downloading blobs. */
 import { z } from '@hono/zod-openapi';
 import { listBlobBytesMax, listBlobCodec } from '../../../protocol/merkle/blob.ts';
-import { cidTextLength, parseCid } from '../../../protocol/merkle/cid.ts';
 import { blobBytesMax, cidBytes } from '../../../protocol/params.ts';
 import { blobSetBytesMax } from '../blob-set.ts';
 import { blobSchema, bytesType, cborType } from '../schemas.ts';
 import { askedCountMax, lackingSchema } from '../store-views.ts';
-import { bytesContent, jsonAnswer, type RouteDeclarations } from './declaration.ts';
+import { bytesContent, cidText, jsonAnswer, type RouteDeclarations } from './declaration.ts';
 
 const stored = {
   201: { description: 'The upload was stored.', content: { 'application/json': blobSchema } },
@@ -66,12 +65,7 @@ export const blobDeclarations = {
     path: '/v1/blobs/{cid}',
     summary: 'Download a blob or a list; HEAD returns only its size',
     servesFiles: true,
-    params: z.strictObject({
-      cid: z
-        .string()
-        .length(cidTextLength, 'a content id')
-        .refine((text) => parseCid(text) !== null, 'a content id'),
-    }),
+    params: z.strictObject({ cid: cidText }),
     query: z.strictObject({ fetch: z.enum(['true', 'false']).optional() }),
     headers: z.object({ Range: z.string().optional(), 'If-None-Match': z.string().optional() }),
     answers: {

@@ -1,6 +1,7 @@
 /** What the declaration of a route consists of, and the parts that several routes share. */
 import { z } from '@hono/zod-openapi';
 import type { Codec } from '../../../protocol/codec/codec.ts';
+import { cidTextLength, parseCid } from '../../../protocol/merkle/cid.ts';
 import { bytesType, cborType } from '../schemas.ts';
 
 /** A kind of response: its description, and its body by media type. */
@@ -97,6 +98,11 @@ export const hex32 = z
   .string()
   .regex(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
   .openapi({ example: '00'.repeat(32) });
+
+export const cidText = z
+  .string()
+  .length(cidTextLength, 'a content id')
+  .refine((text) => parseCid(text) !== null, 'a content id');
 
 export const numberText = z
   .string()

@@ -23,6 +23,7 @@ import {
   bytesContent,
   cborBody,
   cborContent,
+  cidText,
   countText,
   hex32,
   jsonAnswer,
@@ -99,6 +100,14 @@ export const tableDeclarations = {
     params: ofTable,
     answers: jsonAnswer('The table, even if it was deleted.', tableSchema),
     problems: [404],
+  },
+  tableDefinition: {
+    method: 'get',
+    path: '/v1/tables/{address}/definition/{cid}',
+    summary: 'The installed program of a table, if it was built from a definition',
+    params: z.strictObject({ address: hex32, cid: cidText }),
+    answers: { 200: { description: 'The program.', content: bytesContent } },
+    problems: [404, 503],
   },
   tableHoldings: {
     method: 'get',

@@ -18,6 +18,7 @@ import {
   treeProof,
 } from '../../../protocol/merkle/tree.ts';
 import { mapPaced, type Paced } from '../../../protocol/pace.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
 import {
   decodePageList,
   emptyTableList,
@@ -214,6 +215,8 @@ export function tableReader({ tables }: ApiParts['node']) {
         ? new Uint8Array(0)
         : read(table, { cid, prefix, bytesMax: bytes }, signal);
     },
+    program: (table: Uint8Array, cid: Uint8Array, signal: AbortSignal) =>
+      read(table, { cid, prefix: null, bytesMax: programBytesMax }, signal),
     /** Refusals, a batch or a log. */
     blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
       cid === null

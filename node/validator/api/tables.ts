@@ -39,6 +39,7 @@ import {
   transitionView,
 } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
+import { isDefinitionProgram } from '../../program/kind.ts';
 import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -58,6 +59,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
   const reader = tableReader(parts.node);
   return [
     ...headRoutes(parts),
+    definitionRoute(parts, reader),
     ...transitionRoutes(parts, reader),
     ...orderRoutes(parts, reader),
     rowRoute(parts, reader),
@@ -119,6 +121,20 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
       throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(head.root) });
     }),
   ];
+}
+
+/** A typed client needs this program for its queries, so the scope `read` may get it, unlike other blobs. */
+function definitionRoute({ node }: ApiParts, reader: Reader): Route {
+  return route(routes.tableDefinition, async ({ params: { address, cid }, request }) => {
+    const { table, head } = tableAt(node, address);
+    if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+    if (head.program === null || cidView(head.program) !== cid)
+      throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid });
+    // An owner can name any blob as the program, even someone else's input file.
+    const program = await reader.program(table, head.program, request.signal);
+    if (!isDefinitionProgram(program)) unknown(`no definition in the table at ${address}`);
+    return bytesResponse(program, bytesType);
+  });
 }
 
 function tableView({
