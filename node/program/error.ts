@@ -45,7 +45,10 @@ function buildText(folder: string): string {
 
 type UrlAndReason = { url: string; reason: string };
 
-const proxyText = ({ url, status, reason }: UrlAndReason & { status: number }): string =>
+/** `retryAfterMs` is what remains of a pause that the proxy has asked for. */
+type ProxyAnswer = UrlAndReason & { status: number; retryAfterMs?: number };
+
+const proxyText = ({ url, status, reason }: ProxyAnswer): string =>
   `a proxy at ${url} responded with status ${status}: ${reason}`;
 
 /** The ways in which a request to a node can fail without a refusal. */
@@ -56,8 +59,8 @@ const requestMessages = {
     `the node at ${url} took more than ${ms} ms: ${what}`,
   CLIENT_BROKEN_OFF: ({ url, reason }: UrlAndReason) =>
     `the connection to the node at ${url} was interrupted: ${reason}`,
-  CLIENT_NODE_BEHIND: ({ url }: { url: string }) =>
-    `the node at ${url} is behind a block that this client has already verified`,
+  CLIENT_NODE_BEHIND: ({ url, reason }: { url: string; reason?: string }) =>
+    `the node at ${url} ${reason ?? 'is behind a block that this client has already verified'}`,
   CLIENT_NOT_ANWANSI: ({ url, reason }: UrlAndReason) =>
     `${url} responds, but not as the API of a node: ${reason}`,
   CLIENT_PROXY_BUSY: proxyText,

@@ -1,27 +1,24 @@
 /** What a feed asks its node for. Everything is verified here, and null means that the node lacks it. */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
-import {
-  type TableHead,
-  type TransitionRecord,
-  tableKeys,
-} from '../../../protocol/ledger/tables/store.ts';
+import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
-import { headOfEntry, headTerms } from '../../../protocol/receipt/table/audit.ts';
+import { headTerms } from '../../../protocol/receipt/table/audit.ts';
 import type { TablePage } from '../../../protocol/table/paged/page.ts';
 import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { noteProved } from '../http/any-node.ts';
+import { provedBy } from '../http/any-node.ts';
+import { lagCheck } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { fetchBlob } from '../tables/local/reexecute.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
 import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
 import type { VersionName } from '../tables/read/version.ts';
-import { fromAnyNode, type TableSession } from '../tables/session.ts';
+import { fromAnyNode, provedEntry, readLatest } from '../tables/recency.ts';
+import type { TableSession } from '../tables/session.ts';
 
 /** `proof` is a state proof, and `timeMs` the time of its block. */
 export type FeedHead = {
@@ -71,24 +68,6 @@ export async function fetchTop(
   return view;
 }
 
-/** `head` is undefined if the table is proved not to exist. */
-async function provedEntry(
-  { node, signal, trust, suite, network }: TableSession,
-  table: Uint8Array,
-) {
-  const key = tableKeys.head(table);
-  const proof = await node.stateProof(key, { signal });
-  const audit = auditStateProof(proof, trust, { suite, nowMs: Date.now() });
-  const { proved } = audit;
-  if (proved === null)
-    throw new TableError(audit.code!, "the proof of the table's head is invalid");
-  if (!sameBytes(proved.key, key) || !sameBytes(proved.network, network))
-    throw wrongAnswer('a proof of another entry');
-  noteProved(node, proved.timeMs);
-  const rules = audit.proof!.final.version!;
-  return { head: headOfEntry(proved)?.head, timeMs: proved.timeMs, proof, rules };
-}
-
 type SourceRead<T> = (session: TableSession) => Promise<T>;
 
 /** @param inputBytesMax - The download of a larger input fails. Default: the protocol's limit. */
@@ -98,6 +77,8 @@ export function nodeSource(
   inputBytesMax?: number,
 ): FeedSource {
   const retrier = { ...session.retryPolicy, signal: session.signal };
+  // A feed includes the writes from before its start. After that, an old head only stalls it.
+  const lagOf = lagCheck(provedBy(session.node), table, {});
   const optional = <T>(read: SourceRead<T>): Promise<T | null> =>
     retryWhileDown(
       () =>
@@ -115,10 +96,12 @@ export function nodeSource(
   return {
     head: async () => {
       const read = () =>
-        fromAnyNode(
+        readLatest(
           session,
+          table,
           (one) => provedEntry(one, table),
-          ({ timeMs }) => timeMs,
+          (entry) => entry,
+          lagOf,
         );
       const { head, timeMs, proof, rules } = await retryWhileDown(read, retrier);
       if (head === undefined) throw new TableError('TABLE_UNKNOWN', 'there is no such table');

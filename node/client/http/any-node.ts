@@ -1,5 +1,6 @@
 /** Makes the verification of an answer part of its request, so that a list of nodes can pass over a liar. */
 import type { Client } from './http.ts';
+import { nothingProved, type ProvedState, retryWhileBehind } from './proved.ts';
 import {
   type AttemptTerms,
   memberKey,
@@ -11,7 +12,8 @@ import {
 const memberClients = new WeakMap<Transport, Client>();
 
 /**
- * Runs `read` with a client for one node, and with those for the others while it throws.
+ * Runs `read` with a client for one node, and with those for the others while it throws. It waits for
+ * nodes that are behind.
  * @param read - It must be safe to repeat, and throw only for what the node has answered.
  */
 export function askAnyNode<Node extends Partial<Client>, T>(
@@ -23,10 +25,18 @@ export function askAnyNode<Node extends Partial<Client>, T>(
     if (!memberClients.has(member)) memberClients.set(member, Object(client)[memberKey](member));
     return read(memberClients.get(member)!);
   };
-  return nodeListOf(client)?.again(attempt, terms) ?? read(client);
+  return (
+    nodeListOf(client)?.again(attempt, terms) ?? retryWhileBehind(() => read(client), terms.signal)
+  );
+}
+
+/** A client that a user has written remembers nothing. */
+export function provedBy(client: object | undefined): ProvedState {
+  return transportOf(client ?? {})?.proved ?? nothingProved();
 }
 
 /** Call this with the time of each verified block, so that a caller reads its own writes on any node. */
 export function noteProved(client: object | undefined, timeMs: number): void {
-  transportOf(client ?? {})?.noteProved?.(timeMs);
+  const proved = provedBy(client);
+  proved.timeMs = Math.max(proved.timeMs, timeMs);
 }

@@ -28,6 +28,27 @@ export function malformed(url: string, reason: string): ClientError {
   return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
 }
 
+/** Reads the header Retry-After, which is a number of seconds or a date. */
+export function retryAfterOf(header: string | null): { readonly retryAfterMs?: number } {
+  const text = header ?? '';
+  if (/^\d{1,9}$/.test(text)) return { retryAfterMs: 1_000 * Number(text) };
+  const untilMs = text.endsWith(' GMT') ? Date.parse(text) : Number.NaN;
+  return Number.isNaN(untilMs) ? {} : { retryAfterMs: Math.max(0, untilMs - Date.now()) };
+}
+
+/** A longer pause is cut to this, because a node is often back before the announced time. */
+export const askedPauseMsMax = 30_000;
+
+/** The pause that a proxy has asked for, or 0. A node's own busy answers end within moments. */
+export function proxyPauseMs(error: unknown): number {
+  if (!(error instanceof ClientError) || error.detail.code !== 'CLIENT_PROXY_BUSY') return 0;
+  return Math.min(error.detail.retryAfterMs ?? 0, askedPauseMsMax);
+}
+
+export function isBehind(error: unknown): error is ClientError {
+  return error instanceof ClientError && error.code === 'CLIENT_NODE_BEHIND';
+}
+
 /** Returns a handler that turns a failed request into null. It rethrows an abort and any other error. */
 export function nullIfFailed(signal: AbortSignal | undefined): (error: unknown) => null {
   return (error) => {

@@ -11,7 +11,7 @@
  *
  * `blob-transfer.ts` streams blobs and verifies their content ids. `overload.ts` queues submissions
  * while the node is overloaded, and `retry.ts` lets a caller wait for a node that is restarting.
- * `error.ts` says which errors are worth a retry.
+ * `error.ts` says which errors are worth a retry, and `proved.ts` keeps reads from going back in time.
  */
 
 import {

@@ -12,8 +12,9 @@ import { routes } from '../../api-schema/routes/routes.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
 import { abortable, wait } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
-import { ApiError } from './error.ts';
+import { ApiError, isBehind, isOverload } from './error.ts';
 import { call } from './json-request.ts';
+import { nothingProved, type ProvedState, retryWhileBehind } from './proved.ts';
 import { isAway } from './retry.ts';
 import {
   type AttemptTerms,
@@ -33,14 +34,15 @@ const statusAnswerMs = 5_000;
 const moveMsMin = 10_000;
 /** The other nodes can be a block behind the one that has just failed. */
 const settleMs = 500;
+/** The pause for a node that is away and has not asked for one. */
+const returnMs = 1_000;
 
 type ListMember = { readonly transport: Transport; isUsable: Promise<boolean>; untilMs: number };
 type MemberFailure = { readonly member: ListMember; readonly error: ProtocolError };
 type ListState = {
   /** The preferred one comes first. */
   members: readonly ListMember[];
-  /** The time of the latest block that this client has verified. */
-  provedMs: number;
+  readonly proved: ProvedState;
   movedMs: number;
 };
 
@@ -86,15 +88,14 @@ function unlessHung<T>({ members }: ListState, member: ListMember, answer: Promi
 
 /** `denied` is a well-formed refusal, such as a 404, which may be true. `wrong` has failed a check. */
 function kindOf(error: ProtocolError): 'lagging' | 'down' | 'denied' | 'wrong' {
-  if (error.code === 'CLIENT_NODE_BEHIND') return 'lagging';
+  if (isBehind(error)) return 'lagging';
   const refusal = [error, error.cause].find((one) => one instanceof ApiError);
   if (refusal !== undefined) return refusal.detail.status === 401 ? 'down' : 'denied';
   return isAway(error) ? 'down' : 'wrong';
 }
 
 /** One node's wrong answer must not end a call that could wait for the others. */
-function errorOf(failures: readonly MemberFailure[]): ProtocolError {
-  const errors = failures.map(({ error }) => error);
+function decidingError(errors: readonly ProtocolError[]): ProtocolError {
   const isShared = ({ code }: ProtocolError): boolean =>
     errors.filter((one) => one.code === code).length > 1;
   return (
@@ -104,6 +105,29 @@ function errorOf(failures: readonly MemberFailure[]): ProtocolError {
     errors.find(isAway) ??
     errors[0]!
   );
+}
+
+/** The deciding error, with the reasons of the other nodes, and the shortest pause that any node needs. */
+function errorOf(failures: readonly MemberFailure[]): ProtocolError {
+  const errors = failures.map(({ error }) => error);
+  const deciding = decidingError(errors);
+  if ('retryAfterMs' in deciding.detail) {
+    // A node with a lasting error will not answer sooner.
+    const waited = errors.filter(
+      (error) => isAway(error) || isOverload(error) || error === deciding,
+    );
+    const pauses = waited.map(({ detail }) => Object(detail).retryAfterMs ?? returnMs);
+    const retryAfterMs = Math.min(...pauses);
+    Object.assign(deciding.detail, { retryAfterMs });
+  }
+  const reasons = failures
+    .filter(({ error }) => error.message !== deciding.message)
+    .map(
+      ({ member, error }) =>
+        `; ${member.transport.url} failed with ${error.code}: ${error.message}`,
+    );
+  deciding.message += reasons.join('');
+  return deciding;
 }
 
 /** The usable nodes, and then the others, unless a usable one has given a reason. */
@@ -126,7 +150,8 @@ async function firstAnswer<T>(
   mayRepeat = true,
 ): Promise<T> {
   const { signal, repeating, timeOf } = terms;
-  const { provedMs, members } = list;
+  const { members } = list;
+  const provedMs = list.proved.timeMs;
   const failures: MemberFailure[] = [];
   const has = (kind: ReturnType<typeof kindOf>) =>
     failures.some(({ error }) => kindOf(error) === kind);
@@ -170,29 +195,35 @@ export function listTransport(
   nodes: readonly ListedNode[],
   shared: Omit<TransportOptions, keyof ListedNode>,
 ): Transport {
-  const noteProved = (timeMs: number): void => {
-    list.provedMs = Math.max(list.provedMs, timeMs);
-  };
+  const proved = nothingProved();
+  const hasSpare = nodes.length > 1;
   const members = nodes.map(({ url, token }) => ({
-    transport: { ...createTransport({ ...shared, url, token, retries: 0 }), noteProved },
+    transport: { ...createTransport({ ...shared, url, token, retries: 0 }, hasSpare), proved },
     isUsable: Promise.resolve(true),
     untilMs: 0,
   }));
-  const list: ListState = { members, provedMs: 0, movedMs: -Infinity };
+  const list: ListState = { members, proved, movedMs: -Infinity };
   // It sends nothing, and only decides when the whole list is tried again.
   const { url, pause, again: retry } = createTransport({ ...shared, url: nodes[0]!.url });
   /** For a streamed upload, which cannot be sent twice. Its caller retries. */
-  const preferred = async (): Promise<Transport> => {
-    for (const member of list.members) if (await isUsable(member)) return member.transport;
-    return list.members[0]!.transport;
+  const preferred = async (): Promise<ListMember> => {
+    for (const member of list.members) if (await isUsable(member)) return member;
+    return list.members[0]!;
   };
   return {
     url,
     pause,
-    noteProved,
+    proved,
     open: (request) => firstAnswer(list, (node) => node.open(request), request),
-    bytes: async (request, bytesMax) => (await preferred()).bytes(request, bytesMax),
-    again: (attempt, terms = {}) => retry(() => firstAnswer(list, attempt, terms), terms),
+    bytes: async (request, bytesMax) => {
+      const member = await preferred();
+      return member.transport.bytes(request, bytesMax).catch((error: unknown) => {
+        if (isAway(error)) judge(member, 'unusable');
+        throw error;
+      });
+    },
+    again: (attempt, terms = {}) =>
+      retry(() => retryWhileBehind(() => firstAnswer(list, attempt, terms), terms.signal), terms),
     moveOn: () => prefer(list, Number(performance.now() - list.movedMs >= moveMsMin)),
   };
 }

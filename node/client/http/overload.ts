@@ -1,13 +1,13 @@
 /** Queues and retries jobs and transactions while a node is overloaded. */
 import { type AwakeTimer, awakeTimer, retry, semaphore } from '../../base/async.ts';
-import { type ApiError, isOverload } from './error.ts';
+import { type ApiError, askedPauseMsMax, isOverload } from './error.ts';
 import { awayMsMax } from './retry.ts';
 import type { Repeating } from './transport.ts';
 
 /** Maximum submissions in flight. A refused one keeps its slot, so a long queue causes few refusals. */
 const submittingCountMax = 16;
 /** Bounds on the retry delay that a node asks for, in milliseconds. */
-const pauseMs = { min: 10, default: 1_000, max: 30_000 } as const;
+const pauseMs = { min: 10, default: 1_000, max: askedPauseMsMax } as const;
 
 /** Asks the node to refuse at once, instead of holding the request. */
 export const refusalPreferred = { prefer: 'wait=0' } as const;

@@ -1,13 +1,21 @@
 /** Explains an error response that does not come from a node, but from a proxy in front of it. */
 import { plainText, withoutPasswords } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
+import { retryAfterOf } from './error.ts';
 
 const unreachable = 'it cannot reach the node';
+const tooSlow = 'it gave up waiting for the node';
+/** Cloudflare uses the statuses from 520 where other proxies use 502 and 504. */
 const busyReasons: Readonly<Record<number, string>> = {
   429: 'it limits the rate of requests',
   502: unreachable,
   503: unreachable,
-  504: 'it gave up waiting for the node',
+  504: tooSlow,
+  520: unreachable,
+  521: unreachable,
+  522: unreachable,
+  523: unreachable,
+  524: tooSlow,
 };
 
 const refusalReasons: Readonly<Record<number, string>> = {
@@ -22,11 +30,14 @@ const refusalReasons: Readonly<Record<number, string>> = {
 export function proxyError(
   url: string,
   status: number,
-  location: string | null,
+  header: (name: string) => string | null,
 ): ClientError | null {
   const busy = busyReasons[status];
-  if (busy !== undefined)
-    return new ClientError({ code: 'CLIENT_PROXY_BUSY', url, status, reason: busy });
+  if (busy !== undefined) {
+    const pause = retryAfterOf(header('retry-after'));
+    return new ClientError({ code: 'CLIENT_PROXY_BUSY', url, status, reason: busy, ...pause });
+  }
+  const location = header('location');
   const isRedirect = status === 0 || (status >= 300 && status < 400);
   const target = plainText(withoutPasswords(location?.split('?')[0] ?? 'another address'), 200);
   const reason = isRedirect

@@ -14,8 +14,9 @@ import {
   wait,
 } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
-import { ClientError } from '../../program/error.ts';
-import { ApiError, isTransient } from './error.ts';
+import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
+import { ApiError, isBehind, isTransient, proxyPauseMs, retryAfterOf } from './error.ts';
+import { nothingProved, type ProvedState } from './proved.ts';
 import { proxyError } from './proxy-error.ts';
 
 /** The runtime's `fetch`. Tests and web pages may supply their own. */
@@ -88,8 +89,7 @@ export type Transport = {
   ) => Promise<T>;
   /** Waits before the next try, longer after each. @throws the signal's reason */
   readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
-  /** Only with a list of nodes: later reads must not be older than this verified block. */
-  readonly noteProved?: (timeMs: number) => void;
+  readonly proved: ProvedState;
   /** Only on the list itself: prefers the next node, because a write makes no progress. */
   readonly moveOn?: () => void;
 };
@@ -122,19 +122,31 @@ const pauseFactorMax = 80;
 const busyTriesMax = 56;
 /** About a minute, which covers a restart. Operations that wait for the network try for longer. */
 const proxyTriesMax = 16;
-/** About ten seconds, for nodes that have not reached a block that another one has proved. */
-const behindTriesMax = 7;
+/** The average pause of those tries. The longer pauses that a proxy asks for must not add to their total. */
+const tryMs = 5_000;
 /** How often the response timeout is extended because the node is answering other requests. */
 const extensionCountMax = 3;
 
-/** @throws ClientError CLIENT_URL */
-export function createTransport(options: TransportOptions): Transport {
+/**
+ * @param hasSpare - Whether another node can take over. A timeout is then not extended for a slow node.
+ * @throws ClientError CLIENT_URL
+ */
+export function createTransport(options: TransportOptions, hasSpare = false): Transport {
   const base = baseOf(options.url);
   const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const answerMs = options.answerMs ?? answerMsDefault;
   const retries = options.retries ?? retriesDefault;
   const closed = new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' });
-  const shared: Shared = { closed, base, send, answerMs, token: options.token, answers: 0 };
+  const shared: Shared = {
+    closed,
+    base,
+    send,
+    answerMs,
+    token: options.token,
+    extensionsMax: hasSpare ? 0 : extensionCountMax,
+    answers: 0,
+    pause: null,
+  };
   const pauseMs = options.pauseMs ?? pauseMsDefault;
   const delayMs = (failures: number): number =>
     jitter(backoffMs(failures, pauseMs, pauseMs * pauseFactorMax));
@@ -143,17 +155,23 @@ export function createTransport(options: TransportOptions): Transport {
     url: base,
     open,
     bytes: async (request, bytesMax) => readAll(await open(request), base, bytesMax),
-    again: (attempt, asking) =>
-      retry(() => attempt(transport), {
+    again: (attempt, asking) => {
+      let askedMs = 0;
+      return retry(() => attempt(transport), {
         delayMs: (error, failures) => {
-          const retriesMax = retries === 0 ? 0 : triesAfter(error, retries);
-          if (failures > retriesMax || asking?.signal?.aborted || !isTransient(error)) return null;
+          // A read has already waited for nodes that are behind.
+          const retriesMax = retries === 0 || isBehind(error) ? 0 : triesAfter(error, retries);
+          askedMs += proxyPauseMs(error);
+          const isExhausted = failures > retriesMax || askedMs > retriesMax * tryMs;
+          if (isExhausted || asking?.signal?.aborted || !isTransient(error)) return null;
           asking?.repeating?.();
-          return delayMs(failures);
+          return proxyPauseMs(error) + delayMs(failures);
         },
         signal: asking?.signal,
-      }),
+      });
+    },
     pause: (tries, signal) => wait(delayMs(tries + 1), signal),
+    proved: nothingProved(),
   };
   return transport;
 }
@@ -165,9 +183,27 @@ type Shared = {
   readonly token: string | undefined;
   /** Ends every request. It is shared, because creating an error takes a stack trace. */
   readonly closed: ClientError;
+  readonly extensionsMax: number;
   /** Number of responses that have started so far. */
   answers: number;
+  /** A proxy has asked for this pause. Until it ends, every request gets that answer without being sent. */
+  pause: { readonly answer: ProxyBusyDetail; readonly untilMs: number } | null;
 };
+
+type ProxyBusyDetail = Extract<ClientErrorDetail, { code: 'CLIENT_PROXY_BUSY' }>;
+
+function notePause(shared: Shared, error: unknown): void {
+  const ms = proxyPauseMs(error);
+  if (ms === 0) return;
+  const answer = (error as ClientError).detail as ProxyBusyDetail;
+  shared.pause = { answer, untilMs: performance.now() + ms };
+}
+
+function throwIfPaused({ pause }: Shared): void {
+  if (pause === null) return;
+  const retryAfterMs = Math.ceil(pause.untilMs - performance.now());
+  if (retryAfterMs > 0) throw new ClientError({ ...pause.answer, retryAfterMs });
+}
 
 /** The base URL without a trailing slash. @throws ClientError CLIENT_URL */
 function baseOf(url: string): string {
@@ -190,7 +226,6 @@ function baseOf(url: string): string {
 export function triesAfter(error: unknown, defaultTries: number): number {
   if (error instanceof ClientError && error.detail.code === 'CLIENT_PROXY_BUSY')
     return Math.max(defaultTries, error.detail.status === 429 ? busyTriesMax : proxyTriesMax);
-  if (error instanceof ClientError && error.code === 'CLIENT_NODE_BEHIND') return behindTriesMax;
   const isBusy = error instanceof ApiError && ['API_BUSY', 'API_TOO_SLOW'].includes(error.code);
   return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
 }
@@ -199,6 +234,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
   const { base, send } = shared;
   const { signal } = request;
   signal?.throwIfAborted();
+  throwIfPaused(shared);
   const control = new AbortController();
   const follow = (): void => control.abort(signal!.reason);
   signal?.addEventListener('abort', follow, { once: true });
@@ -222,7 +258,8 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     if (extensions > 0 && extensions <= uploadExtensions) checkAlive(shared, control.signal);
     timer = awakeTimer(ms, () => {
       const isAlive = shared.answers > answers || (extensions === 0 && uploadExtensions > 0);
-      if (isAlive && extensions < extensionCountMax + uploadExtensions) awaitAnswer(extensions + 1);
+      if (isAlive && extensions < shared.extensionsMax + uploadExtensions)
+        awaitAnswer(extensions + 1);
       else control.abort(timeout((extensions + 1) * ms, 'no response'));
     });
   };
@@ -246,6 +283,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     timer?.clear();
     const given = failureOf(error, control.signal, base);
     close();
+    notePause(shared, given);
     throw given;
   }
 }
@@ -346,7 +384,7 @@ async function readAll(answer: Answer, base: string, bytesMax: number): Promise<
 async function refusal(answer: Answer, url: string): Promise<Error> {
   const { status } = answer;
   const unexplained = (reason: string): ClientError =>
-    proxyError(url, status, answer.header('location')) ??
+    proxyError(url, status, answer.header) ??
     new ClientError({
       code: status >= 500 ? 'CLIENT_ANSWER_MALFORMED' : 'CLIENT_NOT_ANWANSI',
       url,
@@ -362,8 +400,6 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
   if (!problem.success || !/^[A-Z][A-Z0-9_]{0,63}$/.test(problem.data.code))
     return unexplained('without a reason');
   const { code, title, detail, remedy, retryable } = problem.data;
-  const after = answer.header('retry-after') ?? '';
-  const later = /^\d{1,6}$/.test(after) ? { retryAfterMs: 1_000 * Number(after) } : {};
   return new ApiError(
     {
       code,
@@ -371,7 +407,7 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
       title: plainText(title, 200),
       remedy: plainText(remedy, 500),
       retryable,
-      ...later,
+      ...retryAfterOf(answer.header('retry-after')),
     },
     plainText(detail === '' ? title : detail, 500),
   );

@@ -9,6 +9,7 @@ import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { cidView } from '../../api-schema/table-views.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
 import { call, download, type PageOptions, page } from '../http/json-request.ts';
@@ -33,6 +34,14 @@ function plainEndpoints(node: Client, asking: Asking) {
       reported(page(transport, routes.tables, { query: { owner } }, paging(options)), asking),
     table: (table: Uint8Array) =>
       reported(call(transport, routes.table, at(table, {}), asking), asking),
+    definition: (table: Uint8Array, cid: Uint8Array) =>
+      download(
+        transport,
+        routes.tableDefinition,
+        at(table, { cid: cidView(cid) }),
+        programBytesMax,
+        asking,
+      ),
     holdings: async (table: Uint8Array) =>
       (await call(transport, routes.tableHoldings, at(table, {}), asking)).data,
     transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>

@@ -7,7 +7,8 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import type { TableChange } from '../../../protocol/table/change.ts';
+import { type TableChange, tableAddress } from '../../../protocol/table/change.ts';
+import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -18,11 +19,11 @@ import {
   type TransactionRequest,
   transactOn,
 } from '../accounts/transaction.ts';
-import { askAnyNode } from '../http/any-node.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import type { SpaceWarner } from './low-space.ts';
+import { proveChange, readLatest } from './recency.ts';
 import { asWriteError } from './write/write-error.ts';
 
 /** See `write/order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -87,16 +88,14 @@ export function withSignal<Session extends ReadSession & { readonly parent?: Ses
   return { ...session, signal, ask, parent: session.parent ?? session };
 }
 
-/** {@link askAnyNode} for a session. Give `timeOf` for a read of the latest state. */
-export function fromAnyNode<Session extends ReadSession, T>(
-  session: Session,
-  read: (session: Session) => Promise<T>,
-  timeOf?: (answer: T) => number,
+/** {@link readLatest} for a report without a proof, whose time is the node's claim. */
+export function readReport<T extends ReportedFreshness>(
+  session: ReadSession,
+  table: Uint8Array | null,
+  read: (ask: TableEndpoints) => Promise<T>,
 ): Promise<T> {
-  const { signal } = session;
-  const sessionOn = (node: Client): Session =>
-    node === session.node ? session : { ...session, node, ask: tableEndpoints(node, { signal }) };
-  return askAnyNode(session.node, (node) => read(sessionOn(node)), { signal, timeOf });
+  const pointOf = ({ blockTimeMs }: T) => ({ timeMs: blockTimeMs });
+  return ofKnownTable(readLatest(session, table, ({ ask }) => read(ask), pointOf));
 }
 
 /** Reads the tokens of the session's account, and warns if they are running out. */
@@ -130,9 +129,23 @@ export async function orderAction(
     { ...session, actions: [action] },
     { genesis, status, beforeSend },
   );
-  if (outcome.state === 'ordered') return outcome.price;
+  if (outcome.state === 'ordered') {
+    const table = tableChangedBy(session, action);
+    // The change stands, even if no node proves it.
+    if (table !== null)
+      await proveChange(session, table, outcome.height ?? 0).catch(() => undefined);
+    return outcome.price;
+  }
   const error = new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
   throw asWriteError(error, outcome.state !== 'gone');
+}
+
+/** The table that an action changes at once. Any other change of a table ends with a receipt. */
+function tableChangedBy({ network, account }: TableSession, action: Action): Uint8Array | null {
+  if (action.kind !== 'table') return null;
+  const { change } = action;
+  if (change.kind === 'create') return tableAddress(network, account, change.name);
+  return change.kind === 'configure' || change.kind === 'delete' ? change.table : null;
 }
 
 /** Converts the node's 404 into the ledger's error for an unknown table. */
@@ -147,8 +160,8 @@ export async function ofKnownTable<T>(answer: Promise<T>): Promise<T> {
 }
 
 /** The table's status as reported by the node. @throws TableError TABLE_UNKNOWN */
-export async function liveTable({ ask }: TableSession, table: Uint8Array): Promise<TableView> {
-  const view = await ofKnownTable(ask.table(table));
+export async function liveTable(session: TableSession, table: Uint8Array): Promise<TableView> {
+  const view = await readReport(session, table, (ask) => ask.table(table));
   if (view.deleted) throw new TableError('TABLE_UNKNOWN', `the table ${view.name} was deleted`);
   return view;
 }

@@ -1,30 +1,64 @@
 /** Gives a typed client its access to a table on a network. */
-import { hex } from '../../../protocol/bytes.ts';
-import { poll } from '../../base/async.ts';
-import { spanText } from '../../base/text.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { mismatch } from '../http/blob-transfer.ts';
+import { ApiError, isBehind } from '../http/error.ts';
+import type { Recency } from '../http/proved.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
+import { checkedAnswer } from '../tables/endpoints.ts';
 import { provedRange } from '../tables/read/range.ts';
 import { provedRow } from '../tables/read/read.ts';
 import { remoteTrie } from '../tables/read/trie-version.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import { tableAccountOf } from '../tables/tables.ts';
 import { applyBatch } from '../tables/write/apply.ts';
-import { programOf } from '../tables/write/entry.ts';
-import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
-
-/** How long a read waits for a node that is behind. */
-const catchUp = { intervalMs: 200, timeoutMs: 10_000 };
+import { fetchProgram, programOf } from '../tables/write/entry.ts';
+import type { OpenedVersion, TableAccess } from './access.ts';
 
 function noDefinition(name: string): TableError {
   const message = `the table ${name} needs the program of a definition, and the separator ${separator}`;
   return new TableError('TABLE_NO_DEFINITION', message);
 }
 
-async function openLatest(session: TableSession, table: Uint8Array): Promise<OpenedVersion> {
-  const latest = await provedRow(session, table, '-');
+/**
+ * The scope `read` allows only the route for definitions. That for all blobs is tried next, because a node of
+ * release 0.7 has no other, and because the table may have a new program by now.
+ */
+async function fetchDefinition(
+  session: TableSession,
+  table: Uint8Array,
+  name: string,
+  cid: Uint8Array,
+): Promise<Uint8Array> {
+  try {
+    return await checkedAnswer(session.ask, async ({ definition }) => {
+      const bytes = await definition(table, cid);
+      if (sameBytes(blobCid(bytes), cid)) return bytes;
+      throw mismatch(cid as Cid, formatCid(blobCid(bytes)));
+    });
+  } catch (refusal) {
+    if (!(refusal instanceof ApiError)) throw refusal;
+    return fetchProgram(session, cid).catch((error: unknown) => {
+      const isOutOfScope = error instanceof ApiError && error.code === 'API_SCOPE_REFUSED';
+      if (!isOutOfScope || refusal.code === 'API_NOT_FOUND') throw error;
+      throw refusal.code === 'API_TABLE_UNKNOWN' ? noDefinition(name) : refusal;
+    });
+  }
+}
+
+async function openLatest(
+  session: TableSession,
+  table: Uint8Array,
+  recency: Recency,
+): Promise<OpenedVersion> {
+  const latest = await provedRow(session, table, '-', recency).catch((cause: unknown) => {
+    throw isBehind(cause)
+      ? new TableError('TABLE_READ_STALE', cause.message, {}, { cause })
+      : cause;
+  });
   const { head, blockTimeMs } = latest;
   const { name, program, createdMs } = head;
   if (program === null || createdMs === undefined || head.separator !== separator)
@@ -38,7 +72,9 @@ async function openLatest(session: TableSession, table: Uint8Array): Promise<Ope
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
     runtime: async () => definitionRuntime((await programOf(session, program)).bytes),
     withProgram: async (use) => {
-      const { bytes } = await programOf(session, program);
+      const { bytes } = await programOf(session, program, (shared) =>
+        fetchDefinition(shared, table, name, program),
+      );
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
       const executor = await session.executor();
       const programPath = await executor.files.write(bytes);
@@ -47,15 +83,6 @@ async function openLatest(session: TableSession, table: Uint8Array): Promise<Ope
       );
     },
   };
-}
-
-/** Why a version is too old, or null. */
-function stalenessOf(found: ReadPoint, seen: ReadPoint, wanted: RecencyOptions): string | null {
-  const version = Math.max(seen.version, wanted.minVersion ?? 0);
-  const ageMs = Date.now() - found.timeMs;
-  if (found.version < version) return `version ${found.version}, but ${version} is needed`;
-  if (found.timeMs < seen.timeMs) return 'an earlier block than before';
-  return ageMs > (wanted.maxAgeMs ?? Infinity) ? `a block that is ${spanText(ageMs)} old` : null;
 }
 
 /** @throws TableError TABLE_UNKNOWN, TABLE_NO_DEFINITION */
@@ -67,25 +94,8 @@ export async function networkAccess(
   const address = hex(table);
   const tables = tableAccountOf(session);
   const writer = tables.writer(address, { entry: 'transact', fuel });
-  let seen: ReadPoint = { version: 0, timeMs: 0 };
-  const advance = (version: number, timeMs = 0): void => {
-    seen = { version: Math.max(seen.version, version), timeMs: Math.max(seen.timeMs, timeMs) };
-  };
-  const latest: TableAccess['latest'] = async (wanted) => {
-    const own = wanted.signal ? withSignal(session, wanted.signal) : session;
-    // Concurrent writes keep raising `seen`, and a read need not include those.
-    const before = seen;
-    let flaw: string | null = null;
-    const read = async (): Promise<OpenedVersion | undefined> => {
-      const found = await openLatest(own, table);
-      flaw = stalenessOf(found, before, wanted);
-      return flaw === null ? found : undefined;
-    };
-    const found = await poll(read, { ...catchUp, signal: own.signal });
-    if (found === undefined) throw new TableError('TABLE_READ_STALE', `the node serves ${flaw}`);
-    advance(found.version, found.timeMs);
-    return found;
-  };
+  const latest: TableAccess['latest'] = ({ signal, maxAgeMs, minVersion }) =>
+    openLatest(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
   // A plain program could give a meaning of its own to the messages of a definition.
   await (await latest({})).withProgram(async () => undefined);
   return {
@@ -94,21 +104,15 @@ export async function networkAccess(
     latest,
     send: async (line, deadline) => {
       const outcome = await writer.send(line, deadline);
-      advance(outcome.version);
       const prove = async (): Promise<Uint8Array> =>
         (await tables.proveOutcome(address, outcome.receipt, { position: outcome.line })).proof;
       return { ...outcome, prove };
     },
     apply: async (batch, options) => {
       const applied = await applyBatch(session, table, batch, { ...options, entry: 'step' });
-      advance(applied.version);
       return { ...applied, applied };
     },
-    outcome: async (request, options) => {
-      const outcome = await awaitOutcome(session, table, request, options);
-      if (outcome.status !== 'unknown') advance(outcome.version);
-      return outcome;
-    },
+    outcome: (request, options) => awaitOutcome(session, table, request, options),
     close: writer.close,
   };
 }

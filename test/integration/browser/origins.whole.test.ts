@@ -7,21 +7,26 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { buildExample } from '../../../node/authoring/load-program.ts';
 import { operatorPaths } from '../../../node/base/paths.ts';
 import { dev } from '../../../node/cli/network/dev.ts';
 import * as library from '../../../node/client/index.ts';
 import { startNetwork } from '../../../node/embedded/embedded.ts';
 import { createToken } from '../../../node/validator/api/named-tokens.ts';
 import { seatDirectory } from '../../../node/validator/runtime/dev-network.ts';
+import { formatCid } from '../../../protocol/merkle/blob.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { bundle } from '../../fixtures/browser/document.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { type Dev, startDev } from '../../support/cli/dev-process.ts';
+import items from '../../support/definition/items.ts';
+import { buildItems } from '../../support/definition/model.ts';
+import { problem } from '../../support/nodes/client-answers.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 
 /** The global variable of the bundle, in the page. */
-declare const anwansi: typeof library;
+declare const anwansi: typeof library & { readonly items: typeof items };
 
 const place = newPlace();
 afterAll(place.remove);
@@ -78,7 +83,10 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     const origin = `http://localhost:${port}`;
     network = await startDev(`--nodes 4 --data-dir net --origin ${origin}`, { place });
     const { outputFiles } = await bundle({
-      stdin: { contents: "export * from 'anwansi/client';", resolveDir: import.meta.dirname },
+      stdin: {
+        contents: `export * from 'anwansi/client'; export { default as items } from '../../support/definition/items.ts';`,
+        resolveDir: import.meta.dirname,
+      },
       globalName: 'anwansi',
     });
     browser = await startChromium(chromiumPath!);
@@ -125,6 +133,62 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
       return [row.value, stated.value, rows[0]!.value];
     }, url);
     expect(values).toEqual([40, 40, 7]);
+  });
+
+  test('a listed page opens a typed table and runs a query, without a token', async () => {
+    const node = library.createClient({ url });
+    await (await library.openTables({ node })).create('typed', { program: await buildItems() });
+    const typed = await library.openTable(items, { node, trust: 'dev', table: 'typed' });
+    const value = { tag: null, rank: 1 };
+    await typed.put([{ id: 'bolt', value }]);
+    const seen = await listed.evaluate(async (url) => {
+      const node = anwansi.createClient({ url });
+      const table = await anwansi.openTable(anwansi.items, { node, trust: 'dev', table: 'typed' });
+      const row = await table.$rows.items.get('bolt');
+      const page = await table.page({ index: 'all' });
+      return [row.value, page.value.rows];
+    }, url);
+    expect(seen).toEqual([value, [{ id: 'bolt', value }]]);
+
+    // A node of release 0.7 lacks the route, so a client that may download blobs uses that route instead.
+    const older: library.Fetch = async (to, init) =>
+      to.includes('/definition/')
+        ? Response.json({ ...problem, code: 'API_NOT_FOUND' }, { status: 404 })
+        : fetch(to, init);
+    const options = { node: library.createClient({ url, fetch: older }), table: 'typed' };
+    const viaBlobs = await library.openTable(items, { ...options, trust: 'dev' });
+    expect((await viaBlobs.page({ index: 'all' })).value.rows).toHaveLength(1);
+  });
+
+  test('a listed page gets no blob but the installed definition of a table', async () => {
+    const node = library.createClient({ url });
+    const tables = await library.openTables({ node });
+    const blobs = [await buildItems(), await buildExample('bank'), Buffer.from('an input file')];
+    const [definition, plain, input] = await Promise.all(
+      blobs.map(async (blob) => formatCid(await node.putBlob(blob))),
+    );
+    const { address } = await tables.create('changing', { program: blobs[0]! });
+    const paths = [definition, plain, input].flatMap((cid) => [
+      `tables/${address}/definition/${cid}`,
+      `blobs/${cid}`,
+    ]);
+    const statuses = () =>
+      listed.evaluate(
+        (all) => Promise.all(all.map(async (one) => (await fetch(one)).status)),
+        paths.map((path) => `${url}/v1/${path}`),
+      );
+    const refused = [404, 403, 404, 403, 404, 403];
+    expect(await statuses()).toEqual(refused.with(0, 200));
+    for (const program of blobs.slice(1)) {
+      await tables.configure('changing', { program });
+      expect(await statuses()).toEqual(refused);
+    }
+    const code = await listed.evaluate((url) => {
+      const node = anwansi.createClient({ url });
+      const opening = anwansi.openTable(anwansi.items, { node, trust: 'dev', table: 'changing' });
+      return opening.catch((error) => error.code);
+    }, url);
+    expect(code).toBe('TABLE_NO_DEFINITION');
   });
 
   test('a listed page writes only with a token, and reads the code of a refusal', async () => {

@@ -358,7 +358,7 @@ describe.concurrent.each(readers)('%s behind a lying node', (_, open) => {
   test("rejects another program's bytes", async () => {
     let isLying = true;
     const url = await proxied((path) =>
-      isLying && path.includes('/blobs/') ? new Response(site.program) : undefined,
+      isLying && /\/(blobs|definition)\//.test(path) ? new Response(site.program) : undefined,
     );
     const use = async () => (await open(url)).write();
     await failsWith(use(), 'CLIENT_BLOB_MISMATCH');

@@ -4,7 +4,13 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { createClient, devAccount, openTable, openTables } from '../../../node/client/index.ts';
+import {
+  createClient,
+  devAccount,
+  type Fetch,
+  openTable,
+  openTables,
+} from '../../../node/client/index.ts';
 import { signedTransactionCodec, transactionHexId } from '../../../protocol/account/transaction.ts';
 import { newPlace, startAnwansi } from '../../support/cli/anwansi-process.ts';
 import items from '../../support/definition/items.ts';
@@ -28,7 +34,7 @@ const open = (node: ReturnType<typeof listOf>, account = 0) =>
   openTable(items, { node, table, trust: 'dev', keys: devAccount(account) });
 let paidCount = 0;
 
-/** Reads through the untyped library, which relies on the list alone to see its own write. */
+/** Reads through the untyped library, which must see the typed client's write. */
 async function pay(bank: Awaited<ReturnType<typeof open>>): Promise<number> {
   const total = await bank.count(1);
   paidCount++;
@@ -107,6 +113,78 @@ test('the same lie fails a client that has only that node', async () => {
   await expect(bank.$rows.counters.get('all')).rejects.toMatchObject({
     code: 'TABLE_ANSWER_WRONG',
   });
+});
+
+/** A node that answers like the first one. After `lag(count)`, it first repeats that many earlier answers. */
+function laggingNode() {
+  const saved = new Map<string, Response>();
+  let repeatCount = 0;
+  const lagging: Fetch = async (url, init) => {
+    const isOfLatest =
+      url.startsWith(urls[0]!) && /\/(row\?|state\/|transitions$|tables\/\w+$)/.test(url);
+    if (isOfLatest && saved.has(url) && repeatCount-- > 0) return saved.get(url)!.clone();
+    const real = await fetch(url, init);
+    if (!isOfLatest) return real;
+    saved.set(url, new Response(await real.arrayBuffer(), real));
+    return saved.get(url)!.clone();
+  };
+  return { fetch: lagging, lag: (count: number) => (repeatCount = count) };
+}
+
+test('every read of one node sees every kind of write of the same client', async () => {
+  const { fetch, lag } = laggingNode();
+  const node = createClient({ url: urls[0]!, fetch });
+  const tables = await openTables({ node });
+  const { program } = created;
+  await tables.create('own', { program });
+  const typed = await openTable(items, { node, table: 'own', trust: 'dev' });
+  const reads: (() => Promise<{ readonly version: number }>)[] = [
+    () => typed.$rows.counters.get('all'),
+    () => tables.get('own', 'counters:all'),
+    () => tables.status('own'),
+    async () => {
+      let last = { version: -1 };
+      for await (const one of tables.watch('own', { once: true })) last = one;
+      return last;
+    },
+  ];
+  const versionsAfterLag = async (count: number): Promise<number[]> => {
+    const versions = new Set<number>();
+    for (const read of reads) {
+      lag(count);
+      versions.add((await read()).version);
+    }
+    lag(0);
+    return [...versions];
+  };
+  expect(await versionsAfterLag(0)).toEqual([0]);
+  await typed.count(1);
+  expect(await versionsAfterLag(1)).toEqual([1]);
+  await tables.apply('own', { messages: [{ key: 'count', message: { input: 1 } }] });
+  lag(Infinity);
+  expect(await tables.getAt('own', 'counters:all', 1)).toMatchObject({ value: 1 });
+  expect(await versionsAfterLag(1)).toEqual([2]);
+
+  // A change of the settings makes no version.
+  await tables.configure('own', { program: null });
+  lag(1);
+  await expect(reads[0]!()).rejects.toMatchObject({ code: 'TABLE_NO_DEFINITION' });
+  await tables.delete('own');
+  lag(1);
+  await expect(reads[1]!()).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
+  await tables.create('own', { program });
+  expect(await versionsAfterLag(1)).toEqual([4]);
+});
+
+test('a read passes over a node that lacks the version that another client has seen', async () => {
+  const { fetch, lag } = laggingNode();
+  const reader = await open(createClient({ nodes: urls.map((url) => ({ url })), fetch }));
+  lag(Infinity);
+  const writer = await open(listOf(urls));
+  await pay(writer);
+  const { version } = await writer.$rows.counters.get('all');
+  expect((await reader.$rows.counters.get('all')).version).toBeLessThan(version);
+  expect((await reader.$rows.counters.get('all', { minVersion: version })).value).toBe(paidCount);
 });
 
 test('writers and a mirror pass a liar, and run through the kill of each node', async () => {

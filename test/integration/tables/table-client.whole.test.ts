@@ -16,7 +16,7 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { type Document, deviations } from '../../support/nodes/api.ts';
-import { all as allOf } from '../../support/nodes/client-answers.ts';
+import { all as allOf, withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 const slow = { timeout: 240_000 };
@@ -234,7 +234,9 @@ test('an audit continues from its evidence, and a node cannot hide an edit', asy
   const filled = await tables.audit('joint', { saved: hidden.evidence });
   expect(filled.report.code).toBe('AUDIT_TABLE_EDITED');
 
-  const stale = await openTables({ node: { ...node, stateProof: async () => oldHead } });
+  const stale = await openTables({
+    node: { ...withoutMemory(node), stateProof: async () => oldHead },
+  });
   const codeOf = (audit: Promise<unknown>) => audit.catch(({ code }) => code);
   expect(await codeOf(stale.audit('joint', { saved: hidden.evidence }))).toBe('AUDIT_TABLE_STALE');
   expect(await codeOf(stale.audit('bank', { since: 1 }))).toBe('TABLE_ANSWER_WRONG');

@@ -22,6 +22,7 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { withCallerClock } from '../../support/caller-clock.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
@@ -315,7 +316,7 @@ async function staleSettings(node: Client) {
   await tables.configure('stock', { writers: [] });
   const stateProof: Client['stateProof'] = async (asked) =>
     (sameBytes(asked, key) && old.pop()) || node.stateProof(asked);
-  return { old, deceived: await openTables({ node: { ...node, stateProof } }) };
+  return { old, deceived: await openTables({ node: { ...withoutMemory(node), stateProof } }) };
 }
 
 test('the ledger refuses to seal old settings', async () => {

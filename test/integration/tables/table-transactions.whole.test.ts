@@ -24,6 +24,7 @@ import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
+import { withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
@@ -524,7 +525,7 @@ test('a node that serves an old head cannot restore old settings, and no read is
   const through = (stateProof: Client['stateProof']) =>
     openTables({
       node: {
-        ...node,
+        ...withoutMemory(node),
         stateProof,
         submitTransaction: (signed, how) => {
           transferCount += signed.transaction.actions.filter(({ kind }) => kind !== 'table').length;

@@ -3,7 +3,14 @@
  */
 
 import type { JobView, Status } from '../../../node/api-schema/schemas.ts';
-import { ApiError, ClientError } from '../../../node/client/http/http.ts';
+import { ApiError, type Client, ClientError } from '../../../node/client/http/http.ts';
+import { nothingProved } from '../../../node/client/http/proved.ts';
+import { transportKey, transportOf } from '../../../node/client/http/transport.ts';
+
+/** The same client without what it has verified, so that a node can deceive it with old proofs. */
+export function withoutMemory(node: Client): Client {
+  return { ...node, ...{ [transportKey]: { ...transportOf(node), proved: nothingProved() } } };
+}
 
 export const digest = 'ab'.repeat(32);
 export const status: Status = {

@@ -26,11 +26,13 @@ import { cidView } from '../../../api-schema/table-views.ts';
 import { ClientError } from '../../../program/error.ts';
 import { checkedKey } from '../../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
-import { noteProved } from '../../http/any-node.ts';
+import { provedBy } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
 import { latestOf } from '../../http/latest.ts';
+import { type AnswerPoint, lagCheck, type Recency } from '../../http/proved.ts';
 import { checkedAnswer } from '../endpoints.ts';
-import { fromAnyNode, ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
+import { noteProvedVersion, readLatest } from '../recency.ts';
+import { ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
 import { openVersion, type TableVersion } from './version.ts';
 
 export { openVersion, type TableVersion, wrongAnswer };
@@ -80,19 +82,38 @@ export function auditedProof(
   if (proved === null)
     throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
   if (!sameBytes(state!.proved!.network, network)) throw wrongAnswer('a proof of another network');
-  noteProved(node, state!.proved!.timeMs);
+  noteProvedVersion(node, proved.table, versionShownBy(proved), state!.proved!.timeMs);
   return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }
 
-export async function provedRow(session: ReadSession, table: Uint8Array, key: string) {
+function versionShownBy(proved: ProvedOfTable): number {
+  if ('head' in proved) return proved.head.version;
+  return proved.record.version + Number(proved.record.outcome.kind === 'done');
+}
+
+type DatedHead = { readonly head: TableHead; readonly blockTimeMs: number };
+
+function pointOfHead({ head, blockTimeMs }: DatedHead): AnswerPoint {
+  return { version: head.version, timeMs: blockTimeMs };
+}
+
+async function rowFromNode(session: ReadSession, table: Uint8Array, key: string) {
+  const proof = await session.ask.rowProof(table, key);
+  const proved = audited(session, table, proof);
+  if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
+  return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
+}
+
+export async function provedRow(
+  session: ReadSession,
+  table: Uint8Array,
+  key: string,
+  recency: Recency = {},
+) {
   checkedKey(key, null);
-  const attempt = async ({ ask }: ReadSession) => {
-    const proof = await ask.rowProof(table, key);
-    const proved = audited(session, table, proof);
-    if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
-    return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
-  };
-  const read = fromAnyNode(session, attempt, ({ blockTimeMs }) => blockTimeMs);
+  const attempt = (one: ReadSession) => rowFromNode(one, table, key);
+  const lagOf = lagCheck(provedBy(session.node), table, recency);
+  const read = readLatest(session, table, attempt, pointOfHead, lagOf);
   return ofKnownTable(latestOf(session.node).proved(read, session));
 }
 
@@ -233,7 +254,8 @@ export async function provedRoot(
   table: Uint8Array,
   requested?: number | 'before',
 ): Promise<Pick<TableHead, 'version' | 'root'> & RootProof> {
-  const { head, proof, blockTimeMs, staleWarning } = await provedRow(session, table, '-');
+  const at = typeof requested === 'number' ? requested : undefined;
+  const { head, proof, blockTimeMs, staleWarning } = await provedRow(session, table, '-', { at });
   const latest = { name: head.name, blockTimeMs, staleWarning };
   const version = requested === 'before' ? head.version - 1 : (requested ?? head.version);
   if (version === head.version) return { version, root: head.root, proof, ...latest };
@@ -257,19 +279,12 @@ export async function provedRoot(
 
 /** Like {@link provedHead}, but needs no page. */
 export async function latestHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
-  const read = fromAnyNode(
-    session,
-    (one) => headWithoutPage(one, table),
-    ({ blockTimeMs }) => blockTimeMs,
-  );
-  return (await latestOf(session.node).proved(read, session)).head;
+  const read = readLatest(session, table, (one) => headWithoutPage(one, table), pointOfHead);
+  return (await ofKnownTable(latestOf(session.node).proved(read, session))).head;
 }
 
 /** If this cheaper proof does not pass, a row proof reports the reason. */
-async function headWithoutPage(
-  session: TableSession,
-  table: Uint8Array,
-): Promise<{ readonly head: TableHead; readonly blockTimeMs: number }> {
+async function headWithoutPage(session: TableSession, table: Uint8Array): Promise<DatedHead> {
   const { node, trust, suite, signal, network } = session;
   const bytes = await node.stateProof(tableKeys.head(table), { signal }).catch(nullIfUnavailable);
   const audit = bytes && auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
@@ -277,7 +292,10 @@ async function headWithoutPage(
   if (found && sameBytes(found.table, table) && sameBytes(audit.proved.network, network)) {
     const { head } = found;
     const { code } = checkTerms(headTerms(head, audit.proof!.final.version!), trust.policy);
-    if (code === null && !head.isDeleted) return { head, blockTimeMs: audit.proved.timeMs };
+    if (code === null && !head.isDeleted) {
+      noteProvedVersion(node, table, head.version, audit.proved.timeMs);
+      return { head, blockTimeMs: audit.proved.timeMs };
+    }
   }
-  return provedRow(session, table, '-');
+  return rowFromNode(session, table, '-');
 }

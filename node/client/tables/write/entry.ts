@@ -27,13 +27,21 @@ export function knownProgram(bytes: Uint8Array): KnownProgram {
   return { bytes, entries: hasStep ? tableEntries : ['transact'] };
 }
 
+export function fetchProgram(session: TableSession, cid: Uint8Array): Promise<Uint8Array> {
+  return fetchBlob(session, 'program', cid, programBytesMax);
+}
+
 /** Downloads a program once for all calls of a session. Commands also keep it in the user's cache. */
-export function programOf(session: TableSession, cid: Uint8Array): Promise<KnownProgram> {
+export function programOf(
+  session: TableSession,
+  cid: Uint8Array,
+  fetchFrom: typeof fetchProgram = fetchProgram,
+): Promise<KnownProgram> {
   const { programs, signal } = session;
   const name = hex(cid);
   let program = programs.get(name);
   if (!program) {
-    const download = () => fetchBlob(session.parent ?? session, 'program', cid, programBytesMax);
+    const download = () => fetchFrom(session.parent ?? session, cid);
     program = remembered('table-program', [cid], download).then(knownProgram);
     programs.set(name, program);
     program.catch(() => programs.set(name, null));

@@ -30,7 +30,8 @@ import {
   provedRecord,
   wrongAnswer,
 } from '../read/read.ts';
-import { fromAnyNode, type ReadSession, type TableSession, withSignal } from '../session.ts';
+import { fromAnyNode } from '../recency.ts';
+import { type ReadSession, type TableSession, withSignal } from '../session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {

@@ -14,16 +14,37 @@ import { problem, status } from '../../../support/nodes/client-answers.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-type Conduct = 'honest' | 'down' | 'syncing' | 'hangs' | 'denies' | 'lies' | 'behind' | 'frozen';
+type Conduct =
+  | 'honest'
+  | 'down'
+  | 'syncing'
+  | 'hangs'
+  | 'denies'
+  | 'lies'
+  | 'behind'
+  | 'frozen'
+  | 'stalls'
+  | 'pauses'
+  | 'rejects'
+  | 'overloaded';
 
 function scene(...conducts: Conduct[]) {
   const tokens = new Set<string>();
   const repeating = vi.fn();
+  const requests = conducts.map(() => 0);
   const fetch = async (url: string, init: RequestInit): Promise<Response> => {
     const at = Number(new URL(url).port) - 1;
     const conduct = conducts[at];
     tokens.add(`${at} ${new Headers(init.headers).get('authorization')}`);
     if (conduct === 'down') throw new TypeError('fetch failed');
+    requests[at]!++;
+    if (conduct === 'pauses')
+      return new Response('', { status: 503, headers: { 'retry-after': '3600' } });
+    if (conduct === 'rejects')
+      return Response.json(
+        { ...problem, code: 'API_UNAUTHORIZED', detail: 'bad token' },
+        { status: 401 },
+      );
     if (url.endsWith('status'))
       return Response.json({ ...status, sync: conduct === 'syncing' ? 'syncing' : 'synced' });
     if (conduct === 'denies')
@@ -31,6 +52,11 @@ function scene(...conducts: Conduct[]) {
         { ...problem, code: 'API_TABLE_UNKNOWN', status: 404, retryable: false },
         { status: 404 },
       );
+    if (conduct === 'stalls') return new Promise(() => {});
+    if (conduct === 'overloaded') {
+      const headers = { 'retry-after': `${20 - at}` };
+      return Response.json({ ...problem, code: 'API_OVERLOADED' }, { status: 503, headers });
+    }
     if (conduct === 'hangs') {
       conducts[at] = 'down';
       return new Promise(() => {});
@@ -50,20 +76,20 @@ function scene(...conducts: Conduct[]) {
     return answer;
   };
   /** The node that has answered, or the code of the error. */
-  const read = async () => {
+  const read = async (waitMs = 28_000) => {
     let end: unknown;
     askAnyNode(client, verify, { repeating, timeOf: ({ timeMs }) => timeMs }).then(
       ({ at }) => (end = at),
       ({ code }) => (end = code),
     );
-    for (let steps = 0; end === undefined && steps < 280; steps++)
+    for (let steps = 0; end === undefined && steps < waitMs / 100; steps++)
       await vi.advanceTimersByTimeAsync(100);
     return end;
   };
-  return { client, conducts, tokens, repeating, read };
+  return { client, conducts, tokens, repeating, requests, read };
 }
 
-test.each<Conduct>(['down', 'syncing', 'hangs', 'denies', 'lies', 'behind'])(
+test.each<Conduct>(['down', 'syncing', 'hangs', 'denies', 'lies', 'behind', 'pauses', 'rejects'])(
   'moves on from a node that %s, and stays there',
   async (conduct) => {
     const { client, conducts, read, tokens } = scene(conduct, conduct, 'honest');
@@ -116,6 +142,37 @@ test('a request that may have arrived is reported as repeated, and a refused one
     await read();
     expect(repeating).toHaveBeenCalledTimes(count);
   }
+});
+
+test('a node that reports its status, but answers nothing else, costs one timeout', async () => {
+  expect(await scene('stalls', 'honest').read(29_000)).toBeUndefined();
+  expect(await scene('stalls', 'honest').read(31_000)).toBe(1);
+});
+
+test('the pause that one node asks for holds back neither the others nor the next try', async () => {
+  const { conducts, requests, read } = scene('pauses', 'down');
+  setTimeout(() => conducts.fill('honest'), 1_000);
+  expect(await read(3_000)).toBe(1);
+  expect(requests[0]).toBe(1);
+});
+
+async function failureOf(...conducts: Conduct[]) {
+  const failure = scene(...conducts)
+    .client.trust()
+    .catch((error) => error);
+  await vi.advanceTimersByTimeAsync(5_000);
+  return failure;
+}
+
+test('if all nodes fail, the error has each different reason once, and the shortest pause', async () => {
+  const { code, message } = await failureOf('down', 'rejects');
+  expect(code).toBe('CLIENT_UNREACHABLE');
+  expect(message).toBe(
+    'no node answers at http://localhost:1: fetch failed; http://localhost:2 failed with API_UNAUTHORIZED: bad token',
+  );
+  expect((await failureOf('rejects', 'rejects')).message).toBe('bad token');
+  const overload = await failureOf('overloaded', 'overloaded', 'rejects');
+  expect(overload.detail).toMatchObject({ code: 'API_OVERLOADED', retryAfterMs: 19_000 });
 });
 
 test('many waiting writes cause one move', async () => {

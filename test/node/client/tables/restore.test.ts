@@ -35,7 +35,7 @@ async function restore(current: TableRow[], given: TableRow[], isListLost = fals
     },
   };
   const { signal } = new AbortController();
-  const session = { ask, signal, retryPolicy: {} } as unknown as TableSession;
+  const session = { node: {}, ask, signal, retryPolicy: {} } as unknown as TableSession;
   const { restored } = await restoreTable(session, new Uint8Array(32), given);
   expect(restored).toBe(pages.length);
 }
