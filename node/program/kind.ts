@@ -1,6 +1,7 @@
 /** Distinguishes job, machine and table programs, so that a program is not run as the wrong kind. */
 import { readModule } from '../../protocol/wasm/sections.ts';
 import { exportsTransact } from '../sandbox/executor/program.ts';
+import { definitionSection, isDefinitionProgram } from './definition-mark.ts';
 import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';
 import type { Program } from './program.ts';
@@ -16,9 +17,6 @@ export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table' || exportsTransact(program);
 }
 
-/** Holds the version of the keys and messages in docs/reference/definition-format.md. */
-const definitionSection = 'anwansi.definition';
-
 /** Holds the runtime of a definition, from runtime 3 on. */
 const runtimeSection = 'anwansi.runtime';
 
@@ -31,10 +29,7 @@ export function definitionRuntime(program: Uint8Array): number {
   return Number(sectionText(program, runtimeSection) ?? 2);
 }
 
-/** Whether the program says that it was built from a table's definition. */
-export function isDefinitionProgram(program: Uint8Array): boolean {
-  return exportsTransact(program) && sectionText(program, definitionSection) === '1';
-}
+export { isDefinitionProgram };
 
 /** The custom section with the sources of a Python program. */
 export const pythonSection = 'anwansi.python-sources';

@@ -63,6 +63,8 @@ async function openLatest(
   const { name, program, createdMs } = head;
   if (program === null || createdMs === undefined || head.separator !== separator)
     throw noDefinition(name);
+  const installed = () =>
+    programOf(session, program, (shared) => fetchDefinition(shared, table, name, program));
   return {
     version: head.version,
     timeMs: blockTimeMs,
@@ -70,11 +72,9 @@ async function openLatest(
     rowCount: head.rows,
     open: remoteTrie(session.ask, table, head),
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
-    runtime: async () => definitionRuntime((await programOf(session, program)).bytes),
+    runtime: async () => definitionRuntime((await installed()).bytes),
     withProgram: async (use) => {
-      const { bytes } = await programOf(session, program, (shared) =>
-        fetchDefinition(shared, table, name, program),
-      );
+      const { bytes } = await installed();
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
       const executor = await session.executor();
       const programPath = await executor.files.write(bytes);

@@ -39,7 +39,7 @@ import {
   transitionView,
 } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
-import { isDefinitionProgram } from '../../program/kind.ts';
+import { isDefinitionProgram } from '../../program/definition-mark.ts';
 import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
