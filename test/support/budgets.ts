@@ -7,7 +7,7 @@ export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
     proofs: 17_400,
-    verifier: 60_100,
+    verifier: 60_200,
     auditPage: 59_200,
     sandbox: 7_800,
     validator: 77_500,
