@@ -1,7 +1,10 @@
 // Goal: the network of release 0.7.0 (commit 63ef2038) continues with its definitions' rows, indexes, ids,
-// events, cursors, signed requests, lanes, ticket and mirror, and the release's interface still exists.
+// events, cursors, signed requests, lanes, ticket and mirror, also after its table installs a program of
+// runtime 3. The release's interface still exists.
 // Method: start the current code on the release's files, with the clock set to shortly after they were made,
 // and replay the commands and the back end that were recorded with the release. The tests run in order.
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
@@ -93,16 +96,27 @@ test('proves who computed each lane of the split transition', () => {
 
 test('the back end continues from its cursors, and no retry runs again', () => expectRound(0));
 
-test("the table passes the audit with its project's source, but not with another program", async () => {
+test("the table passes the audit with its project's source", async () => {
   expect(await audit('projects/shop')).toBe('verified');
-  expect(await audit(programs.notes!)).toBe('refuted');
+});
+
+test('the table installs its project rebuilt with runtime 3, and keeps everything', async () => {
+  cpSync(join(directory, 'projects/shop'), join(directory, 'upgraded'), { recursive: true });
+  const file = join(directory, 'upgraded/program.json');
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), runtime: 3 }));
+  await current.run(['program', 'build', 'upgraded']);
+  await run('table configure shop --program upgraded');
+  await expectRound(1);
+  expect(await audit(programs.shop!, 'upgraded')).toBe('verified');
+  // The round has really run another program.
+  expect(await audit(programs.shop!)).toBe('refuted');
 });
 
 test('continues the mirror, which then proves released versions and the latest one', async () => {
   const { version } = await run('table mirror shop shop.db --once');
   for (const released of [2, splitVersion - 1, splitVersion])
     expect(changed(history[released - 1], await ask(readMirror(released)))).toEqual([]);
-  const { value } = rounds[0]!.after.lists.byBranch.find(({ id }) => id === 'ama')!;
+  const { value } = rounds[1]!.after.lists.byBranch.find(({ id }) => id === 'ama')!;
   expect(dataOf(await ask(readMirror(version))).value).toEqual(value);
   expect(codeOf(await ask(readMirror(version + 1)))).toBe('TABLE_VERSION_UNKNOWN');
 });
