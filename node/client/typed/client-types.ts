@@ -109,6 +109,6 @@ export type TableClient<T extends TableDefinition> = {
   readonly $address: string;
   /** The public key that this client writes with, in hexadecimal. */
   readonly $writer: string;
-  /** Ends all followers of events, and resolves when all transactions have their outcome. */
+  /** Ends all followers of events and watchers of `$tables`, and resolves when all transactions have their outcome. */
   readonly $close: () => Promise<void>;
 };

@@ -15,6 +15,7 @@ import type { TableDefinition, TableOperation } from '../../definition/types.ts'
 import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
+import { type TableSession, withSignal } from '../tables/session.ts';
 import { namedTable, openSession, type TableAccount, tableAccountOf } from '../tables/tables.ts';
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
 import type { TrustOption } from '../trust-option.ts';
@@ -153,5 +154,27 @@ export async function openTable<T extends TableDefinition>(
   checkCall('openTables', options);
   const session = await openSession(options);
   const access = await networkAccess(session, namedTable(session, table), fuel);
-  return { ...typedClient(definition, access), $tables: tableAccountOf(session) };
+  const closing = new AbortController();
+  const close = (): Promise<void> => {
+    closing.abort();
+    return access.close();
+  };
+  const $tables = closableAccount(session, closing.signal);
+  return { ...typedClient(definition, { ...access, close }), $tables };
+}
+
+/** The untyped library, whose watchers end with the typed client. */
+function closableAccount(session: TableSession, closed: AbortSignal): TableAccount {
+  const { watch } = tableAccountOf(withSignal(session, closed));
+  async function* untilClosed<T>(feed: AsyncIterable<T>): AsyncGenerator<T> {
+    try {
+      for await (const version of feed) {
+        if (closed.aborted) return;
+        yield version;
+      }
+    } catch (error) {
+      if (!closed.aborted) throw error;
+    }
+  }
+  return { ...tableAccountOf(session), watch: (...given) => untilClosed(watch(...given)) };
 }

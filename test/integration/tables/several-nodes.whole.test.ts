@@ -187,6 +187,15 @@ test('a read passes over a node that lacks the version that another client has s
   expect((await reader.$rows.counters.get('all', { minVersion: version })).value).toBe(paidCount);
 });
 
+test('closing a typed client ends its untyped watchers too', async () => {
+  const bank = await open(listOf(urls));
+  const feed = bank.$tables.watch(table)[Symbol.asyncIterator]();
+  expect((await feed.next()).value).toMatchObject({ kind: 'snapshot' });
+  const waiting = feed.next();
+  await bank.$close();
+  expect(await waiting).toMatchObject({ done: true });
+});
+
 test('writers and a mirror pass a liar, and run through the kill of each node', async () => {
   const liar = await startLiar({ kind: 'alters', path: /\/(witness|batch|outcomes)/ });
   const all = [liar.url, ...urls];
