@@ -54,7 +54,7 @@ export function removeExpiredEvents(call: RunningCall, { events = {} }: DataDecl
     // Times never decrease, so if the newest of these has expired, all have.
     const newestMs = count > 1 ? timeOf(first + count - 1) : 0;
     const removedCount = newestMs > 0 && newestMs < keptFromMs ? count : 1;
-    for (let at = 0; at < removedCount; at++) call.rows.set(eventKey(stream, first + at), null);
+    runtime.removeNumbered(`${streamKey(stream)}/`, first, removedCount);
     call.rows.set(streamKey(stream), { first: first + removedCount, last });
   }
 }

@@ -49,9 +49,11 @@ function removeExpired(call: RunningCall, caller: string, lifetimeMs: number): v
   const { rows, timeMs, runtime } = call;
   const stateKeyCount = 2;
   const removedMax = runtime.spareKeys(removedCountMax + stateKeyCount) - stateKeyCount;
-  if (removedMax < 1) return;
+  if (removedMax < 1 || timeMs <= lifetimeMs) return;
   const { from, resumeMs } = (rows.get(sweepKey(caller)) as SweepRow) ?? { from: '', resumeMs: 0 };
-  if (timeMs < resumeMs) return;
+  // After a whole pass, another one would find little. An earlier program may have had a longer lifetime.
+  const pauseMs = Math.floor(lifetimeMs / 4);
+  if (timeMs < resumeMs && resumeMs <= timeMs + pauseMs) return;
   let horizonMs = storedHorizon(call, caller);
   if (timeMs - lifetimeMs >= horizonMs + horizonStepMs) {
     horizonMs = timeMs - lifetimeMs;
@@ -66,9 +68,10 @@ function removeExpired(call: RunningCall, caller: string, lifetimeMs: number): v
     keptFromMs: horizonMs,
   };
   const next = runtime.removeExpired(range)?.slice(prefix.length);
-  // After a whole pass, another one would find little.
-  const pauseMs = next === undefined ? Math.floor(lifetimeMs / 4) : 0;
-  rows.set(sweepKey(caller), { from: next ?? '', resumeMs: timeMs + pauseMs });
+  rows.set(sweepKey(caller), {
+    from: next ?? '',
+    resumeMs: timeMs + (next === undefined ? pauseMs : 0),
+  });
 }
 
 export function runOnce(

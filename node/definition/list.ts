@@ -101,12 +101,15 @@ function* firstEntries(
 
 /** Returns the position in a cursor, unless that clearly belongs to another list. */
 function* positionAfter(
-  { name, indexes, refuse }: ListedCollection,
+  { name, indexes, refuse, marksCursors }: ListedCollection,
   index: string,
   cursor: string,
   ownMark: string,
 ): ReadingRows<string> {
-  const { position, mark } = readCursor(cursor);
+  const marked = readCursor(cursor);
+  // Without marks, an id may end like one.
+  const isMarked = marksCursors || marked.mark === ownMark;
+  const { position, mark } = isMarked ? marked : { position: cursor, mark: null };
   const foreign = (): never =>
     refuse(
       'invalid-input',
@@ -131,15 +134,16 @@ function* checkSortType(
   given: Readonly<Record<string, unknown>>,
   { position, id }: IndexEntry,
 ): ReadingRows<void> {
-  const names = Object.keys(given).filter((option) => given[option] !== undefined);
   let type = beginsWithNumber(position) ? 'number' : 'string';
   // Only its row can tell a string of 16 digits from a number.
-  if (type === 'number' && names.some((option) => typeof given[option] === 'string')) {
+  if (type === 'number') {
     const [row] = yield [rowKey(name, id)];
     const { sort } = indexes[index] as Required<IndexFunctions<unknown>>;
     if (row !== null && typeof sort(row, id) === 'string') type = 'string';
   }
-  const wrong = names.find((option) => typeof given[option] !== type);
+  const wrong = Object.keys(given).find(
+    (option) => given[option] !== undefined && typeof given[option] !== type,
+  );
   if (wrong !== undefined)
     refuse('invalid-input', `"${wrong}" does not fit the index ${index}, which sorts by ${type}s`);
 }

@@ -85,11 +85,6 @@ function handlersFor(
       if (call.emitted.length > 0) removeExpiredEvents(call, data);
       return reply;
     };
-    // A request's body is null in both cases.
-    const checkedBody = (body: unknown): unknown =>
-      body === null && parse(null) === null && parse(undefined) != null
-        ? call.refuse('invalid-input', 'a signed call cannot tell null from an omitted input')
-        : body;
     switch (operation.kind) {
       case 'transaction':
         return (message, plain) => {
@@ -111,7 +106,8 @@ function handlersFor(
             message,
             call.rows,
             plain,
-            ({ body, signer }) => run({ ...shared, signer }, checkedBody(body)),
+            // A request has null in place of an omitted input.
+            ({ body, signer }) => run({ ...shared, signer }, body ?? undefined),
             { passkeys },
           );
         };

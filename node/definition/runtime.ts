@@ -16,6 +16,7 @@ export type RuntimeFunctions = {
   readonly compare: KeyOrder;
   readonly spareKeys: (wanted: number) => number;
   readonly timeOf: (key: string) => number;
+  readonly removeNumbered: (prefix: string, first: number, count: number) => void;
   readonly removeExpired: (
     range: RangeRead & { readonly removedMax: number; readonly keptFromMs: number },
   ) => string | null;

@@ -9,6 +9,10 @@ import type { SchemaResult, StandardSchema } from './types.ts';
 
 export type TypeCheck = (value: unknown) => boolean;
 
+/** A recursive schema can create new schemas without end, so a walk stops at this many, or this deep. */
+export const schemaCountMax = 1_000;
+const depthMax = 24;
+
 /** A schema of Valibot, or the definition of one of Zod. Each library uses some of these names. */
 type SchemaParts = {
   readonly type?: string;
@@ -16,10 +20,14 @@ type SchemaParts = {
   readonly pipe?: readonly SchemaParts[];
   readonly options?: readonly unknown[];
   readonly literal?: unknown;
+  readonly default?: unknown;
+  readonly items?: readonly StandardSchema[];
+  readonly getter?: () => StandardSchema;
+  readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
 } & Readonly<Partial<Record<'wrapped' | 'innerType' | 'item' | 'element', StandardSchema>>> &
   Readonly<Partial<Record<'key' | 'keyType' | 'value' | 'valueType', StandardSchema>>> &
   Readonly<Partial<Record<'entries' | 'shape', Readonly<Record<string, StandardSchema>>>>> &
-  Readonly<Partial<Record<'rest' | 'catchall' | 'in' | 'out', StandardSchema>>>;
+  Readonly<Partial<Record<'rest' | 'catchall' | 'in' | 'out' | 'left' | 'right', StandardSchema>>>;
 
 function partsOf(schema: StandardSchema): SchemaParts {
   const { vendor } = Object(schema['~standard']);
@@ -36,10 +44,14 @@ export function innerSchemas(schema: StandardSchema): StandardSchema[] {
   return [...inner, ...options].filter((one) => one !== undefined) as StandardSchema[];
 }
 
-/** The transformations of Valibot that keep a value's type. All checks of Zod do. */
+const primitives = ['string', 'number', 'boolean'];
+/** The transformations of Valibot that keep a value's type. */
 const typeKeeping = /^(brand|flavor|readonly|normalize|trim(_start|_end)?|to_(lower|upper)_case)$/;
 
-function keepsType({ pipe }: SchemaParts): boolean {
+function keepsType({ type: own, pipe, checks = [] }: SchemaParts): boolean {
+  // A check of Zod keeps the type, but this one could reorder an array, which a write would not notice.
+  const overwrites = checks.some(({ _zod }) => _zod.def.check === 'overwrite');
+  if (overwrites && !primitives.includes(own!)) return false;
   if (pipe === undefined || !Array.isArray(pipe)) return true;
   const isHarmless = ({ kind, type }: SchemaParts): boolean =>
     kind === 'validation' || kind === 'metadata' || typeKeeping.test(type!);
@@ -47,7 +59,6 @@ function keepsType({ pipe }: SchemaParts): boolean {
 }
 
 const isUnknown: TypeCheck = () => false;
-const primitives = ['string', 'number', 'boolean'];
 
 /** Most fields are primitive, and a call for each would double the cost. */
 function objectCheck(
@@ -72,18 +83,25 @@ function objectCheck(
 }
 
 /**
- * True means that a value has the schema's type and lacks no default. It says nothing about limits such as a
- * maximum length, or about fields that the schema does not know.
+ * True means that a value has the schema's type and lacks no default. It says nothing about limits and refinements,
+ * or about fields that the schema does not know.
  */
 export function typeCheckOf(
   outermost: StandardSchema,
   probe: (schema: StandardSchema, value: unknown) => SchemaResult | null,
 ): TypeCheck {
   const known = new Map<StandardSchema, TypeCheck>();
+  let depth = 0;
   const checkOf = (schema: StandardSchema): TypeCheck => {
-    // The first entry stays in place for a schema that contains itself.
-    if (!known.has(schema)) known.set(schema, isUnknown).set(schema, newCheckOf(schema));
-    return known.get(schema)!;
+    if (known.has(schema)) return known.get(schema)!;
+    if (depth >= depthMax || known.size >= schemaCountMax) return isUnknown;
+    // A schema that contains itself gets this entry.
+    known.set(schema, (value) => check(value));
+    depth++;
+    const check = newCheckOf(schema);
+    depth--;
+    known.set(schema, check);
+    return check;
   };
   const keeps = (schema: StandardSchema, value: unknown): boolean => {
     const result = probe(schema, value);
@@ -113,9 +131,12 @@ export function typeCheckOf(
       case 'nullish':
       case 'default':
       case 'prefault':
+      case 'catch':
+      case 'exact_optional':
       case 'readonly': {
         const inner = checkOf((parts.wrapped ?? parts.innerType)!);
-        const mayBeAbsent = keeps(schema, undefined);
+        const mayBeAbsent =
+          type === 'exact_optional' ? parts.default === undefined : keeps(schema, undefined);
         const mayBeNull = keeps(schema, null);
         return (value) => {
           if (value == null) return value === null ? mayBeNull : mayBeAbsent;
@@ -126,11 +147,29 @@ export function typeCheckOf(
         const item = checkOf((parts.item ?? parts.element)!);
         return (value) => Array.isArray(value) && value.every(item);
       }
-      case 'record': {
-        if (partsOf((parts.key ?? parts.keyType)!).type !== 'string') return isUnknown;
-        const item = checkOf((parts.value ?? parts.valueType)!);
-        return (value) => isRecord(value) && Object.values(value).every(item);
+      case 'tuple': {
+        const items = parts.items!.map(checkOf);
+        return (value) =>
+          Array.isArray(value) &&
+          value.length === items.length &&
+          items.every((item, at) => item(value[at]));
       }
+      case 'record': {
+        const keySchema = (parts.key ?? parts.keyType)!;
+        const key = checkOf(keySchema);
+        const item = checkOf((parts.value ?? parts.valueType)!);
+        // A record of Zod whose keys are an enum has all of them.
+        const required: string[] = [...(Object(keySchema)._zod?.values ?? [])];
+        return (value) =>
+          isRecord(value) &&
+          Object.keys(value).every((name) => key(name) && item(value[name])) &&
+          required.every((name) => Object.hasOwn(value, name));
+      }
+      case 'pipe':
+        return checkOf(parts.out!);
+      case 'lazy':
+        // A getter of Valibot can depend on the value.
+        return parts.getter!.length > 0 ? isUnknown : checkOf(parts.getter!());
       case 'object':
       case 'strict_object':
       case 'loose_object': {
@@ -142,6 +181,13 @@ export function typeCheckOf(
       case 'variant': {
         const options = (parts.options as readonly StandardSchema[]).map(checkOf);
         return (value) => options.some((option) => option(value));
+      }
+      case 'intersect':
+      case 'intersection': {
+        const sides = ((parts.options ?? [parts.left, parts.right]) as StandardSchema[]).map(
+          checkOf,
+        );
+        return (value) => sides.every((side) => side(value));
       }
       default:
         return isUnknown;

@@ -1,7 +1,7 @@
 /** Runs a schema of any library, and turns its issues into refusals. */
 import { DefinitionMistake } from './checks.ts';
 import type { BuiltInRefusal, Refuser } from './refusals.ts';
-import { innerSchemas } from './schema-types.ts';
+import { innerSchemas, schemaCountMax } from './schema-types.ts';
 import type { SchemaIssue, SchemaResult, StandardSchema } from './types.ts';
 
 export type SchemaRun = (value: unknown) => SchemaResult;
@@ -39,11 +39,12 @@ export function probe(schema: StandardSchema, value: unknown): SchemaResult | nu
 }
 
 /** Zod compiles each object's schema at its first use. That must happen in the build, or each call would pay. */
-function compile(schema: StandardSchema, compiled: Set<StandardSchema>): void {
-  if (compiled.has(schema)) return;
-  compiled.add(schema);
-  probe(schema, {});
-  for (const inner of innerSchemas(schema)) compile(inner, compiled);
+function compile(outermost: StandardSchema): void {
+  const found = new Set([outermost]);
+  for (const schema of found) {
+    probe(schema, {});
+    if (found.size < schemaCountMax) for (const inner of innerSchemas(schema)) found.add(inner);
+  }
 }
 
 /** @param subject - Names the schema in a mistake. */
@@ -52,7 +53,7 @@ export function schemaRunOf(schema: StandardSchema | undefined, subject: string)
     const unexpected = { issues: [{ message: `expected no ${subject}` }] };
     return (value) => (value == null ? { value: undefined } : unexpected);
   }
-  compile(schema, new Set());
+  compile(schema);
   return plainRunOf(schema, subject);
 }
 
@@ -66,15 +67,14 @@ export function issueText(subject: string, [issue]: readonly SchemaIssue[]): str
 /** Returns the schema's output, or refuses the call. */
 export type ValueParser = (value: unknown) => unknown;
 
-/** Callers use null and undefined for each other, so each counts as the other unless the schema tells them apart. */
+/** Callers use null and undefined for each other, so each counts as the other if the schema has no use for it. */
 function resultOfNothing(run: SchemaRun, given: null | undefined): SchemaResult {
-  const outputOf = (result: SchemaResult): unknown =>
-    result.issues === undefined ? result.value : undefined;
   const own = run(given);
-  const isDecided = given === null ? outputOf(own) === null : outputOf(own) !== undefined;
-  if (isDecided) return own;
-  const [ofNull, omitted] = given === null ? [own, run(undefined)] : [run(null), own];
-  return omitted.issues === undefined && outputOf(ofNull) !== null ? omitted : ofNull;
+  const isAccepted = own.issues === undefined;
+  if (isAccepted && (given === null || own.value !== undefined)) return own;
+  const other = run(given === null ? undefined : null);
+  if (other.issues !== undefined) return own;
+  return isAccepted && other.value !== null ? own : other;
 }
 
 /** Parses an input or an event. One that is omitted gets its default, whatever the schema makes of null. */

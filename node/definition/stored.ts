@@ -9,7 +9,7 @@ import { typeCheckOf } from './schema-types.ts';
 import { issueText, probe, schemaRunOf } from './schemas.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
-/** A value as a table would store it, or null if it cannot. */
+/** A value as a table would store it, or null if it cannot. A client, which only reads, always says null. */
 export type StoredText = (value: unknown) => string | null;
 
 type FieldPath = readonly (string | number)[];
@@ -28,31 +28,56 @@ export function sorted(value: unknown): unknown {
   return Object.fromEntries(names.sort().map((name) => [name, sorted(value[name])]));
 }
 
-/** Gets each part of a schema's input that its output lacks or has changed, and returns the part to keep. */
-type PartResolver = (path: FieldPath, input: unknown, output: unknown) => unknown;
+const sortedText = (value: unknown): string => JSON.stringify(sorted(value));
 
+/** A part of a schema's input that its output has changed, or lacks altogether. */
+type ChangedPart = {
+  readonly path: FieldPath;
+  readonly input: unknown;
+  readonly isDropped: boolean;
+};
+
+/** The output of a schema, with those parts of its input that `keeps` selects. Items are paired by position. */
 function merged(
   input: unknown,
   output: unknown,
-  resolve: PartResolver,
+  keeps: (part: ChangedPart) => boolean,
   path: FieldPath = [],
+  isDropped = false,
 ): unknown {
   if (input === undefined || input === output) return sorted(output);
   if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
-    return input.map((item, at) => merged(item, output[at], resolve, [...path, at]));
-  if (!isPlain(input) || !isPlain(output)) return resolve(path, input, output);
+    return input.map((item, at) => merged(item, output[at], keeps, [...path, at]));
+  if (!isPlain(input) || !isPlain(output))
+    return sorted(keeps({ path, input, isDropped }) ? input : output);
+  const fieldAt = (name: string): [string, unknown] => {
+    const lacks = !Object.hasOwn(output, name);
+    return [
+      name,
+      merged(fieldOf(input, name), fieldOf(output, name), keeps, [...path, name], lacks),
+    ];
+  };
   const fields = Object.keys({ ...input, ...output })
     .sort()
-    .map((name) => [
-      name,
-      merged(fieldOf(input, name), fieldOf(output, name), resolve, [...path, name]),
-    ]);
+    .map(fieldAt);
   return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
 }
 
+/** A copy without the fields at these paths. */
+function without(value: unknown, paths: readonly FieldPath[]): unknown {
+  const copy = sorted(value);
+  for (const path of paths) {
+    const parent = path.slice(0, -1).reduce((part, name) => Object(part)[name], copy);
+    Reflect.deleteProperty(Object(parent), path.at(-1)!);
+  }
+  return copy;
+}
+
+const isInArray = (path: FieldPath): boolean => path.some((name) => typeof name === 'number');
+
 /** What a row has at a path, in any item of its arrays, because an operation may have moved those. */
 function textsAt(row: unknown, [name, ...rest]: FieldPath): string[] {
-  if (name === undefined) return row === undefined ? [] : [JSON.stringify(row)];
+  if (name === undefined) return row === undefined ? [] : [sortedText(row)];
   if (Array.isArray(row)) return row.flatMap((item) => textsAt(item, rest));
   return isPlain(row) ? textsAt(fieldOf(row, name), rest) : [];
 }
@@ -80,18 +105,44 @@ export function storedValues(
   const changeText = (key: string, path: FieldPath): string =>
     `the schema would change the stored value of ${[key, ...path].join('.')}`;
 
+  /** Adds the fields that the schema does not know to its output. `isUnknown` selects them, or refuses. */
+  const withUnknown = (
+    input: unknown,
+    output: unknown,
+    isUnknown: (part: ChangedPart) => boolean,
+    refuseAt: (path: FieldPath) => never,
+  ): unknown => {
+    const kept: FieldPath[] = [];
+    let mayHaveMovedItems = false;
+    const result = merged(input, output, (part) => {
+      if (isUnknown(part)) return kept.push(part.path) > 0;
+      mayHaveMovedItems ||= isInArray(part.path);
+      return false;
+    });
+    if (kept.length === 0) return result;
+    if (mayHaveMovedItems && kept.some(isInArray)) refuseAt(kept.find(isInArray)!);
+    // A field that has any influence on the output is not unknown, but renamed or converted.
+    const rest = run(without(input, kept));
+    const hasInfluence = rest.issues !== undefined || sortedText(rest.value) !== sortedText(output);
+    return hasInfluence ? refuseAt(kept[0]!) : result;
+  };
+
   const read: StoredValues['read'] = (stored, key, refuse) => {
     if (hasType(stored)) return stored;
-    const text = textOf(stored)!;
+    const text = textOf(stored);
     // A schema may change its argument.
-    const result = run(JSON.parse(text));
+    const result = run(text === null ? sorted(stored) : JSON.parse(text));
     if (result.issues !== undefined)
       return refuse(
         `a stored value does not match its schema, at ${issueText(key, result.issues)}`,
       );
-    if (textOf(result.value) === text) return stored;
-    return merged(stored, result.value, (path, input, output) =>
-      output === undefined ? sorted(input) : refuse(changeText(key, path)),
+    if (text !== null && textOf(result.value) === text) return stored;
+    const refuseAt = (path: FieldPath): never => refuse(changeText(key, path));
+    return withUnknown(
+      stored,
+      result.value,
+      (part) => part.isDropped || refuseAt(part.path),
+      refuseAt,
     );
   };
 
@@ -103,26 +154,30 @@ export function storedValues(
     // If it cannot be stored, the runtime names the field.
     if (text === givenText || text === null) return result.value;
     const again = run(JSON.parse(text));
-    if (again.issues !== undefined || textOf(again.value) !== text)
-      refuse(
-        `the schema of ${subject} must accept its own output unchanged: move its transforms to the schema of an input`,
-      );
+    if (again.issues !== undefined || textOf(again.value) !== text) {
+      const cause = again.issues ? issueText(subject, again.issues) : 'it has a transform';
+      refuse(`the schema of ${subject} must accept its own output unchanged, but ${cause}`);
+    }
     const stored = storedOf();
-    if (stored === null || givenText === null) return result.value;
+    if (stored === null) return result.value;
+    const refuseAt = (path: FieldPath): never => refuse(changeText(key, path));
     let known: SchemaResult | undefined;
-    return merged(JSON.parse(givenText), result.value, (path, input, output) => {
+    /** Compares the part with the stored row, and with what the schema makes of that. */
+    const isUnknown = ({ path, input, isDropped }: ChangedPart): boolean => {
       const before = textsAt(stored, path);
-      if (before.length === 0) return output;
+      if (before.length === 0) return false;
       known ??= run(sorted(stored));
       const after = known.issues === undefined ? textsAt(known.value, path) : [];
-      const inputText = JSON.stringify(input);
-      const isFromStored = before.includes(inputText) && !after.includes(inputText);
-      if (isFromStored) return output === undefined ? input : refuse(changeText(key, path));
-      const isUnknown = output === undefined && after.length === 0;
-      return isUnknown
-        ? refuse(`${[key, ...path].join('.')} is not in the schema, so it cannot change`)
-        : output;
-    });
+      const isPassedOn = before.includes(sortedText(input)) && !after.includes(sortedText(input));
+      if (isPassedOn) return isDropped || refuseAt(path);
+      // Neither a changed unknown field can be kept, nor those in an array that the schema has shortened.
+      const losesFields = isDropped
+        ? after.length === 0
+        : Array.isArray(input) && `${before}` !== `${after}`;
+      return losesFields && refuseAt(path);
+    };
+    const input = givenText === null ? given : JSON.parse(givenText);
+    return withUnknown(input, result.value, isUnknown, refuseAt);
   };
 
   return { read, write };

@@ -87,6 +87,7 @@ async function loadRuntime() {
     compare: (a, b) => current().compare(a, b),
     spareKeys: (wanted) => current().spareKeys(wanted),
     timeOf: (key) => current().timeOf(key),
+    removeNumbered: (...rows) => current().removeNumbered(...rows),
     removeExpired: (range) => current().removeExpired(range),
   };
   const declineToEncode = (): undefined => undefined;

@@ -11,7 +11,8 @@
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
 import { demand, taking } from '../../definition/checks.ts';
-import type { TableDefinition, TableOperation } from '../../definition/types.ts';
+import { probe } from '../../definition/schemas.ts';
+import type { StandardSchema, TableDefinition, TableOperation } from '../../definition/types.ts';
 import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
@@ -46,8 +47,29 @@ function refusable<Given extends unknown[]>(
   return Object.assign(call, { attempt: checked });
 }
 
-function signedMethod(access: TableAccess, name: string): object {
-  const sign = signCall.bind(null, access, name);
+/** A request has null in place of an omitted input, so it cannot carry a null that means something else. */
+function checkNullInput(name: string, schema: StandardSchema): void {
+  const ofNull = Object(probe(schema, null)).value;
+  const omitted = Object(probe(schema, undefined)).value;
+  const isAmbiguous =
+    ofNull !== undefined &&
+    omitted !== undefined &&
+    JSON.stringify(ofNull) !== JSON.stringify(omitted);
+  demand(
+    !isAmbiguous,
+    `a signed call cannot tell null from an omitted input: put the input of ${name} into an object`,
+  );
+}
+
+function signedMethod(
+  access: TableAccess,
+  name: string,
+  schema: StandardSchema | undefined,
+): object {
+  const sign = async (input: unknown, options?: Partial<SigningOptions>) => {
+    if (input === null && schema !== undefined) checkNullInput(name, schema);
+    return signCall(access, name, input, options);
+  };
   const attempt = async (
     input: unknown,
     { timeoutMs, signal, ...signing }: Partial<SigningOptions> & WriteDeadline = {},
@@ -62,12 +84,12 @@ function signedMethod(access: TableAccess, name: string): object {
   });
 }
 
-function methodOf(access: TableAccess, name: string, { kind }: TableOperation): object {
+function methodOf(access: TableAccess, name: string, { kind, input }: TableOperation): object {
   switch (kind) {
     case 'transaction':
       return refusable(name, attemptTransaction.bind(null, access, name));
     case 'signed':
-      return signedMethod(access, name);
+      return signedMethod(access, name, input);
     case 'query':
       return takingAtMost(2, name, (query: unknown, recency?: RecencyOptions) =>
         askProgram(access, { key: name, message: { query } }, recency),

@@ -12,18 +12,27 @@ const keyCountMax = 1024;
  *   of output, which no read of the message sees.
  */
 export function cleanupOf(native, { reads, writes, removals }) {
+  let numberedCount = 0;
   return {
     /** How many of `wanted` further keys the message can still read or write. */
     spareKeys: (wanted) => {
-      if (reads.length + writes.size + wanted <= keyCountMax) return wanted;
+      const left = keyCountMax - numberedCount;
+      if (reads.length + writes.size + wanted <= left) return wanted;
       const used = new Set(reads);
       for (const key of writes.keys()) used.add(key);
-      return Math.max(0, Math.min(wanted, keyCountMax - used.size));
+      return Math.max(0, Math.min(wanted, left - used.size));
     },
     /** The whole number in a row's first field, or else 0. It ignores the message's own writes. */
     timeOf: (key) => {
       reads.push(key);
       return native(keyText(key));
+    },
+    /** Removes rows whose keys are a prefix that needs no escape, and then a number of 16 digits. */
+    removeNumbered: (prefix, first, count) => {
+      const start = `=["${prefix}`;
+      for (let number = first; number < first + count; number++)
+        removals.push(start, ('' + number).padStart(16, '0'), '",null]\n');
+      numberedCount += count;
     },
     /**
      * Removes up to `removedMax` rows of a range whose time is before `keptFromMs`. That time is as for `timeOf`,

@@ -135,3 +135,17 @@ test.each<[string, () => unknown]>([
 ])('a wrong definition throws: %s', (message, define) => {
   expect(define).toThrow(message);
 });
+
+test('ids can live forever, and a shorter lifetime takes effect at once', async () => {
+  const { table, state, rows, install } = await itemsScene();
+  const sendAll = async (prefix: string, lifetimeMs: number) => {
+    await install(defineTable(data, operations, { ids: { lifetimeMs } }));
+    state.clock.timeMs += 2 * hourMs;
+    for (let at = 0; at < 400; at++)
+      await table.count(1, { id: `${prefix}${at}`, createdMs: state.clock.timeMs });
+    return Object.keys(rows()).filter((key) => /^_ids:.*\//.test(key)).length;
+  };
+  expect(await sendAll('forever', Infinity)).toBe(400);
+  expect(await sendAll('long', 10_000 * hourMs)).toBe(800);
+  expect(await sendAll('short', hourMs)).toBeLessThan(1_200);
+});

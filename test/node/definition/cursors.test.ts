@@ -66,6 +66,7 @@ describe.each(['client', 'program'])('a list in the %s', (place) => {
     expect((await list('bySign', { group: false, max: 'o'.repeat(9_000) })).rows).toHaveLength(2);
     for (const bounds of [{ min: '10' }, { max: '' }, { min: 1, max: 'z' }])
       await expect(list('byRank', bounds)).rejects.toThrow('sorts by numbers');
+    await expect(list('bySign', { group: true, min: 5 })).rejects.toThrow('sorts by strings');
     for (const bounds of [{ min: 10 }, { max: 10 }])
       await expect(list('bySign', { group: false, ...bounds })).rejects.toThrow('sorts by strings');
   });
@@ -78,6 +79,7 @@ test('a table of runtime 2 keeps its cursors, before and after it installs runti
   const { next: after } = await table.$rows.items.list('all', { limit: 2 });
   const { cursor } = await table.$events.counted.read({ limit: 1 });
   expect([after, cursor]).toEqual(['order-2', `${table.$clock.timeMs}-1`]);
+  expect((await table.$rows.items.list('all', { after: 'x !0123abcd' })).rows).toHaveLength(1);
   const upgraded = await table.$install(items);
   expect((await upgraded.$rows.items.list('all', { after })).rows).toHaveLength(3);
   expect((await upgraded.$events.counted.read({ after: cursor })).events).toMatchObject([

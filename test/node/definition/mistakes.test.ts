@@ -47,11 +47,11 @@ describe.each([
       expect(await table[name]()).toEqual({ input: 20 });
     for (const name of ['nullable', 'valibotNullable'])
       expect(await table[name](null)).toEqual({ input: null });
-    // Clients of release 0.7 send null for an omitted input.
-    expect([await table.coerced(null), await table.coercedOptional()]).toEqual([{ input: 20 }, {}]);
+    expect([await table.coerced(null), await table.coercedOptional()]).toEqual([{ input: 0 }, {}]);
     expect([(await table.size()).value, (await table.size(null)).value]).toEqual([20, null]);
     expect(await table.signedCoerced(undefined, { signer })).toBe(20);
-    await expect(table.signedNullable(undefined, { signer })).rejects.toThrow('cannot tell');
+    expect(await table.signedNullable(undefined, { signer })).toBe(20);
+    await expect(table.signedNullable(null, { signer })).rejects.toThrow('cannot tell');
   });
 });
 
