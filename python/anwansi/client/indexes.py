@@ -2,6 +2,7 @@
 
 import heapq
 import re
+import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice, takewhile
@@ -63,11 +64,17 @@ def read_page(
     demand(bounds == (None, None) or "sort" in kind, f"the index {index} has no sort value")
 
     lowest, highest = (None if bound is None else _sort_text(bound) for bound in bounds)
-    start = max(lowest or "", after or "")
     groups = list(SHARD_NAMES) if group is None else [_group_text(group)]
     # Entries are spread evenly, so most shards need one request.
     share = min(count + 1, 2 * count // len(groups) + 2)
     prefixes = [f"{collection}.{index}:{one}/" for one in groups]
+    mark = _mark_of(opened.reader.table, prefixes[0])
+    if after:
+        after = _position_in(opened, after, mark, is_sorted="sort" in kind)
+        if after is None:
+            reason = f"`after` must be the `next` of a page of {index}, with the same group"
+            raise RefusalError.of(f"a list of {collection}", "invalid-input", reason)
+    start = max(lowest or "", after or "")
     # Python compares strings by code points, which is the order of UTF-8.
     merged = heapq.merge(*(_entries(opened, one, start, start == after, share) for one in prefixes))
     # A space follows the sort value, and "!" is the next character.
@@ -76,6 +83,9 @@ def read_page(
     cursor = page[-1][0] if next(within, None) else None
     too_long = f"the list of {index} has more than {count} rows: give it a limit, and follow `next`"
     demand(cursor is None or limit is not None, too_long)
+
+    if cursor is not None and not opened.has_short_cursors():
+        cursor += mark
 
     ids = [id for _, id in page]
     values = opened.values(*(f"{collection}:{_escaped(id)}" for id in ids))
@@ -95,6 +105,26 @@ def checked_limit(limit: int | None) -> int:
     is_valid = limit is None or (type(limit) is int and 1 <= limit <= PAGE_ROWS_MAX)
     demand(is_valid, f"the limit of a page must be from 1 to {PAGE_ROWS_MAX}")
     return limit or PAGE_ROWS_MAX
+
+
+def _mark_of(table: bytes, prefix: str) -> str:
+    """The end of a cursor, which names its list: FNV-1a over UTF-16 code units and two zeros."""
+    text = f"{table.hex()[:8]}{prefix}\0\0".encode("utf-16-le", "surrogatepass")
+    digest = 0x811C9DC5
+    for (unit,) in struct.iter_unpack("<H", text):
+        digest = (digest ^ unit) * 0x01000193 % 2**32
+    return f" !{digest:08x}"
+
+
+def _position_in(opened: OpenedVersion, cursor: str, mark: str, *, is_sorted: bool) -> str | None:
+    """None if the cursor clearly belongs to another list."""
+    if cursor.endswith(mark):
+        return cursor.removesuffix(mark)
+    # With short cursors, an id may end like a mark.
+    if re.search(r" ![0-9a-f]{8}\Z", cursor) and not opened.has_short_cursors():
+        return None
+    # In a sorted index, a position is a sort value, a space and an id.
+    return None if is_sorted and " " not in cursor else cursor
 
 
 def _entries(

@@ -5,22 +5,41 @@ from collections.abc import Iterator
 from io import BytesIO
 
 from ..checker.proofs import blob_cid
-from .errors import ClientError
+from .errors import ApiError, ClientError
 from .node import Node, Source
 
 PROGRAM_BYTES_MAX = 4 * 2**20
 CUSTOM_SECTION = 0
 EXPORT_SECTION = 7
 DEFINITION_MARK = b"anwansi.definition"
+RUNTIME_SECTION = b"anwansi.runtime"
 
 
 def fetch_program(source: Source, cid: bytes) -> bytes:
-    return source.ask(lambda node: _program_from(node, cid))
+    return source.ask(lambda node: _program_from(node, cid, "/v1/blobs/{}?fetch=true"))
 
 
-def _program_from(node: Node, cid: bytes) -> bytes:
+def fetch_runtime(source: Source, table: bytes, cid: bytes) -> int:
+    """The JavaScript runtime of a table's definition. Only runtimes from 3 on name themselves."""
+    path = f"/v1/tables/{table.hex()}/definition/{{}}"
+    try:
+        try:
+            program = source.ask(lambda node: _program_from(node, cid, path))
+        except ApiError:
+            # A node of release 0.7 has only the route for all blobs.
+            program = fetch_program(source, cid)
+    except ApiError as error:
+        # The scope `read` excludes that route. The cursors of runtime 2 are valid for every table.
+        if error.code == "API_SCOPE_REFUSED":
+            return 2
+        raise
+    text = _custom_text(program, RUNTIME_SECTION)
+    return int(text) if text.isdigit() and len(text) < 10 else 2
+
+
+def _program_from(node: Node, cid: bytes, path: str) -> bytes:
     name = "b" + b32encode(cid).decode().lower().rstrip("=")
-    program = node.fetch(f"/v1/blobs/{name}?fetch=true", PROGRAM_BYTES_MAX)
+    program = node.fetch(path.format(name), PROGRAM_BYTES_MAX)
     if blob_cid(program) != cid:
         raise ClientError("CLIENT_BLOB_MISMATCH", f"the node sent another program than {name}")
     return program
@@ -35,10 +54,12 @@ def entries_of(program: bytes) -> tuple[str, ...]:
 
 
 def is_definition(program: bytes) -> bool:
-    return any(
-        section.read(_leb128(section)) == DEFINITION_MARK and section.read() == b"1"
-        for section in _sections(program, CUSTOM_SECTION)
-    )
+    return _custom_text(program, DEFINITION_MARK) == b"1"
+
+
+def _custom_text(program: bytes, name: bytes) -> bytes:
+    sections = _sections(program, CUSTOM_SECTION)
+    return next((one.read() for one in sections if one.read(_leb128(one)) == name), b"")
 
 
 def _sections(program: bytes, wanted: int) -> Iterator[BytesIO]:

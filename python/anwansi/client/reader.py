@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal, Self
 from urllib.parse import quote
 
@@ -54,6 +54,8 @@ class Reader:
     trust: Any
     network: bytes
     table: bytes
+    # The runtime of each program that the table has had, by its content id.
+    runtimes: dict[bytes, int] = field(default_factory=dict)
 
     def retrying(self, seconds: float) -> Self:
         return replace(self, node=self.node.retrying(seconds))

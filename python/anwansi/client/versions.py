@@ -7,6 +7,7 @@ from ..checker.table import proved_entry
 from .errors import ClientError, TableError, demand
 from .ids import now_ms
 from .node import BEHIND_CODE
+from .programs import fetch_runtime
 from .ranges import read_range, read_rows
 from .reader import Entry, Reader
 
@@ -27,6 +28,13 @@ class OpenedVersion(ReadPoint):
 
     reader: Reader
     head: Entry
+
+    def has_short_cursors(self) -> bool:
+        """Runtime 2 does not say in a cursor which list or stream has issued it."""
+        reader, cid = self.reader, self.head.value.program
+        if cid is not None and cid not in reader.runtimes:
+            reader.runtimes[cid] = fetch_runtime(reader.node, reader.table, cid)
+        return reader.runtimes.get(cid, 2) == 2
 
     def values(self, *keys: str) -> list[Any]:
         return read_rows(self.reader, self.head, keys)

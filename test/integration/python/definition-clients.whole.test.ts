@@ -241,7 +241,8 @@ describe.skipIf(lacksPython)('Python', () => {
     const read = (after: string) => pythonTable()('events', { stream: 'pinged', after });
     const after = (await $events.pinged.read()).cursor;
     await ping('lost');
-    const cursor = (await read(after)).cursor as string;
+    // Once the event has expired, its time is no longer known.
+    const cursor = ((await read(after)).cursor as string).replace(/-\d+$/, '');
     await ping('kept');
     await failsWith($events.pinged.read({ after }), 'TABLE_EVENTS_MISSED', { detail: { cursor } });
     await failsWith(read(after), 'TABLE_EVENTS_MISSED', { cursor });
