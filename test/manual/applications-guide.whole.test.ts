@@ -115,10 +115,15 @@ test('a transaction whose result was lost runs once, and equal ones can run toge
   const pay = 'call dev0/shop pay {"from":"mei","to":"ama","cents":10} --json';
   const { err } = await table(pay, { isOutputFull: true });
   expect(err).toMatch(/same data directory\. While its ticket \S+table-batches/);
+  const withId = await table(`${pay} --id b --created-ms ${Date.now()}`);
+  expect(withId.err).toContain('TABLE_BATCH_UNFINISHED');
   const { data } = (await table(`${pay} --fuel 50000000`)).document;
   expect(data).toMatchObject({ reply: { left: 280 }, repeated: true });
   const both = await Promise.all([table(pay), table(pay)]);
   expect(both.map(({ document }) => document.data.reply.left).sort()).toEqual([260, 270]);
+  // A closed pipe does not fail the command, so the next one is not a retry.
+  expect((await table(pay, { isOutputClosed: true })).exitCode).toBe(0);
+  expect((await table(pay)).document.data).toMatchObject({ reply: { left: 240 }, repeated: false });
 });
 
 test('a bulk operation whose result was lost is not sent again, even with new settings', async () => {
@@ -147,4 +152,14 @@ test.each(['apply shop more.csv --edit', 'create copy --program . --from more.cs
 
 test('a signed operation cannot be called', async () => {
   expect((await table('call shop vote')).err).toMatch(/USAGE vote needs the signature/);
+});
+
+test('a ticket does not outlive its table', async () => {
+  const call = 'call again setSettings {"percent":1} --json';
+  const create = async () => expect((await table('create again --program .')).exitCode).toBe(0);
+  await create();
+  await table(call, { isOutputFull: true });
+  expect((await table('delete again')).exitCode).toBe(0);
+  await create();
+  expect((await table(call)).document.data).toMatchObject({ ok: true, repeated: false });
 });

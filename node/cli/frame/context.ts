@@ -17,7 +17,8 @@ export type Context = {
   readonly onExit: (cleanUp: () => Promise<void> | void) => void;
   /**
    * Registers a last step, which runs after the result or error has been printed. `isDelivered` is false
-   * if the command was interrupted, or its standard output could not be written.
+   * if the command was interrupted, or its standard output could not be written. `isUnread` is true if the
+   * command has ended with its own exit code, but the reader of that output had closed it.
    */
-  readonly afterReport: (step: (isDelivered: boolean) => Promise<void>) => void;
+  readonly afterReport: (step: (isDelivered: boolean, isUnread: boolean) => Promise<void>) => void;
 };

@@ -205,8 +205,9 @@ async function perform(
       const { flush, failure } = surroundings.stdout;
       await flush?.();
       const isDelivered = hasEndedByItself && !failure?.();
+      const isUnread = hasEndedByItself && failure?.()?.isClosed === true;
       await cleanUp(
-        lastSteps.map((step) => () => step(isDelivered)),
+        lastSteps.map((step) => () => step(isDelivered, isUnread)),
         output,
       );
     }

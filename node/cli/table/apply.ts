@@ -64,18 +64,25 @@ export async function ticketsOf(context: Context, dataDir: string | undefined) {
   return ticketFolder(dataDirectory(context, dataDir), context.output.warn);
 }
 
-/** Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on. */
-export function superviseTicket(tickets: TicketFolder, { output, afterReport }: Context) {
+/**
+ * Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on.
+ * @param mayBeUnread - Whether a closed pipe counts as that. The next equal command is then not a retry.
+ */
+export function superviseTicket(
+  tickets: TicketFolder,
+  { output, afterReport }: Context,
+  mayBeUnread = false,
+) {
   const ticket = { state: 'open' as 'open' | 'decided' | 'blocked' };
   const advice = (): string | null =>
     tickets.file() === ''
       ? null
       : `Run the same command again with the same data directory. While its ticket ${shellWord(tickets.file())} exists, the write cannot be applied twice.`;
   output.repeating(() => (ticket.state === 'open' ? advice() : null));
-  afterReport(async (isDelivered) => {
+  afterReport(async (isDelivered, isUnread) => {
     try {
       if (ticket.state !== 'decided' || tickets.file() === '') return;
-      if (isDelivered) await tickets.forget();
+      if (isDelivered || (isUnread && mayBeUnread)) await tickets.forget();
       else output.warn(`the outcome may not have reached you. ${advice()}`);
     } finally {
       await tickets.unlock();

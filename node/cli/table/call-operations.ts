@@ -1,15 +1,19 @@
 /** Runs each kind of operation for `table call`, and prints its result. */
-import { counted, plainText, withoutControls } from '../../base/text.ts';
+
+import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { writerParts } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
+import { batchName } from '../../client/tables/write/tickets.ts';
 import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';
 import { attemptTransaction, type OperationOutcome } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { askProgram } from '../../client/typed/reads.ts';
+import { checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { durationMs } from '../frame/options.ts';
@@ -21,6 +25,7 @@ import { type inputFileOptions, openInputFile } from './input-file.ts';
 import { printResult } from './open.ts';
 import { batchProgress } from './progress.ts';
 import { showSplit } from './split-lines.ts';
+import type { TicketFolder } from './tickets.ts';
 
 type OperationCall = OptionValues<typeof inputFileOptions> &
   Readonly<Record<'maxAge' | 'id' | 'receipt' | 'from' | 'dataDir', string | undefined>> & {
@@ -61,9 +66,35 @@ async function callQuery({ context, access, operation, input, maxAge }: Operatio
 const resumedWarning =
   'an earlier attempt already applied this operation; running the command again will apply it a second time';
 
+const resumedRefusalWarning =
+  'this is the refusal of an earlier attempt; run the command again to make a new one';
+
+/** Equal calls have the same name, unless the table has been deleted and created again between them. */
+async function callName({
+  session,
+  address,
+  access,
+  operation,
+  input,
+}: OperationCall): Promise<string> {
+  const { createdMs } = (await access.latest({})).scope;
+  const each = `${createdMs} ${operation} ${checkedValue({ input }, operation, null)}`;
+  return batchName(session.account, { table: address, cid: null, each, isEdit: false });
+}
+
 async function callTransaction(call: OperationCall) {
   const { context, access, operation, input, id, createdMs } = call;
-  if (id === undefined) return callWithTicket(call);
+  const folder = await ticketsOf(context, call.dataDir);
+  if (id === undefined) return callWithTicket(call, folder);
+  const earlier = (await folder.isEmpty())
+    ? undefined
+    : await folder.abandonedCall(await callName(call));
+  if (earlier !== undefined)
+    throw catalogued(
+      'TABLE_BATCH_UNFINISHED',
+      'an equal call without an id was interrupted and may have been applied, so this one was not sent',
+      `To finish that call, run it again without --id. To send this one as a further call, first delete ${shellWord(earlier)}`,
+    );
   context.output.repeating(
     () => 'With the same --id and --created-ms, a repeat of this command cannot be applied twice.',
   );
@@ -74,16 +105,16 @@ async function callTransaction(call: OperationCall) {
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
-async function callWithTicket(call: OperationCall) {
+async function callWithTicket(call: OperationCall, folder: TicketFolder) {
   const { context, session, address, operation, input, fuel } = call;
-  const folder = await ticketsOf(context, call.dataDir);
-  const ticket = superviseTicket(folder, context);
+  const tickets = folder.ofCall(await callName(call));
+  const ticket = superviseTicket(folder, context, true);
   const parts = writerParts(session, address, { entry: 'transact', fuel });
   let repeated = false;
   const writer = openWriter({
     ...parts,
     apply: async (bytes, count, options) => {
-      const applied = await parts.apply(bytes, count, { ...options, tickets: folder.ofCall });
+      const applied = await parts.apply(bytes, count, { ...options, tickets });
       context.output.writing(true);
       repeated = applied.resumed;
       return applied;
@@ -95,7 +126,7 @@ async function callWithTicket(call: OperationCall) {
   });
   try {
     const outcome = await attemptTransaction({ send }, operation, input);
-    if (repeated && outcome.ok) context.output.warn(resumedWarning);
+    if (repeated) context.output.warn(outcome.ok ? resumedWarning : resumedRefusalWarning);
     printOutcome(call, { ...outcome, repeated });
     ticket.state = 'decided';
   } catch (error) {

@@ -5,6 +5,7 @@
  * holds NAME.lock, which tells its ticket from one that was abandoned.
  *
  * Equal transactions of `table call` may run together, so each has a ticket call-NAME-RANDOM.json of its own.
+ * Its first command also holds NAME.first, which tells that command from a retry.
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -47,7 +48,9 @@ const ticketSchema = z.object({
 
 export type TicketFolder = TicketKeeper & {
   /** For a transaction without an id. It takes over one abandoned ticket of an equal call, if there is any. */
-  readonly ofCall: TicketKeeper;
+  readonly ofCall: (call: string) => TicketKeeper;
+  /** The path of such a ticket, or undefined. */
+  readonly abandonedCall: (call: string) => Promise<string | undefined>;
   /** Call this once the user has been told the outcome of the batch. */
   readonly forget: () => Promise<void>;
   /** The path of this command's ticket, or '' if there is none. */
@@ -82,6 +85,7 @@ export async function ticketFolder(
   const paths = new WeakMap<BatchTicket, string>();
   let own = { name: '', file: '' };
   let lock: FileLock | null = null;
+  let firstLock: FileLock | null = null;
   let isOpened = false;
   let hasWarned = false;
 
@@ -99,9 +103,9 @@ export async function ticketFolder(
     if (ticket !== undefined) paths.set(ticket, pathOf(name, 'json'));
     return ticket;
   };
-  const isRunningElsewhere = async (name: string): Promise<boolean> => {
+  const isRunningElsewhere = async (name: string, extension = 'lock'): Promise<boolean> => {
     if (name === own.name) return false;
-    const trial = await tryLockTicket(pathOf(name, 'lock'));
+    const trial = await tryLockTicket(pathOf(name, extension));
     await trial?.release();
     return trial === null;
   };
@@ -133,30 +137,47 @@ export async function ticketFolder(
     });
   const unlock = async (): Promise<void> => {
     await lock?.release();
+    await firstLock?.release();
     lock = null;
+    firstLock = null;
   };
-  const claimForCall = async (batch: string): Promise<void> => {
-    for (const name of await namesOfBatch(`call-${batch}`)) {
+  const claimForCall = async (call: string): Promise<void> => {
+    let isRetryRunning = false;
+    for (const name of await namesOfBatch(`call-${call}`)) {
       lock = await tryLockTicket(pathOf(name, 'lock'));
+      const isFirstRunning = lock === null && (await isRunningElsewhere(name, 'first'));
       // Its command may have finished since the folder was listed.
-      if (lock !== null && (await read(name)) !== undefined) {
+      const isOpen = !isFirstRunning && (await read(name)) !== undefined;
+      if (isOpen && lock !== null) {
         own = { name, file: pathOf(name, 'json') };
         return;
       }
+      isRetryRunning ||= isOpen;
       await unlock();
     }
-    own = { name: `call-${batch}-${crypto.randomUUID()}`, file: '' };
+    if (isRetryRunning)
+      throw new TableError(
+        'TABLE_BATCH_UNDER_WAY',
+        'another process is retrying an equal call, so this one was not sent',
+      );
+    own = { name: `call-${call}-${crypto.randomUUID()}`, file: '' };
     await open(own.name);
+    if (lock !== null) firstLock = await tryLockTicket(pathOf(own.name, 'first'));
   };
   return {
-    ofCall: {
-      get: async (batch) => {
+    ofCall: (call) => ({
+      get: async () => {
         isOpened = true;
-        if (own.name === '') await claimForCall(batch);
+        if (own.name === '') await claimForCall(call);
         return own.file === '' ? undefined : read(own.name);
       },
       // A retry with another fuel limit is still a retry.
       set: (_, ticket) => set(own.name, { ...ticket, terms: {} }),
+    }),
+    abandonedCall: async (call) => {
+      for (const name of await namesOfBatch(`call-${call}`))
+        if (!(await isRunningElsewhere(name, 'first'))) return pathOf(name, 'json');
+      return undefined;
     },
     file: () => own.file,
     pathOf: (ticket) => paths.get(ticket),

@@ -16,6 +16,8 @@ export type World = {
   readonly interrupt?: (give: (what: Interruption) => void) => void;
   /** Standard output reports a failure, as on a full disk. */
   readonly isOutputFull?: boolean;
+  /** The reader of standard output has closed it. */
+  readonly isOutputClosed?: boolean;
   /** Receives each chunk as it is written to standard output. */
   readonly heard?: (text: string) => void;
 };
@@ -39,7 +41,10 @@ export async function runWords(commands: readonly Command[], words: string[], wo
           out += text;
           world.heard?.(text);
         }),
-        failure: () => (world.isOutputFull ? { cause: new Error('full'), isClosed: false } : null),
+        failure: () =>
+          world.isOutputFull || world.isOutputClosed
+            ? { cause: new Error('not written'), isClosed: !world.isOutputFull }
+            : null,
       },
       stderr: stream((text) => {
         err += text;

@@ -82,17 +82,22 @@ test('equal calls run together, and each retry takes over one abandoned ticket',
   const start = async (batch = 'pay') => {
     const folder = await ticketFolder(directory);
     onTestFinished(folder.unlock);
-    return { ...folder, earlier: (await folder.ofCall.get(batch))?.tag };
+    const keeper = folder.ofCall(batch);
+    return { ...folder, keeper, earlier: (await keeper.get(batch))?.tag };
   };
   const first = await start();
-  await first.ofCall.set('pay', ticket('1'));
+  await first.keeper.set('pay', ticket('1'));
   const second = await start();
-  await second.ofCall.set('pay', ticket('2'));
+  await second.keeper.set('pay', ticket('2'));
   expect(second.earlier).toBeUndefined();
+  expect(await first.abandonedCall('other')).toBeUndefined();
   await Promise.all([first.unlock(), second.unlock()]);
+  expect(await (await ticketFolder(directory)).abandonedCall('pay')).toMatch(/call-pay-.*json$/);
   expect((await start('other')).earlier).toBeUndefined();
-  const retries = [await start(), await start(), await start()];
-  expect(retries.map(({ earlier }) => earlier).sort()).toEqual(['1', '2', undefined]);
+  const retries = [await start(), await start()];
+  expect(retries.map(({ earlier }) => earlier).sort()).toEqual(['1', '2']);
+  // A third retry would pay again.
+  await expect(start()).rejects.toMatchObject({ code: 'TABLE_BATCH_UNDER_WAY' });
   for (const retry of retries) await retry.forget();
   expect(await first.isEmpty()).toBe(true);
 });
@@ -102,7 +107,7 @@ test('a call whose ticket cannot be stored goes on with a warning, and names no 
   writeFileSync(join(directory, 'table-batches'), '');
   const warnings: string[] = [];
   const folder = await ticketFolder(directory, (text) => warnings.push(text));
-  expect(await folder.ofCall.get('pay')).toBeUndefined();
-  await folder.ofCall.set('pay', ticket('1'));
+  expect(await folder.ofCall('pay').get('pay')).toBeUndefined();
+  await folder.ofCall('pay').set('pay', ticket('1'));
   expect([folder.file(), warnings]).toEqual(['', [expect.stringContaining('apply it twice')]]);
 });
