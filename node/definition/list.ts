@@ -162,6 +162,7 @@ export function* listRows(
   const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageRowsMax;
   demand(isLimit, `the limit of a list must be from 1 to ${pageRowsMax}`);
   demand(cursor === null || typeof cursor === 'string', '"after" must be the "next" of a page');
+  demand(!group || options.group !== undefined, `a list of ${index} needs a group`);
   const groups = group ? [options.group!] : [...shardNames];
   const prefixes = groups.map((one) => groupPrefix(name, index, one)).filter(isStorable);
   const mark = (): string => markOf(listed.table, prefixes[0] ?? '');

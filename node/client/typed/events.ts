@@ -1,6 +1,6 @@
 /** Reads the events of a stream from a cursor, with proofs that none is left out. */
 import { wait } from '../../base/async.ts';
-import { demand } from '../../definition/checks.ts';
+import { checkFields, demand } from '../../definition/checks.ts';
 import { type EventRow, emptyStream, type StreamBounds } from '../../definition/events.ts';
 import { eventKey, streamKey } from '../../definition/keys.ts';
 import type { KeyedValue } from '../../definition/list.ts';
@@ -94,15 +94,24 @@ async function isUndone(
   return newest !== null && (newest as EventRow).timeMs > emittedMs;
 }
 
+/** The highest event number that a client has seen in each stream. Its reads never go back, so only an edit lowers it. */
+const lastSeen = new WeakMap<TableAccess, Map<string, number>>();
+
 /** @throws TableError TABLE_EVENTS_MISSED, TABLE_READ_STALE */
 export async function readEvents(
   access: TableAccess,
   stream: string,
-  { after = null, limit = pageEventsMax, ...recency }: EventReadOptions = {},
+  options: EventReadOptions = {},
 ): Promise<StreamPage<unknown>> {
+  checkFields('a read of events', options, ['after', 'limit', 'maxAgeMs', 'minVersion', 'signal']);
+  const { after = null, limit = pageEventsMax, ...recency } = options;
   const given = after === null ? null : parseCursor(after, stream);
   const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageEventsMax;
   demand(isLimit, `the limit of events must be from 1 to ${pageEventsMax}`);
+  const seen = lastSeen.get(access) ?? new Map<string, number>();
+  lastSeen.set(access, seen);
+  const seenName = (createdMs = 0): string => `${createdMs} ${stream}`;
+  const seenBefore = seen.get(seenName(given?.createdMs)) ?? 0;
   const opened = await openRecent(access, recency);
   const { version, timeMs, scope } = opened;
   const isSecond = (await opened.runtime()) === 2;
@@ -120,18 +129,16 @@ export async function readEvents(
   const cursor = given ?? { createdMs: scope.createdMs, handled: first - 1, emittedMs: null };
   const { createdMs, handled } = cursor;
   if (createdMs < scope.createdMs) throw missed('the cursor is of an earlier table', first);
-  if (
-    createdMs === scope.createdMs &&
-    (await isUndone(opened, stream, bounds, cursor, handledRow))
-  ) {
-    const kept = await lastEventBy(opened, stream, bounds, cursor.emittedMs!);
+  const behind = `version ${version} is behind the cursor of ${stream}`;
+  if (createdMs > scope.createdMs) throw new TableError('TABLE_READ_STALE', behind);
+  seen.set(seenName(createdMs), Math.max(last, seen.get(seenName(createdMs)) ?? 0));
+  const hasShrunk = handled > last && handled <= seenBefore;
+  if (hasShrunk || (await isUndone(opened, stream, bounds, cursor, handledRow))) {
+    const kept = await lastEventBy(opened, stream, bounds, cursor.emittedMs ?? Infinity);
     throw missed("an owner's edit has undone events that were already read", kept + 1);
   }
-  if (createdMs > scope.createdMs || handled > last)
-    throw new TableError(
-      'TABLE_READ_STALE',
-      `version ${version} is behind the cursor of ${stream}`,
-    );
+  if (handled > last)
+    throw new TableError('TABLE_READ_STALE', `${behind}, or an owner's edit has undone events`);
   if (handled + 1 < first) throw missed(`${first - handled - 1} of them have expired`, first);
 
   const count = Math.min(limit, last - handled);

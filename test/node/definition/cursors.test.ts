@@ -5,6 +5,8 @@ import { collection, defineData, defineTable } from 'anwansi/table';
 import { memoryTable } from 'anwansi/table/test';
 import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
+import { memoryAccess } from '../../../node/authoring/memory-table/memory-access.ts';
+import { typedClient } from '../../../node/client/typed/client.ts';
 import items from '../../support/definition/items.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
@@ -87,7 +89,7 @@ test('a table of runtime 2 keeps its cursors, before and after it installs runti
   ]);
 });
 
-test.each([1, 2, 3])(
+test.each([0, 1, 2, 3])(
   'a reader notices undone events, when %i new ones have followed',
   async (count) => {
     const { table, state } = await itemsScene();
@@ -105,6 +107,10 @@ test.each([1, 2, 3])(
     state.view = backup;
     const values = [];
     for (let at = 0; at < count; at++) values.push(await emit());
+    // A new client has only the cursor, so it needs a new event to tell the edit from a node that is behind.
+    const fresh = typedClient(items, memoryAccess(state, state.owner)).$events.counted;
+    const code = count === 0 ? 'TABLE_READ_STALE' : 'TABLE_EVENTS_MISSED';
+    await expect(fresh.read({ after: cursor })).rejects.toMatchObject({ code });
     const error = await read({ after: cursor }).catch((thrown) => thrown);
     expect(error.code).toBe('TABLE_EVENTS_MISSED');
     const { events } = await read({ after: error.detail.cursor });

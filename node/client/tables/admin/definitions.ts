@@ -37,6 +37,6 @@ export async function warnOfEdit(session: TableSession, head: TableHead): Promis
   const program = await programOf(session, head.program).catch(nullIfUnavailable);
   if (program === null || !isDefinitionProgram(program.bytes)) return;
   session.advise?.(
-    `an edit bypasses the schemas and indexes of the table ${head.name}; afterward, run \`anwansi table call\` with reindex for each changed collection, or use an import operation instead. If the edit undoes events, give their followers new cursors`,
+    `an edit bypasses the schemas and indexes of the table ${head.name}; unless it restores a whole export, afterward run \`anwansi table call\` with reindex for each changed collection, or use an import operation instead. If it undoes events, followers that have read them need a new cursor`,
   );
 }
