@@ -3,7 +3,7 @@
  *
  * A message with a timeout may wait in the writer for half of it. It is sent once the unfinished orders are
  * expected to take at most 40% of the time that it has left. Only a message that has waited is refused, and
- * an idle writer always sends, so a stall cannot lead to lasting refusals.
+ * an idle writer always sends a new one, so a stall cannot lead to lasting refusals.
  *
  * The writer is *overloaded* from a refusal until its queue is empty, and whenever the queue is longer than
  * a saturated table can run within that wait. Messages then wait much less, so their callers learn of it early.
@@ -50,7 +50,12 @@ export function overloadGuard(now: () => number): OverloadGuard {
       const isQueueTooLong = isSaturated && queuedBytes / bytesPerMs > waitShare.usual * timeoutMs;
       const isOverloaded = isQueueTooLong || timeoutMs <= refusedTimeoutMs;
       const share = isOverloaded ? waitShare.overloaded : waitShare.usual;
-      const isLate = now() - queuedMs > Math.max(waitMsMin, share * timeoutMs);
+      const waitedMs = now() - queuedMs;
+      // If nothing is under way and nothing was refused, only this process has made the message wait.
+      const isIdle = !isOverloaded && sentBytes === endedBytes;
+      const expectedMs = Number.isFinite(shortestMs) ? shortestMs : 0;
+      if (isIdle && timeFactor * expectedMs <= timeoutMs - waitedMs && isQuick) return false;
+      const isLate = waitedMs > Math.max(waitMsMin, share * timeoutMs);
       if (isLate) refusedTimeoutMs = Math.max(refusedTimeoutMs, timeoutMs);
       return isLate;
     },

@@ -129,6 +129,14 @@ test.each([10_000, 25_000, 90_000])('refusals end after a stall of %i ms', async
   expect(ends.answered - before.answered).toBeGreaterThanOrEqual(800);
 });
 
+test('an idle writer sends a call that only its own busy process has delayed', async () => {
+  const { ends, offer } = modelTable({ perSecond: 60 });
+  const offering = offer(1, 250, 2_000);
+  vi.setSystemTime(Date.now() + 1_100);
+  await offering;
+  expect(ends).toEqual({ answered: 1, timedOut: 0, refused: [] });
+});
+
 test('a lone call with a short timeout is tried after an overload of slow orders', async () => {
   const { ends, offer } = modelTable({ perSecond: 60 });
   await offer(60, 30_000, 30_000);
