@@ -75,7 +75,10 @@ export function readLatest<Session extends NodeSession, T>(
     if (reason !== null) throw behind(one, reason);
     return answer;
   };
-  return fromAnyNode(session, attempt, (answer) => pointOf(answer).timeMs);
+  // The list must not reject what `lagOf` has accepted, such as an old block for an old version.
+  const timeOf = (answer: T): number =>
+    Math.max(pointOf(answer).timeMs ?? Infinity, provedBy(session.node).timeMs);
+  return fromAnyNode(session, attempt, timeOf);
 }
 
 /** Waits for a proof of a table from this height on, so that later reads include a change that has no receipt. */

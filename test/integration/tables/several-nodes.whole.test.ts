@@ -187,6 +187,19 @@ test('a read passes over a node that lacks the version that another client has s
   expect((await reader.$rows.counters.get('all', { minVersion: version })).value).toBe(paidCount);
 });
 
+test('a list of nodes that are all behind still serves an old version', async () => {
+  const { fetch, lag } = laggingNode();
+  const node = createClient({ nodes: [{ url: urls[0]! }, { url: `${urls[0]!}/` }], fetch });
+  const tables = await openTables({ node });
+  await tables.create('old', { program: created.program });
+  const count = () => tables.apply('old', { messages: [{ key: 'count', message: { input: 1 } }] });
+  await count();
+  await tables.get('old', 'counters:all');
+  await count();
+  lag(Infinity);
+  expect(await tables.getAt('old', 'counters:all', 1)).toMatchObject({ value: 1 });
+});
+
 test('closing a typed client ends its untyped watchers too', async () => {
   const bank = await open(listOf(urls));
   const feed = bank.$tables.watch(table)[Symbol.asyncIterator]();
