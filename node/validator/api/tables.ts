@@ -17,6 +17,7 @@ import {
   tableStore,
   transitionCodec,
 } from '../../../protocol/ledger/tables/store.ts';
+import { recent } from '../../../protocol/lru.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
   issueOrderReceipt,
@@ -123,8 +124,12 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
   ];
 }
 
+const checkedProgramCountMax = 4_096;
+
 /** A typed client needs this program for its queries, so the scope `read` may get it, unlike other blobs. */
 function definitionRoute({ node }: ApiParts, reader: Reader): Route {
+  // A program with very many sections takes long to check, and anyone may ask for it again and again.
+  const verdicts = recent<boolean>(checkedProgramCountMax);
   return route(routes.tableDefinition, async ({ params: { address, cid }, request }) => {
     const { table, head } = tableAt(node, address);
     if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
@@ -132,7 +137,9 @@ function definitionRoute({ node }: ApiParts, reader: Reader): Route {
       throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid });
     // An owner can name any blob as the program, even someone else's input file.
     const program = await reader.program(table, head.program, request.signal);
-    if (!isDefinitionProgram(program)) unknown(`no definition in the table at ${address}`);
+    const isDefinition = verdicts.get(cid) ?? isDefinitionProgram(program);
+    verdicts.set(cid, isDefinition);
+    if (!isDefinition) unknown(`no definition in the table at ${address}`);
     return bytesResponse(program, bytesType);
   });
 }
