@@ -14,6 +14,10 @@ import { nameWarnings, neededNames, usedNames } from './names.ts';
 import { polyfillScript } from './polyfills.ts';
 import { cryptoModule } from './provided-modules.ts';
 
+/** A bundle has Zod's translations only if it has all of Zod. */
+const wholeZod = /\/zod\/.*\/locales\/de\./;
+const zodAdvice = "write `import * as z from 'zod'`, which leaves out its unused parts";
+
 /** Leaves room for the manifest and the form of the input. */
 const moduleBytesMax = programBytesMax - 1_024;
 
@@ -70,7 +74,10 @@ export async function scriptModule(
     if (transacts && whole.memory.length > reusedPageCountMax * pageBytes)
       warn(
         `the top-level statements leave more than ${(reusedPageCountMax * pageBytes) / 2 ** 20} MiB of ` +
-          'memory, so each message needs a new instance, which is slower; keep large data in rows',
+          'memory, so each message needs a new instance, which is slower; ' +
+          (bundled.files.some((file) => wholeZod.test(file))
+            ? zodAdvice
+            : 'keep large data in rows'),
       );
     return module;
   }
@@ -99,10 +106,7 @@ export async function scriptModule(
 function slowStartWarning(bundled: Bundle, fuel: bigint, halfway: string): string {
   const owner = halfway === '' ? largestPackage(bundled) : packageOfFile(halfway);
   const cause = owner === undefined ? `your own code ${halfway}`.trim() : `the package ${owner}`;
-  const advice =
-    owner === 'zod'
-      ? "write `import * as z from 'zod'`, which leaves out its unused parts"
-      : 'import less, or keep large data in rows';
+  const advice = owner === 'zod' ? zodAdvice : 'import less, or keep large data in rows';
   const millions = (units: bigint): string => `${units / 1_000_000n} million`;
   return (
     `every message will run out of fuel: starting the program takes about ${millions(fuel)}, and the ` +

@@ -99,7 +99,9 @@ async function fittedRows(
 
   const search = { columns, trial };
   const asObjects = await chooseReadings(search, rows);
-  const bare = isExport && source.isTabular ? await bareAttempt(search, asObjects) : null;
+  // With --key, the lines of an export have the column `value` too.
+  const hasColumns = source.keyName !== undefined;
+  const bare = isExport && hasColumns ? await bareAttempt(search, asObjects) : null;
   const attempt = bare ?? asObjects;
   checkSettled(search, attempt);
   if (keyName !== undefined && (await omitsKeyField(search, attempt, keyName)))

@@ -26,7 +26,6 @@ export type ImportSource = {
   readonly rows: () => AsyncIterable<TableRow>;
   /** Undefined if the file has pairs of a key and a value. */
   readonly keyName: string | undefined;
-  readonly isTabular: boolean;
   /** Cells of one class have the same type, and are either all blank or all not. */
   readonly classOf: (cell: unknown) => string;
   readonly column: (name: string, isExport: boolean) => Promise<ImportColumn>;
@@ -40,7 +39,6 @@ function jsonSource(file: InputFile, options: RowFileOptions): ImportSource {
   return {
     rows: () => jsonRowsIn(file, options),
     keyName: options.key,
-    isTabular: false,
     classOf: (cell) => (isBlank(cell) ? `${cell}` : typeof cell),
     column: async (field) =>
       columnOf({
@@ -143,7 +141,6 @@ export async function openSource(
   return {
     rows: () => read((_, cell) => cell),
     keyName: names[key],
-    isTabular: true,
     classOf: (cell) =>
       mayBeBlank(columns[key]!, cell as string)
         ? `${cell}`

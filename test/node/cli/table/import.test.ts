@@ -298,6 +298,7 @@ describe('an export', () => {
       expect(rows).toEqual(Object.fromEntries(all().filter(([key]) => key.startsWith('items:'))));
       expect(warnings).toMatch(/export with 3 rows of items.*skips 1 row of notes, \d+ rows with/);
       expect(warnings).not.toMatch(/schema (drops|changes)/);
+      expect((await imported(schema, Buffer.concat(parts), { key: 'key' })).rows).toEqual(rows);
     }
   });
 
