@@ -62,3 +62,12 @@ class Cursors(unittest.TestCase):
             self.assertEqual(page("g", after).rows, {"b": 2})
         for group, after in (("other", cursor), ("g", "a")):
             self.assertRaisesRegex(AnwansiError, "invalid-input", page, group, after)
+
+    def test_a_string_of_16_digits_is_told_from_a_number(self) -> None:
+        def page(value: str | int) -> Any:
+            rows = {"c.i:g/4000000000000002 a": "a", "c:a": {"card": value}}
+            opened = version_of(rows | {"_indexes:c": {"i": {"built": 256, "by": "group sort"}}})
+            return read_page(opened, "c", "i", "g", ("4000", None), None, None)
+
+        self.assertEqual(list(page("4000000000000002").rows), ["a"])
+        self.assertRaisesRegex(AnwansiError, "invalid-input", page, 4000000000000002)

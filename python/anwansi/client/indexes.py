@@ -16,6 +16,8 @@ from .versions import OpenedVersion, ReadPoint
 PAGE_ROWS_MAX = 500
 SLICE_COUNT = 256
 SHARD_NAMES = "0123456789abcdef"
+# How a position writes a number.
+NUMBER = "-?[0-9]{16}"
 
 
 @dataclass(frozen=True)
@@ -68,6 +70,10 @@ def read_page(
     # Entries are spread evenly, so most shards need one request.
     share = min(count + 1, 2 * count // len(groups) + 2)
     prefixes = [f"{collection}.{index}:{one}/" for one in groups]
+    given = [bound for bound in bounds if bound is not None]
+    if given and not _fit_index(opened, collection, prefixes, given):
+        reason = f"`min` and `max` must have the type by which {index} sorts"
+        raise RefusalError.of(f"a list of {collection}", "invalid-input", reason)
     mark = _mark_of(opened.reader.table, prefixes[0])
     if after:
         after = _position_in(opened, after, mark, is_sorted="sort" in kind)
@@ -105,6 +111,24 @@ def checked_limit(limit: int | None) -> int:
     is_valid = limit is None or (type(limit) is int and 1 <= limit <= PAGE_ROWS_MAX)
     demand(is_valid, f"the limit of a page must be from 1 to {PAGE_ROWS_MAX}")
     return limit or PAGE_ROWS_MAX
+
+
+def _fit_index(
+    opened: OpenedVersion, collection: str, prefixes: list[str], bounds: list[str | int]
+) -> bool:
+    """Whether the bounds have the type of the index's first entry, if it has one."""
+    entries = (entry for one in prefixes for entry in _entries(opened, one, "", False, 1))
+    position, id = next(entries, (None, ""))
+    if position is None:
+        return True
+    number = re.match(f"({NUMBER}) ", position)
+    if number is None:
+        return all(isinstance(bound, str) for bound in bounds)
+    if all(re.fullmatch(NUMBER, _sort_text(bound)) for bound in bounds):
+        return True
+    # Only its row can tell a string of 16 digits from a number.
+    [row] = opened.values(f"{collection}:{_escaped(id)}")
+    return number[1] in id or f'"{number[1]}' in str(canonical(row))
 
 
 def _mark_of(table: bytes, prefix: str) -> str:

@@ -195,7 +195,7 @@ class Table:
     def call(
         self,
         name: str,
-        input: Any = None,
+        input: Any = ...,
         *,
         id: str | None = None,
         created_ms: int | None = None,
@@ -204,13 +204,15 @@ class Table:
     ) -> Called:
         """Runs a transaction, and returns its verified reply or raises a `RefusalError`.
 
+        An omitted `input` gets its schema's default, whereas None is sent as null.
         To retry safely, choose `id` and `created_ms` once, and repeat both in every call.
         """
         try:
             demand((id is None) == (created_ms is None), "give both id and created_ms, or neither")
             _check_seconds(timeout)
             once = {} if id is None else {"id": id, "createdMs": created_ms}
-            line = Message(key=checked_name(name), message={"input": input, **once})
+            given = {} if input is ... else {"input": input}
+            line = Message(key=checked_name(name), message={**given, **once})
             self._check_definition(self._reader.retrying(timeout))
             # Each attempt is a new order, or a retry would get an earlier refusal again.
             order_id = secrets.token_hex(16)

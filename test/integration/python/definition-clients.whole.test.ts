@@ -213,6 +213,11 @@ describe.skipIf(lacksPython)('Python', () => {
     const list = (options: object) => python('list', { collection, index: 'byId', ...options });
     for (const options of [{ index: 'byTopic' }, { group: 'a' }, { min: 1 }, { limit: 0 }])
       await failsWith(list(options), 'USAGE');
+    for (const options of [
+      { index: 'byRank', min: '7' },
+      { index: 'byText', max: 7 },
+    ])
+      await failsWith(list(options), 'TABLE_CALL_REFUSED', { refusal: 'invalid-input' });
     await failsWith(list({ index: 'byNew' }), 'TABLE_CALL_REFUSED', {
       refusal: 'index-incomplete',
     });
@@ -247,6 +252,12 @@ describe.skipIf(lacksPython)('Python', () => {
     await failsWith($events.pinged.read({ after }), 'TABLE_EVENTS_MISSED', { detail: { cursor } });
     await failsWith(read(after), 'TABLE_EVENTS_MISSED', { cursor });
     expect(await read(cursor)).toMatchObject({ events: [{ value: 'kept' }] });
+  });
+
+  test('tells an omitted input from None', async () => {
+    const echo = async (given: object) =>
+      (await pythonTable()('call', { name: 'echo', ...given })).reply;
+    expect(await Promise.all([echo({}), echo({ input: null })])).toEqual([20, null]);
   });
 
   test('shares ids with JavaScript, and tells refusals from failures and unknown fates', async () => {
