@@ -302,27 +302,37 @@ test('accepts deadlines from now to the cap', async () => {
   expect(await sendWith(requestLifetimeMsMax + 1)).toEqual(refused('24 hours'));
 });
 
-test('a request whose id begins with 0 removes 32 markers, an hour after their deadline', async () => {
+const isRemover = (...given: Parameters<typeof markerKeyOf>): boolean =>
+  /-0[01]\w{62}$/.test(markerKeyOf(...given));
+
+test('a request whose id begins with 00 or 01 removes 256 markers, an hour after their deadline', async () => {
   const table = await open();
   const old = await Promise.all(
-    Array.from({ length: 33 }, (_, n) => table.sign(n, { deadlineMs: table.timeMs })),
+    Array.from({ length: 257 }, (_, n) => table.sign(n, { deadlineMs: table.timeMs })),
   );
-  await table.run(old);
+  const runOld = async () => {
+    const results = [];
+    for (let from = 0; from < old.length; from += 64)
+      results.push(...(await table.run(old.slice(from, from + 64))));
+    return results;
+  };
+  await runOld();
+  // The row `count`.
+  const others = table.rowCount() - old.length;
+  let sentCount = 0;
   let serial = 0;
   const oldLeftAfter = async (removes: boolean): Promise<number> => {
     const request = await table.sign('pay', { nonce: `${serial++}` });
-    const isRemover = /-0\w{63}$/.test(markerKeyOf(table.scope, request));
-    if (isRemover !== removes) return oldLeftAfter(removes);
+    if (isRemover(table.scope, request) !== removes) return oldLeftAfter(removes);
     await table.send(request);
-    const markers = await table.markers();
-    return old.filter((one) => markers.includes(markerKeyOf(table.scope, one))).length;
+    return table.rowCount() - others - ++sentCount;
   };
   table.timeMs += markerKeptMs;
-  expect(await oldLeftAfter(true)).toBe(33);
+  expect(await oldLeftAfter(true)).toBe(257);
   table.timeMs += 1;
-  expect(await oldLeftAfter(false)).toBe(33);
+  expect(await oldLeftAfter(false)).toBe(257);
   expect([await oldLeftAfter(true), await oldLeftAfter(true)]).toEqual([1, 0]);
-  for (const { outcome } of await table.run(old))
+  for (const { outcome } of await runOld())
     expect(outcome).toEqual(refused('expired, but it may have run'));
 });
 
@@ -344,7 +354,15 @@ test('runs each request at most once, in any order and at any time', async () =>
     for (let turn = 0; turn < 60; turn++) {
       table.timeMs += [0, 1, markerKeptMs / 2][below(3)]!;
       const deadlineMs = table.timeMs + [0, 1, markerKeptMs, 3 * markerKeptMs][below(4)]!;
-      requests.push(await table.sign('same', { deadlineMs, nonce: `${turn}` }));
+      let newest = await table.sign('same', { deadlineMs, nonce: `${turn}` });
+      // Few requests remove markers, so every tenth is chosen to be one.
+      for (
+        let tried = 0;
+        turn % 10 === 9 && tried < 2_000 && !isRemover(table.scope, newest);
+        tried++
+      )
+        newest = await table.sign('same', { deadlineMs, nonce: `${turn}-${tried}` });
+      requests.push(newest);
       const picked = [0, 1, 2].map(() => requests.at(-1 - below(Math.min(requests.length, 12)))!);
       for (const [at, { outcome }] of (await table.run(picked)).entries()) {
         const request = picked[at]!;
