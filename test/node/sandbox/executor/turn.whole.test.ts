@@ -183,7 +183,8 @@ test('the time guard applies per step, and cancelling ends a turn', async () => 
     const cancelled = run(executor, turnOf(6, each([['get', 'a']])), stop.signal);
     stop.abort();
     expect(await cancelled).toMatchObject({ kind: 'local', reason: 'cancelled' });
-    guard.mockReturnValue(2);
+    // The loop can use up its fuel between two ticks of the processor's clock, so it gets no time at all.
+    guard.mockReturnValue(0);
     expect(await run(executor, endless)).toMatchObject({ kind: 'local', class: 'timeout' });
   } finally {
     await executor.close();
