@@ -71,7 +71,7 @@ test.each([5, 6])('a halted network of rules %i is resumed by its operators', as
 });
 
 test('a closed network with epochs is resumed although a witness answers only through a relay', async () => {
-  const { firms, path, cli, json, client, start, stop, height, advances, found, remove } =
+  const { firms, path, cli, client, start, stop, height, advances, found, remove } =
     newConsortium();
   onTestFinished(remove, 60_000);
   await found('--admit --epoch 15s');
@@ -99,7 +99,9 @@ test('a closed network with epochs is resumed although a witness answers only th
   ).toEqual([firms.a!.peerId, firms.d!.peerId].sort());
   const halted = await height('a');
 
-  expect(await json('c', 'node resume')).toMatchObject({
+  // Peers can replay the votes of the killed process, and the command then refuses for 20 seconds.
+  const resume = async () => (await cli('c', 'node resume --json', 'any')).document.data;
+  await soon(resume).toMatchObject({
     resumed: true,
     silent: [],
     hasQuorum: true,
