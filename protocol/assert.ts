@@ -9,6 +9,12 @@ export function assert(condition: boolean, promise: string): asserts condition {
   if (!condition) throw new AssertionError(promise);
 }
 
+/** Returns the result of a lookup that cannot fail unless there is a bug. `what` names it for the error. */
+export function present<T>(value: T | null | undefined, what: string): T {
+  if (value === null || value === undefined) throw new AssertionError(`${what} is missing`);
+  return value;
+}
+
 /** Proves at compile time that all cases of a union are handled; throws if one was not. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${String(value)}`);

@@ -90,3 +90,12 @@ export function utf8(text: string): Uint8Array {
   }
   return bytes;
 }
+
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** Decodes UTF-8, replacing invalid sequences with U+FFFD. */
+export function textOf(bytes: Uint8Array): string {
+  // Most strings are only a few letters long, and for those the decoder is ten times slower.
+  const isShort = bytes.length <= 64 && bytes.every((byte) => byte < 0x80);
+  return isShort ? byteText(bytes) : decoder.decode(bytes);
+}

@@ -122,3 +122,9 @@ assert(gossipBytesMax * 2 <= blockBytesMax, 'a block holds any message');
 export function faultyMax(n: number): number {
   return Math.floor((n - 1) / 3);
 }
+
+/**
+ * The fuel limit of a batch of messages to a machine. A turn that has used this much also starts no further
+ * batch. The deadlines of all tasks count fuel in this unit.
+ */
+export const batchFuelMax = 2n ** 27n;

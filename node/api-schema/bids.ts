@@ -5,10 +5,10 @@
  * `latestMs` of the bid that used it, so at most one of them is ever ordered and paid.
  */
 import { type Action, isFree, type Transaction } from '../../protocol/account/transaction.ts';
+import { minBigInt } from '../../protocol/big-integers.ts';
 import { priceCount } from '../../protocol/ledger/accounts/transaction-price.ts';
 import { leastPrice, machinePrice } from '../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
-import { minBigInt } from '../../protocol/machine/value.ts';
 import { replacementPrice, spentBy } from '../../protocol/replica/bids.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import { defaultPriceLimitFactor } from '../base/defaults.ts';

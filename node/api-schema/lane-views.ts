@@ -3,7 +3,7 @@ import { z } from '@hono/zod-openapi';
 import { jobStates } from '../../protocol/ledger/job-record.ts';
 import type { TableTask } from '../../protocol/ledger/tasks/store.ts';
 import { seatCountMax, subtaskCountMax } from '../../protocol/params.ts';
-import { roundCountMax } from '../../protocol/table/round-formats.ts';
+import { roundCountMax } from '../../protocol/table/encoding/rounds.ts';
 import { digestText } from './schemas.ts';
 
 /** A split, and a run and a merge for each round. */

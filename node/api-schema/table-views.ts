@@ -10,8 +10,8 @@ import {
   transitionCountMax,
 } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
-import { isConversion } from '../../protocol/table/change.ts';
-import type { TableSize } from '../../protocol/table/round-formats.ts';
+import { isConversion } from '../../protocol/table/encoding/change.ts';
+import type { TableSize } from '../../protocol/table/encoding/rounds.ts';
 import { spanText } from '../base/text.ts';
 import { freshnessFields } from './schemas.ts';
 

@@ -1,9 +1,10 @@
 /** Runs one message as a group of one order, on a table in memory and a network without prices. */
+
+import type { GroupLog } from '../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import { runGroup } from '../../protocol/table/group.ts';
+import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../protocol/table/limits.ts';
-import type { GroupLog } from '../../protocol/table/order-formats.ts';
-import { emptyTableList } from '../../protocol/table/paged/page.ts';
 import { bytesOfLines } from '../../protocol/table/row.ts';
 import { type MessageOutcome, parseOutcome } from '../../protocol/table/transact/outcomes.ts';
 import type { MessageNote } from '../base/interfaces.ts';

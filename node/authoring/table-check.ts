@@ -7,8 +7,8 @@
 
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
+import type { StepReply } from '../../protocol/execution/step.ts';
 import { textEnd } from '../../protocol/json.ts';
-import type { StepReply } from '../../protocol/machine/turn.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
 import {

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { unhex, utf8 } from '../../protocol/bytes.ts';
 import { timeMsMax } from '../../protocol/params.ts';
-import { ownerCountMax } from '../../protocol/table/order-formats.ts';
-import { eachBytesMax, messageFuelMax } from '../../protocol/table/round-formats.ts';
+import { ownerCountMax } from '../../protocol/table/encoding/orders.ts';
+import { eachBytesMax, messageFuelMax } from '../../protocol/table/encoding/rounds.ts';
 import {
   compareKeys,
   InvalidRow,

@@ -4,6 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
+import { formatOf } from '../../protocol/table/encoding/format.ts';
+import { messageFuelMax, roundCountMax } from '../../protocol/table/encoding/rounds.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
 import {
@@ -12,8 +14,7 @@ import {
   pageLimits,
   readPageList,
   readPages,
-} from '../../protocol/table/paged/page.ts';
-import { messageFuelMax, roundCountMax } from '../../protocol/table/round-formats.ts';
+} from '../../protocol/table/legacy/page.ts';
 import {
   bytesOfLines,
   canonicalText,
@@ -25,7 +26,6 @@ import {
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import type { MessageOutcome } from '../../protocol/table/transact/outcomes.ts';
-import { isTrieRoot } from '../../protocol/table/trie/node.ts';
 import { openTrie } from '../../protocol/table/trie/patch.ts';
 import { grains, spanQuery, TrieView } from '../../protocol/table/trie/view.ts';
 import type { MessageNote } from '../base/interfaces.ts';
@@ -86,7 +86,7 @@ export type TestVariation = {
 };
 
 function* storedLines(root: Uint8Array): TableWork<readonly string[]> {
-  if (!isTrieRoot(root)) return (yield* readPages(yield* readPageList(root))).flat();
+  if (formatOf({ root }) === 1) return (yield* readPages(yield* readPageList(root))).flat();
   const query = spanQuery(grains.rows);
   return (yield* openTrie(root, [query])).pieces(query).map(({ line }) => line!);
 }

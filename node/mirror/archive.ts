@@ -3,8 +3,8 @@ import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
+import { formatOf } from '../../protocol/table/encoding/format.ts';
 import { InvalidRow } from '../../protocol/table/row.ts';
-import { isTrieRoot } from '../../protocol/table/trie/node.ts';
 import { type BuiltVersion, buildVersion } from '../client/feed/replica.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../client/tables/read/many-rows.ts';
 import { pagedVersion } from '../client/tables/read/paged-version.ts';
@@ -101,7 +101,7 @@ export async function rebuild(
   { version, root }: MirroredVersion,
 ): Promise<BuiltVersion> {
   const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> => {
-    if (cid === null || !isTrieRoot(cid)) return cid && buildVersion(lines, cid, null);
+    if (cid === null || formatOf({ root: cid }) === 1) return cid && buildVersion(lines, cid, null);
     const added = await tries.add(lines, await storedSeparator(database, prefix, version));
     return sameBytes(added, cid) ? { trie: tries.view(cid) } : null;
   };

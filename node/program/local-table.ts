@@ -8,7 +8,7 @@ import type {
   TransactRequest,
   TrieRequest,
 } from '../../protocol/table/host.ts';
-import { emptyTableList } from '../../protocol/table/paged/page.ts';
+import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
 import type { CallOutcome, TransactOutcome } from '../base/interfaces.ts';
 import { fillView, type LocalTries, type WitnessSource } from './local-tries.ts';

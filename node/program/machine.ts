@@ -1,11 +1,8 @@
 /** Runs the steps of a machine in a sandbox, and builds updates from user input. */
+
 import { hex, sameBytes, unhex, utf8 } from '../../protocol/bytes.ts';
-import {
-  builtInAddress,
-  builtInNames,
-  madeBy,
-  publicCapability,
-} from '../../protocol/machine/capability.ts';
+import { builtInAddress, builtInNames } from '../../protocol/crypto/built-in-addresses.ts';
+import { madeBy, publicCapability } from '../../protocol/machine/capability.ts';
 import { type BatchOutcome, runTurn, type TurnInput } from '../../protocol/machine/turn.ts';
 import {
   type Capability,

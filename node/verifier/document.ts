@@ -9,7 +9,7 @@ import { assuranceSentence } from '../../protocol/receipt/job/assurance.ts';
 import type { Question } from '../../protocol/receipt/job/question.ts';
 import type { Signers } from '../../protocol/receipt/signers.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state/audit.ts';
-import { isConversion } from '../../protocol/table/change.ts';
+import { isConversion } from '../../protocol/table/encoding/change.ts';
 import type { SqlQuestion } from '../engines/sql/question.ts';
 import { commandDocument } from '../engines/wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';

@@ -44,8 +44,8 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
-import { type TableChange, tableChangeShape } from '../table/change.ts';
-import { orderBytesMax } from '../table/order-formats.ts';
+import { type TableChange, tableChangeShape } from '../table/encoding/change.ts';
+import { orderBytesMax } from '../table/encoding/orders.ts';
 import type { RulesFeatures } from '../versions.ts';
 import { consentMessage, seatShape } from './seat.ts';
 

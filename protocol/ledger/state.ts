@@ -1,7 +1,7 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 
 import { seatShape } from '../account/seat.ts';
-import { assert, mark } from '../assert.ts';
+import { assert, mark, present } from '../assert.ts';
 import { byteText, concatBytes, type Hex, utf8 } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
@@ -174,6 +174,14 @@ export type BlockLoad = {
   readonly faulted: Map<Hex, Uint8Array>;
 };
 
+/** One entry of the state. Null stands for an absent entry. */
+export type StatePlace<T> = {
+  get(): T | null;
+  /** For an entry that the rules guarantee. @throws AssertionError that names the entry, if it is absent */
+  existing(): T;
+  set(value: T | null): void;
+};
+
 /** A view of the state: a map, and the changes that a block is making to it. */
 export class StateCursor {
   readonly #base: StateMap;
@@ -248,8 +256,12 @@ export class StateCursor {
   }
 
   /** An entry whose key and codec belong to a module. */
-  place<T>(format: Codec<T>, key: Uint8Array): { get(): T | null; set(value: T | null): void } {
-    return { get: () => this.#get(format, key), set: (value) => this.#put(format, key, value) };
+  place<T>(format: Codec<T>, key: Uint8Array): StatePlace<T> {
+    return {
+      get: () => this.#get(format, key),
+      existing: () => present(this.#get(format, key), `the state's entry "${format.name}"`),
+      set: (value) => this.#put(format, key, value),
+    };
   }
 
   /** The keys that the state had before this cursor's changes, in the order of their paths. */

@@ -1,7 +1,7 @@
 /** Pays the seats that ran the turns of machines, or a group of orders. */
 
 import { mark } from '../assert.ts';
-import { builtInAddress } from '../machine/capability.ts';
+import { builtInAddress } from '../crypto/built-in-addresses.ts';
 import { pricingOf } from './contract-calls.ts';
 import { seatsOf } from './epochs/epoch-change.ts';
 import { rulesOfLane } from './job-record.ts';

@@ -1,16 +1,8 @@
 /** How capabilities originate: created by their target, public, or narrowed from another capability. */
 import { mark } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../bytes.ts';
-import { hash } from '../crypto/hash.ts';
+import { type BuiltInName, builtInAddress, builtInNames } from '../crypto/built-in-addresses.ts';
 import { type Capability, capabilityCodec } from './value.ts';
-
-/** Machines implemented by the ledger itself. `admin` acts on the machine that its context names. */
-export const builtInNames = ['create', 'admin', 'compute', 'clock', 'random', 'null'] as const;
-export type BuiltInName = (typeof builtInNames)[number];
-
-export function builtInAddress(name: BuiltInName): Uint8Array {
-  return hash('machine', name);
-}
 
 const builtInAddresses = /* @__PURE__ */ builtInNames.map(builtInAddress);
 

@@ -1,7 +1,9 @@
 /** Runs the turns of several machines that share a lane, one after another. */
 import { mark } from '../assert.ts';
+import { total } from '../big-integers.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { list, type ShapeOf, struct } from '../codec/schema.ts';
+import type { StepReply, StepRequest } from '../execution/step.ts';
 import { ledgerValueBytesMax } from '../params.ts';
 import {
   type BatchOutcome,
@@ -10,12 +12,10 @@ import {
   type ResultCapacity,
   runTurn,
   type Stepping,
-  type StepReply,
-  type StepRequest,
   type TurnInput,
   turnResultCodec,
 } from './turn.ts';
-import { type Batch, entryKeyBytesMax, keyShape, total } from './value.ts';
+import { type Batch, entryKeyBytesMax, keyShape } from './value.ts';
 import {
   batchWeight,
   messagesWeight,

@@ -1,6 +1,6 @@
 /** One call of a machine's program: builds its JSON input and interprets its output. */
 import { mark } from '../assert.ts';
-import { hex, sameBytes, utf8 } from '../bytes.ts';
+import { hex, sameBytes, textOf, utf8 } from '../bytes.ts';
 import { timeMsMax } from '../params.ts';
 import { madeBy, narrowed } from './capability.ts';
 import {
@@ -23,7 +23,6 @@ import {
   keyShape,
   linkCountMax,
   type Message,
-  textOf,
   type Update,
   updateShape,
 } from './value.ts';

@@ -2,10 +2,13 @@
 
 import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { mark } from '../assert.ts';
+import { minBigInt } from '../big-integers.ts';
 import { type Codec, codec } from '../codec/codec.ts';
+import { sizedText } from '../codec/common.ts';
 import { CodecError } from '../codec/error.ts';
 import { bigUint, list, oneOf, type ShapeOf, struct, uint, union } from '../codec/schema.ts';
-import { ledgerValueBytesMax } from '../params.ts';
+import type { StepReply, StepRequest } from '../execution/step.ts';
+import { batchFuelMax, ledgerValueBytesMax } from '../params.ts';
 import { Unexpected } from './json.ts';
 import { reasonLengthMax, type StepOutput, stepCall } from './step.ts';
 import { accountFor, costOf, type Owner, spendable } from './update.ts';
@@ -15,16 +18,12 @@ import {
   emptyUpdate,
   heldIn,
   type Message,
-  minBigInt,
   type OwnedEntry,
-  sizedText,
   type Update,
   updateShape,
 } from './value.ts';
 
 export const turnBatchCountMax = 64;
-/** The fuel limit of a batch. A turn that has used this much also starts no further batch. */
-export const batchFuelMax = 2n ** 27n;
 /** Entries that one message may ask for. */
 const readCountMax = 32;
 /** How many small entries a step receives up front because earlier steps of the turn requested them. */
@@ -72,11 +71,6 @@ export type TurnInput = {
   readonly rate: bigint;
 };
 
-/** A call of `anw_render` with this input as its value, and without parameters. */
-export type StepRequest = { readonly input: Uint8Array; readonly fuel: bigint };
-export type StepReply =
-  | { readonly kind: 'ok'; readonly value: Uint8Array; readonly fuel: bigint }
-  | { readonly kind: 'failed'; readonly class: string };
 export type Stepping<T> = Generator<StepRequest, T, StepReply>;
 
 /** Tracks how much room is left in a result for outcomes. */

@@ -2,6 +2,7 @@
 
 import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { code } from '../assert.ts';
+import { minBigInt, total } from '../big-integers.ts';
 import { hex, sameBytes } from '../bytes.ts';
 import { capabilityName, isCopyOf, isMadeBy, publicCapability } from './capability.ts';
 import {
@@ -12,9 +13,7 @@ import {
   heldIn,
   type Message,
   messageCodec,
-  minBigInt,
   type OwnedEntry,
-  total,
   type Update,
   valueCodec,
 } from './value.ts';

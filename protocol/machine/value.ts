@@ -14,22 +14,11 @@
  * This folder is independent of the chain; `../ledger/machines/` connects the two. The rules are in
  * spec/protocol/machine.md.
  */
-import { byteText, utf8 } from '../bytes.ts';
+
 import { type Codec, codec } from '../codec/codec.ts';
-import { CodecError } from '../codec/error.ts';
-import {
-  bigUint,
-  bytesUpTo,
-  fixedBytes,
-  list,
-  nullable,
-  oneOf,
-  type Shape,
-  type ShapeOf,
-  struct,
-  uint,
-} from '../codec/schema.ts';
-import { cidBytes, digestBytes, timeMsMax } from '../params.ts';
+import { addressShape, sizedText, tokensShape } from '../codec/common.ts';
+import { fixedBytes, list, nullable, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import { cidBytes, timeMsMax } from '../params.ts';
 
 /**
  * Maximum bytes in a value's text, and in an entry key. An address plus an entry key forms a state key.
@@ -44,30 +33,6 @@ const partCountMax = 64;
 /** Maximum bytes in a stored entry or batch. It exceeds the largest value and the largest update. */
 const storedBytesMax = 131_072;
 
-const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
-
-/** Decodes UTF-8, replacing invalid sequences with U+FFFD. */
-export function textOf(bytes: Uint8Array): string {
-  // Most strings are only a few letters long, and for those the decoder is ten times slower.
-  const isShort = bytes.length <= 64 && bytes.every((byte) => byte < 0x80);
-  return isShort ? byteText(bytes) : decoder.decode(bytes);
-}
-
-/** A string whose length is limited in bytes. Unlike a CBOR text string, it may begin with U+FEFF. */
-export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
-  const bytes = bytesUpTo(bytesMax, bytesMin);
-  return {
-    form: { kind: 'utf8', min: bytesMin, max: bytesMax },
-    write: (text) => {
-      if (text.isWellFormed()) return bytes.write(utf8(text));
-      throw new CodecError({ code: 'CODEC_MALFORMED', reason: 'a text has half a character' });
-    },
-    read: (wire, at) => textOf(bytes.read(wire, at)),
-  };
-}
-
-export const addressShape = fixedBytes(digestBytes);
-export const tokensShape = bigUint(2n ** 64n - 1n);
 export const keyShape = sizedText(entryKeyBytesMax, 1);
 export const tagShape = sizedText(64);
 const methodShape = sizedText(32, 1);
@@ -186,12 +151,4 @@ export function jsonValue(data: unknown, capabilities: readonly Capability[] = [
 /** A message that carries a value and nothing else. */
 export function plainMessage(to: Capability, method: string, value: CarriedValue): Message {
   return { to, method, value, tokens: 0n, budget: 0n, reply: null };
-}
-
-export function total(amounts: readonly bigint[]): bigint {
-  return amounts.reduce((sum, amount) => sum + amount, 0n);
-}
-
-export function minBigInt(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
 }

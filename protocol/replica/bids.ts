@@ -6,6 +6,7 @@ import {
   isLegacyTransaction,
   type Transaction,
 } from '../account/transaction.ts';
+import { total } from '../big-integers.ts';
 import { hex } from '../bytes.ts';
 import {
   costOfTransaction,
@@ -18,7 +19,6 @@ import { offenderOf } from '../ledger/epochs/evidence.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { emptySize, tableDepositOf } from '../ledger/tables/deposit.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
-import { total } from '../machine/value.ts';
 import { blockTransactionCountMax } from '../params.ts';
 
 /** A rate is tokens per part times this. With at most 60 parts, different prices get different rates. */

@@ -1,15 +1,15 @@
 /** One call of a table's program: builds its input lines and interprets its output. */
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
-import type { StepReply } from '../machine/turn.ts';
+import type { StepReply } from '../execution/step.ts';
 import { isDue, type Paced, pause } from '../pace.ts';
 import { fuelCallMax } from '../params.ts';
 import { canonicalPair, canonicalValue } from './canonical.ts';
+import { callBaseFuel, type RoundInput } from './encoding/rounds.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
 import { byteFuel } from './limits.ts';
 import { decodeLines } from './lines.ts';
-import { callBaseFuel, type RoundInput } from './round-formats.ts';
 import { blaming, bytesOfLines, InvalidRow, parseTuple } from './row.ts';
 
 /**

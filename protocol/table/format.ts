@@ -1,16 +1,7 @@
-/** The interface of a table format, and the choice between format 1 (`paged/`) and format 2 (`trie/`). */
+/** The interface of a table format, and the choice between format 1 (`legacy/`) and format 2 (`trie/`). */
 import type { Codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
-import { tableFailure } from './failure.ts';
-import type { GroupRows } from './group-rows.ts';
-import { type TableWork, unlessFailed } from './host.ts';
-import { byteFuel } from './limits.ts';
-import type { GroupLog } from './order-formats.ts';
-import { gatherPages } from './paged/gather.ts';
-import { PageOverlay } from './paged/overlay.ts';
-import { indexPages, type PageLimits, pageLimits, readPageList } from './paged/page.ts';
-import { stepPagedPart } from './paged/step.ts';
-import { newPartTally, type PartTally } from './part.ts';
+import type { GroupLog } from './encoding/orders.ts';
 import {
   callBaseFuel,
   type FailedPart,
@@ -18,10 +9,19 @@ import {
   type GatherInput,
   type RoundInput,
   steppedCodec,
-} from './round-formats.ts';
+} from './encoding/rounds.ts';
+import { steppedTrieCodec } from './encoding/trie-rounds.ts';
+import { tableFailure } from './failure.ts';
+import type { GroupRows } from './group-rows.ts';
+import { type TableWork, unlessFailed } from './host.ts';
+import { gatherPages } from './legacy/gather.ts';
+import { PageOverlay } from './legacy/overlay.ts';
+import { indexPages, type PageLimits, pageLimits, readPageList } from './legacy/page.ts';
+import { stepPagedPart } from './legacy/step.ts';
+import { byteFuel } from './limits.ts';
+import { newPartTally, type PartTally } from './part.ts';
 import { gatherTrie } from './trie/gather.ts';
 import { TrieOverlay } from './trie/overlay.ts';
-import { steppedTrieCodec } from './trie/round-formats.ts';
 import { stepTriePart } from './trie/step.ts';
 
 /** The rows on which a group runs. */

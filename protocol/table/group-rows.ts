@@ -1,6 +1,7 @@
 /** How a group reads and writes rows, in either table format. */
+
+import type { TableOutcomeSize } from './encoding/rounds.ts';
 import type { TableWork } from './host.ts';
-import type { TableOutcomeSize } from './round-formats.ts';
 
 /** `name` and `value` are JSON. The value includes the changes so far, and is `null` without a row. */
 export type GroupRow = { readonly key: string; readonly name: string; value: string };

@@ -1,11 +1,11 @@
 /** The requests that table computations make to their host: blobs, program calls and pauses. */
 import { CodecError } from '../codec/error.ts';
-import type { StepReply } from '../machine/turn.ts';
+import type { StepReply } from '../execution/step.ts';
 import type { Paced } from '../pace.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
-import type { KeySample } from './transact/look-ahead.ts';
 import type { StoredRange } from './transact/message.ts';
+import type { KeySample } from './transact/prefetch/look-ahead.ts';
 import type {
   RowChannel,
   RowFetch,

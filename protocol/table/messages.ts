@@ -5,15 +5,15 @@ import { textEnd } from '../json.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy } from '../pace.ts';
 import { valueBytesMax } from '../params.ts';
 import { canonicalPair } from './canonical.ts';
-import { TableFault, tableFailure } from './failure.ts';
-import { blobsOf, type TableWork, writeUnlessEmpty } from './host.ts';
-import { decodeLines, encodeLines } from './lines.ts';
 import {
   type FailedPart,
   type GatherInput,
   type PartOutput,
   roundBytesMax,
-} from './round-formats.ts';
+} from './encoding/rounds.ts';
+import { TableFault, tableFailure } from './failure.ts';
+import { blobsOf, type TableWork, writeUnlessEmpty } from './host.ts';
+import { decodeLines, encodeLines } from './lines.ts';
 import { blaming, compareKeys, lineCountMax, textAt } from './row.ts';
 
 /** Counts the bytes that are read and written. */

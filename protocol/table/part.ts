@@ -2,11 +2,16 @@
 import { mark } from '../assert.ts';
 import { isDue, pause } from '../pace.ts';
 import { type AddressedRow, runRows, type StepTally } from './call.ts';
+import {
+  callBaseFuel,
+  type PartOutput,
+  type RoundInput,
+  roundBytesMax,
+} from './encoding/rounds.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import { type TableWork, writeUnlessEmpty } from './host.ts';
 import { byteFuel } from './limits.ts';
 import { encodeLines } from './lines.ts';
-import { callBaseFuel, type PartOutput, type RoundInput, roundBytesMax } from './round-formats.ts';
 import { lineCountMax, tooManyLines } from './row.ts';
 
 /**

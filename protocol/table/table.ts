@@ -2,7 +2,7 @@
  * Tables: millions of rows under one Merkle root, changed by transitions that seats compute in parts.
  *
  * - A *row* is a key with a JSON value (`row.ts`). Its *path* is the hash of its key.
- * - In format 1 (`paged/`), a *page* holds the rows whose paths share a prefix, and the *root* is the
+ * - In format 1 (`legacy/`), a *page* holds the rows whose paths share a prefix, and the *root* is the
  *   content id of the list of all pages. In format 2 (`trie/`), it is that of a Merkle trie over the
  *   rows. `format.ts` chooses between them.
  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
@@ -20,13 +20,13 @@
  *
  * The rules are in spec/protocol/table.md.
  */
-import { isConversion } from './change.ts';
+import { isConversion } from './encoding/change.ts';
+import { formatOf } from './encoding/format.ts';
+import type { Gathered, GatherInput, RoundInput } from './encoding/rounds.ts';
 import { type TableFailure, tableFailure } from './failure.ts';
 import { gather, stepParts } from './format.ts';
 import { blobsOf, type TableWork } from './host.ts';
-import { type PageLimits, pageLimits } from './paged/page.ts';
-import type { Gathered, GatherInput, RoundInput } from './round-formats.ts';
-import { isTrieRoot } from './trie/node.ts';
+import { type PageLimits, pageLimits } from './legacy/page.ts';
 
 /** Everything that a transition depends on, apart from its program. */
 export type TransitionInput = Pick<GatherInput, 'root' | 'batch'> &
@@ -46,7 +46,7 @@ export function* runTransition(
   input: TransitionInput,
   limits: PageLimits = pageLimits,
 ): TableWork<TransitionResult | { readonly failure: TableFailure }> {
-  const makesTrie = isTrieRoot(input.root) || isConversion(input);
+  const makesTrie = formatOf(input) === 2 || isConversion(input);
   // The previous patch has no effect on the rows.
   const trieTerms = makesTrie && { fuel: input.isEdit ? 0n : input.fuel, patch: null };
   let next: GatherInput = {

@@ -13,15 +13,20 @@ import { definitionSources } from '../../node/authoring/javascript/definition-mo
 import type { ProgramSources } from '../../node/authoring/languages/compiler.ts';
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import { utf8 } from '../../protocol/bytes.ts';
-import { runTurn, type StepReply } from '../../protocol/machine/turn.ts';
+import type { StepReply } from '../../protocol/execution/step.ts';
+import { runTurn } from '../../protocol/machine/turn.ts';
 import {
   type Capability,
   jsonValue,
   type Message,
   plainMessage,
 } from '../../protocol/machine/value.ts';
-import { emptyTableList } from '../../protocol/table/paged/page.ts';
-import { pageCountMax, roundBytesMax, tableBytesMax } from '../../protocol/table/round-formats.ts';
+import {
+  pageCountMax,
+  roundBytesMax,
+  tableBytesMax,
+} from '../../protocol/table/encoding/rounds.ts';
+import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { type MessageRows, runMessage } from '../../protocol/table/transact/message.ts';
 import { builtIn, idle, logging, MachineWorld } from '../support/machines/world.ts';

@@ -25,8 +25,12 @@ import { auditTableProof } from '../../protocol/receipt/table/audit.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { devPolicy } from '../../protocol/receipt/trust/trust.ts';
-import { tableAddress } from '../../protocol/table/change.ts';
-import { orderCharges, orderFuelMax, orderGrowthMax } from '../../protocol/table/order-formats.ts';
+import { tableAddress } from '../../protocol/table/encoding/change.ts';
+import {
+  orderCharges,
+  orderFuelMax,
+  orderGrowthMax,
+} from '../../protocol/table/encoding/orders.ts';
 
 const read = (name: string) =>
   readFileSync(new URL(`../../docs/reference/${name}`, import.meta.url));

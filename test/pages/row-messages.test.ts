@@ -20,7 +20,7 @@ import { type TransitionRecord, transitionCodec } from '../../protocol/ledger/ta
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
-import { groupLogCodec } from '../../protocol/table/order-formats.ts';
+import { groupLogCodec } from '../../protocol/table/encoding/orders.ts';
 import { linesOf } from '../support/tables/model.ts';
 import { TableWorld } from '../support/tables/world.ts';
 

@@ -8,19 +8,19 @@ import {
   signedTransactionCodec,
   type Transaction,
 } from '../../protocol/account/transaction.ts';
-import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
+import { concatBytes, hex, sameBytes, textOf, utf8 } from '../../protocol/bytes.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
 import type { AdversaryName } from '../../protocol/job/job.ts';
 import { priceCount } from '../../protocol/ledger/accounts/transaction-price.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
-import { emptyUpdate, jsonValue, plainMessage, textOf } from '../../protocol/machine/value.ts';
+import { emptyUpdate, jsonValue, plainMessage } from '../../protocol/machine/value.ts';
 import { formatCid } from '../../protocol/merkle/blob.ts';
 import { mapEntries, type StateMap } from '../../protocol/merkle/map.ts';
 import { seatIndex } from '../../protocol/replica/epoch.ts';
 import { isWaiting } from '../../protocol/replica/transaction-pool.ts';
-import { tableAddress } from '../../protocol/table/change.ts';
+import { tableAddress } from '../../protocol/table/encoding/change.ts';
 import { featuresOf, type RulesFeatures, versionAt } from '../../protocol/versions.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { builtIn } from '../support/machines/world.ts';

@@ -6,7 +6,7 @@ import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { type TableChange, tableAddress } from '../../protocol/table/change.ts';
+import { type TableChange, tableAddress } from '../../protocol/table/encoding/change.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { centsOf, linesOf, TableHost } from '../support/tables/model.ts';
 import { bankId, endOf } from '../support/tables/world.ts';

@@ -3,7 +3,7 @@ import { parametersFor } from '../../node/validator/runtime/parameters.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
-import { type TableChange, tableAddress } from '../../protocol/table/change.ts';
+import { type TableChange, tableAddress } from '../../protocol/table/encoding/change.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { linesOf, TableHost } from '../support/tables/model.ts';
 import { bankId } from '../support/tables/world.ts';

@@ -1,14 +1,13 @@
 /** Runs the lanes that the ledger orders for machines and tables, without a sandbox. */
 
 import { taskOutcome } from '../../node/validator/runtime/machines/turns.ts';
-import { utf8 } from '../../protocol/bytes.ts';
+import { textOf, utf8 } from '../../protocol/bytes.ts';
 import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { laneTaskOf, runTableLane } from '../../protocol/ledger/tables/run-lane.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
-import { textOf } from '../../protocol/machine/value.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { logging, type Step } from '../support/machines/world.ts';

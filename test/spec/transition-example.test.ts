@@ -7,9 +7,9 @@ import { defaultLossExponent } from '../../node/base/defaults.ts';
 import { laneSubtasks } from '../../protocol/job/split.ts';
 import { turnLossExponent } from '../../protocol/ledger/tasks/task.ts';
 import { defaultAdversary, drawPlan } from '../../protocol/sampling/plan.ts';
+import type { GatherInput } from '../../protocol/table/encoding/rounds.ts';
 import { gather, stepParts } from '../../protocol/table/format.ts';
-import { emptyTableList, pageLimits } from '../../protocol/table/paged/page.ts';
-import type { GatherInput } from '../../protocol/table/round-formats.ts';
+import { emptyTableList, pageLimits } from '../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { type BatchLine, interpret, rootOf, TableHost } from '../support/tables/model.ts';
 

@@ -1,7 +1,7 @@
 /** Gives a typed client its access to a table in memory, which runs the validators' own rules. */
 import { hex } from '../../../protocol/bytes.ts';
 import { readSignedReply, requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
-import { messageFuelMax, roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { messageFuelMax, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { transactionFuel } from '../../base/defaults.ts';

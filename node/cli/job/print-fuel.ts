@@ -2,6 +2,7 @@
 
 import { fees } from '../../../contracts-sim/fees.ts';
 import { prices } from '../../../contracts-sim/prices.ts';
+import { total } from '../../../protocol/big-integers.ts';
 import { zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { instanceFuel } from '../../../protocol/execution/fuel.ts';
 import { itemCount, type Job } from '../../../protocol/job/job.ts';
@@ -10,7 +11,6 @@ import { claimFuel } from '../../../protocol/lane/common.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
-import { total } from '../../../protocol/machine/value.ts';
 import { subtaskCountMax } from '../../../protocol/params.ts';
 import {
   type Audit,

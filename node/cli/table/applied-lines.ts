@@ -1,5 +1,5 @@
 /** The text that reports a batch. It has the program's words, so print it with `printResult`. */
-import { total } from '../../../protocol/machine/value.ts';
+import { total } from '../../../protocol/big-integers.ts';
 import { cutText } from '../../base/text.ts';
 import type { DryRunResult } from '../../client/tables/local/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';

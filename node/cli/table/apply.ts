@@ -2,7 +2,7 @@
 
 import { parseJson } from '../../../protocol/json.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { plainText, shellWord } from '../../base/text.ts';
 import { piecesText } from '../../client/tables/text.ts';

@@ -1,6 +1,6 @@
 /** The options and the status lines for the owners of a table. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { ownerCountMax } from '../../../protocol/table/change.ts';
+import { ownerCountMax } from '../../../protocol/table/encoding/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { OwnerSettings } from '../../client/tables/admin/owners.ts';
 import { controlText } from '../../verifier/tables/control-text.ts';

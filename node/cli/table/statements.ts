@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { statementFileCodec } from '../../../protocol/receipt/table/statement.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { mapLimit } from '../../base/async.ts';
 import { isMissing } from '../../base/system-error.ts';

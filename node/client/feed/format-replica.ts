@@ -2,7 +2,7 @@
 import { textEnd } from '../../../protocol/json.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
-import { emptyTableList } from '../../../protocol/table/paged/page.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { bytesOfLines, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import type { TableSandbox } from '../../program/local-table.ts';

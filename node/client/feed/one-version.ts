@@ -1,6 +1,6 @@
 /** Finds out what one version of a table did, for people to read. */
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
-import { isConversion } from '../../../protocol/table/change.ts';
+import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import { type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { TableSession } from '../tables/session.ts';

@@ -11,7 +11,7 @@ import {
   type TablePage,
   writePageList,
   writePages,
-} from '../../../protocol/table/paged/page.ts';
+} from '../../../protocol/table/legacy/page.ts';
 import { compareKeys, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
 import { mapLimit } from '../../base/async.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../../program/local-table.ts';

@@ -3,15 +3,15 @@ import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { hasLoggedOutcomes, loneOrderLog } from '../../../protocol/receipt/table/rerun.ts';
-import { isConversion } from '../../../protocol/table/change.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
-import { unlessFailed } from '../../../protocol/table/host.ts';
+import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import {
   type GroupLog,
   groupLogCodec,
   orderBytesMax,
-} from '../../../protocol/table/order-formats.ts';
-import { pageLimits } from '../../../protocol/table/paged/page.ts';
+} from '../../../protocol/table/encoding/orders.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { unlessFailed } from '../../../protocol/table/host.ts';
+import { pageLimits } from '../../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';

@@ -1,8 +1,8 @@
 /** A follower's copy of a table, which can change its format from one version to the next. */
 import { sameBytes } from '../../../protocol/bytes.ts';
-import type { TablePage } from '../../../protocol/table/paged/page.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 import { InvalidRow } from '../../../protocol/table/row.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { TableBlobs } from '../../program/local-table.ts';
 import type { VersionName } from '../tables/read/version.ts';
@@ -29,7 +29,7 @@ export async function buildVersion(
   separator: string | null,
 ): Promise<BuiltVersion | null> {
   try {
-    if (isTrieRoot(root)) {
+    if (formatOf({ root }) === 2) {
       const trie = await packedTrieOf(chunks, separator);
       return sameBytes(trie.root, root) ? { trie } : null;
     }
@@ -59,7 +59,7 @@ export class Replica {
   }
 
   #formatOf({ root }: VersionName): FormatReplica {
-    return isTrieRoot(root) ? this.#tries : this.#paged;
+    return formatOf({ root }) === 2 ? this.#tries : this.#paged;
   }
 
   readonly run: FormatReplica['run'] = (at, work, sandbox) =>
@@ -67,11 +67,11 @@ export class Replica {
 
   /** Undefined in format 1. */
   async separatorAt(at: VersionName): Promise<string | null | undefined> {
-    return isTrieRoot(at.root) ? (await this.#tries.trieAt(at)).separator : undefined;
+    return formatOf(at) === 2 ? (await this.#tries.trieAt(at)).separator : undefined;
   }
 
   async isEmpty(at: VersionName): Promise<boolean> {
-    if (!isTrieRoot(at.root)) return sameBytes(at.root, emptyVersion.root);
+    if (formatOf(at) === 1) return sameBytes(at.root, emptyVersion.root);
     return (await this.#tries.trieAt(at)).top === null;
   }
 
@@ -94,7 +94,7 @@ export class Replica {
 
   /** Frees everything that this version does not contain. */
   async keepOnly(at: VersionName): Promise<void> {
-    await this.#paged.keepOnly(isTrieRoot(at.root) ? emptyVersion : at);
+    await this.#paged.keepOnly(formatOf(at) === 2 ? emptyVersion : at);
     await this.#tries.keepOnly(at);
   }
 }

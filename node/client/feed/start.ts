@@ -1,6 +1,6 @@
 /** Finds the position from which a feed continues after a given version. */
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import { emptyTableList } from '../../../protocol/table/paged/page.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { VersionName } from '../tables/read/version.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError } from './source.ts';

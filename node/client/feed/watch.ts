@@ -4,10 +4,10 @@ import {
   requestField,
   type SignedOutcome,
 } from '../../../protocol/receipt/table/signed-outcome.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../protocol/table/transact/message.ts';
 import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import {
   checkedKey,
@@ -158,9 +158,10 @@ async function builtFrom(
   rows: Streamed<TableRow>,
 ): Promise<BuiltVersion> {
   // The head has the right separator, unless the table has been deleted since.
-  const { separator } = isTrieRoot(root)
-    ? ((await source.witness(version, root, [])) ?? (await source.head()).head)
-    : { separator: null };
+  const { separator } =
+    formatOf({ root }) === 2
+      ? ((await source.witness(version, root, [])) ?? (await source.head()).head)
+      : { separator: null };
   if (separator === undefined) throw gapError(`the separator of version ${version}`);
   const built = await buildVersion(linesOfRows(rows), root, separator);
   if (built !== null) return built;

@@ -1,6 +1,7 @@
 /** Formats a capability for the command line and the explorer. */
+
 import { hex } from '../../../protocol/bytes.ts';
-import { builtInAddress } from '../../../protocol/machine/capability.ts';
+import { builtInAddress } from '../../../protocol/crypto/built-in-addresses.ts';
 import type { EntryView } from '../../api-schema/schemas.ts';
 import { plainText } from '../../base/text.ts';
 

@@ -1,11 +1,12 @@
 /** The main loop of an adapter: handles each message to an endpoint, then removes and answers it. */
+
+import { minBigInt } from '../../../protocol/big-integers.ts';
 import { unhex, utf8 } from '../../../protocol/bytes.ts';
 import { reserveOf } from '../../../protocol/machine/update.ts';
 import {
   emptyUpdate,
   jsonValue,
   type Message,
-  minBigInt,
   type OwnedEntry,
   ownedEntryCodec,
   plainMessage,

@@ -5,10 +5,9 @@
  * and a context cannot be decrypted anywhere else. All contexts are padded to the same length, so the
  * length reveals nothing.
  */
-import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
+import { concatBytes, textOf, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { textOf } from '../../../protocol/machine/value.ts';
 import { dataOf, MachineError } from '../../program/machine.ts';
 import { sentJson } from '../../program/machine-json.ts';
 import { base64Url, base64UrlBytes } from '../base64.ts';

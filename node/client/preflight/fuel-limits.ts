@@ -1,5 +1,5 @@
 /** Chooses the fuel limits of a job, based on a measurement. */
-import { minBigInt } from '../../../protocol/machine/value.ts';
+import { minBigInt } from '../../../protocol/big-integers.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import {
   checkLimits,

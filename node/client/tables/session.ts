@@ -7,7 +7,7 @@ import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { type TableChange, tableAddress } from '../../../protocol/table/change.ts';
+import { type TableChange, tableAddress } from '../../../protocol/table/encoding/change.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';

@@ -2,8 +2,8 @@
 import { assert } from '../../../protocol/assert.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
+import { messageFuelMax } from '../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { messageFuelMax } from '../../../protocol/table/round-formats.ts';
 import { quoted } from '../../../protocol/table/row.ts';
 import { type StoredRange, transactLimits } from '../../../protocol/table/transact/message.ts';
 import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';

@@ -1,7 +1,7 @@
 /** The programs of simulated machines, jobs and tables, which run in this process with counted fuel. */
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { StepReply, StepRequest } from '../../../protocol/machine/turn.ts';
+import type { StepReply, StepRequest } from '../../../protocol/execution/step.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
 import { buildProgram } from '../../authoring/build.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';

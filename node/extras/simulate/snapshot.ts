@@ -11,7 +11,7 @@ import {
   type StateMap,
 } from '../../../protocol/merkle/map.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import { formatOf } from '../../../protocol/table/round-formats.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { demand, SimulationError } from './error.ts';
 
 export type BlockState = {

@@ -9,9 +9,9 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { changeTable } from '../../../protocol/ledger/tables/tables.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
-import { readPageList, readPages } from '../../../protocol/table/paged/page.ts';
-import { roundCountMax } from '../../../protocol/table/round-formats.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
+import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
+import { readPageList, readPages } from '../../../protocol/table/legacy/page.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import { refusalsIn } from '../../client/tables/read/read.ts';

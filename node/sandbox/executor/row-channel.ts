@@ -2,16 +2,16 @@
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { isKey, keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
 import {
-  type KeySample,
-  lookAheadCount,
-  sampledKeyCountMax,
-} from '../../../protocol/table/transact/look-ahead.ts';
-import {
   keyBytes,
   rangeCost,
   rangeQueryOf,
   rowCost,
 } from '../../../protocol/table/transact/message.ts';
+import {
+  type KeySample,
+  lookAheadCount,
+  sampledKeyCountMax,
+} from '../../../protocol/table/transact/prefetch/look-ahead.ts';
 import type {
   RowWrite,
   SequenceResult,

@@ -1,8 +1,8 @@
 /** Runs whole turns of machines in a sandbox process, which loads this file for its first turn. */
-import { utf8 } from '../../../protocol/bytes.ts';
+import { textOf, utf8 } from '../../../protocol/bytes.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { encodedTurns } from '../../../protocol/machine/shared-lane.ts';
-import { type OwnedEntry, textOf } from '../../../protocol/machine/value.ts';
+import type { OwnedEntry } from '../../../protocol/machine/value.ts';
 import { askEntries, askedKeyCountMax, isEntryKey } from './entry-channel.ts';
 import { render } from './program.ts';
 import type { TaskHost } from './run-task.ts';

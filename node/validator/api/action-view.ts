@@ -8,7 +8,7 @@ import {
 } from '../../../protocol/ledger/tables/owners.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import { conversionRequest } from '../../../protocol/table/change.ts';
+import { conversionRequest } from '../../../protocol/table/encoding/change.ts';
 
 function plain(value: unknown, name = ''): unknown {
   if (typeof value === 'bigint') return `${value}`;

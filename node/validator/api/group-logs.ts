@@ -8,7 +8,7 @@ import {
   type GroupLog,
   groupLogCodec,
   logBytesMax,
-} from '../../../protocol/table/order-formats.ts';
+} from '../../../protocol/table/encoding/orders.ts';
 import { bytesType } from '../../api-schema/schemas.ts';
 import { abortable } from '../../base/async.ts';
 import { places } from './body.ts';

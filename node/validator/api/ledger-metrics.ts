@@ -4,7 +4,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type EndedOrder, orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import { recent } from '../../../protocol/lru.ts';
-import { notSmallCode } from '../../../protocol/table/order-formats.ts';
+import { notSmallCode } from '../../../protocol/table/encoding/orders.ts';
 import type { TableSpace } from '../../api-schema/schemas.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';

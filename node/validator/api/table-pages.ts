@@ -19,16 +19,17 @@ import {
 } from '../../../protocol/merkle/tree.ts';
 import { mapPaced, type Paced } from '../../../protocol/pace.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import {
   decodePageList,
   emptyTableList,
   indexPages,
   pageCodec,
   type TablePage,
-} from '../../../protocol/table/paged/page.ts';
-import { placeOf } from '../../../protocol/table/paged/step.ts';
-import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
-import { isTrieRoot, nodeWork, TrieNode } from '../../../protocol/table/trie/node.ts';
+} from '../../../protocol/table/legacy/page.ts';
+import { placeOf } from '../../../protocol/table/legacy/step.ts';
+import { nodeWork, TrieNode } from '../../../protocol/table/trie/node.ts';
 import {
   linesOfPage,
   outlineQuery,
@@ -177,8 +178,7 @@ export function tableReader({ tables }: ApiParts['node']) {
   const reader = {
     trie,
     witness: (asked: WantedTrie, signal: AbortSignal): Promise<Uint8Array> => {
-      if (!isTrieRoot(asked.root))
-        throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 1 });
+      if (formatOf(asked) === 1) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 1 });
       return provided(asked, tables.witness(asked, signal));
     },
     /** The pages of a version in either format. */
@@ -187,7 +187,7 @@ export function tableReader({ tables }: ApiParts['node']) {
       root: Uint8Array,
       signal: AbortSignal,
     ): Promise<IndexedPages> => {
-      if (!isTrieRoot(root)) return (await reader.list(table, root, signal)).pages;
+      if (formatOf({ root }) === 1) return (await reader.list(table, root, signal)).pages;
       return (
         outlines.get(hex(root)) ??
         provided(
@@ -197,7 +197,8 @@ export function tableReader({ tables }: ApiParts['node']) {
       );
     },
     list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal): Promise<PageList> => {
-      if (isTrieRoot(root)) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 2 });
+      if (formatOf({ root }) === 2)
+        throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 2 });
       const known = lists.get(hex(root));
       if (known !== undefined) return known;
       const bytes = sameBytes(root, emptyTableList.cid)
@@ -209,7 +210,7 @@ export function tableReader({ tables }: ApiParts['node']) {
     },
     page: async (table: Uint8Array, root: Uint8Array, page: TablePage, signal: AbortSignal) => {
       const { cid, prefix, bytes } = page;
-      if (isTrieRoot(root))
+      if (formatOf({ root }) === 2)
         return linesOfPage(await trie({ table, root, queries: [pageQuery(page)] }, signal), page);
       return bytes === 0
         ? new Uint8Array(0)

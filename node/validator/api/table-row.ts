@@ -2,10 +2,10 @@
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { issueRowProof, issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
-import { rowInPage } from '../../../protocol/table/paged/page.ts';
+import { rowInPage } from '../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, quoted, textAt } from '../../../protocol/table/row.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { allPaths, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.ts';
@@ -61,7 +61,7 @@ export function readRow(
   wanted: WantedRow,
   signal: AbortSignal,
 ): Promise<FoundRow> {
-  return (isTrieRoot(wanted.head.root) ? trieRow : pagedRow)(reader, wanted, signal);
+  return (formatOf(wanted.head) === 2 ? trieRow : pagedRow)(reader, wanted, signal);
 }
 
 /** Whether `key` ends with the table's separator, and some row begins with it. */
@@ -82,7 +82,7 @@ export async function firstKeys(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { root } = head;
-  if (!isTrieRoot(root)) {
+  if (formatOf({ root }) === 1) {
     const page = (await reader.pages(table, root, signal)).at(0);
     return linesOfBytes(await reader.page(table, root, page!, signal)).map((line) => textAt(line));
   }

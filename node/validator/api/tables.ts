@@ -24,9 +24,8 @@ import {
   issueTransitionReceipt,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
-import { formatOf } from '../../../protocol/table/round-formats.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
@@ -184,7 +183,7 @@ function tableView({
 
 /** An empty list must not hide refused messages. For a group in format 1, that is released behavior. */
 function refusalsOf({ refusals, refused, root }: TransitionRecord): Uint8Array | null {
-  if (refusals === null && refused > 0 && isTrieRoot(root))
+  if (refusals === null && refused > 0 && formatOf({ root }) === 2)
     unknown('no list of these refusals: ask for the refusals or the outcomes of each order');
   return refusals;
 }

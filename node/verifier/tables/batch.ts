@@ -1,7 +1,7 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/bytes.ts';
 import { nonJsonType, parseJson } from '../../../protocol/json.ts';
-import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
+import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import {
   bytesOfLines,
   InvalidRow,

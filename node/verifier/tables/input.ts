@@ -28,6 +28,7 @@ import {
   isTableProof,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import {
   pageCodec,
   pageLimits,
@@ -35,7 +36,7 @@ import {
   splitPage,
   type TablePage,
   writePages,
-} from '../../../protocol/table/paged/page.ts';
+} from '../../../protocol/table/legacy/page.ts';
 import {
   bytesOfLines,
   compareKeys,
@@ -43,7 +44,6 @@ import {
   parseJsonText,
   valueText,
 } from '../../../protocol/table/row.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { oneLine } from '../../base/text.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { driveTable, TableBlobs } from '../../program/local-table.ts';
@@ -166,7 +166,7 @@ type VersionLayout = { readonly pages: readonly TablePage[]; readonly trie?: Tri
 
 /** Null unless the list of a side file matches the root. */
 export function savedLayout(root: Uint8Array, list: Uint8Array): VersionLayout | null {
-  if (isTrieRoot(root)) return readOutline(root, list);
+  if (formatOf({ root }) === 2) return readOutline(root, list);
   return verifyListBlob(root, list) === null ? null : { pages: pagesOfList(root, list) };
 }
 

@@ -1,5 +1,5 @@
 /** Reads the pages of a table's version in order. */
-import type { TablePage } from '../../../protocol/table/paged/page.ts';
+import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 
 /** Number of pages that are fetched concurrently. */
 const aheadCount = 8;

@@ -2,7 +2,7 @@
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 
 type ProvedBatch = Extract<ProvedOfTable, { kind: 'transition' | 'outcome' }>;
 
@@ -15,7 +15,7 @@ const advice = 'ask for the outcome proof of the transaction that matters';
 
 /** The receipt of a whole group does not say which of its orders had transactions. */
 export function mayHaveTransactions({ record, order }: ProvedBatch): boolean {
-  return order === undefined ? isGroup(record) && isTrieRoot(record.root) : Boolean(order.outcomes);
+  return order === undefined ? isGroup(record) && formatOf(record) === 2 : Boolean(order.outcomes);
 }
 
 export function isAllRefused({ outcome, messages, refused }: TransitionRecord): boolean {

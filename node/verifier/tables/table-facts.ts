@@ -11,7 +11,7 @@ import {
   type ProvedOrder,
 } from '../../../protocol/receipt/table/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { isConversion } from '../../../protocol/table/change.ts';
+import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import { counted, oneLine } from '../../base/text.ts';
 import type { Fact, PartAccount } from '../evidence.ts';
 import { accountText } from '../submitters.ts';

@@ -12,7 +12,7 @@ import {
   versionRangeText,
 } from '../../../protocol/receipt/table/history.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { isConversion } from '../../../protocol/table/change.ts';
+import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import { counted, oneLine } from '../../base/text.ts';
 import {
   type CopyComparison,

@@ -14,7 +14,7 @@ import {
 } from '../../../protocol/receipt/table/audit.ts';
 import { hasSignedRequest } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
-import { isConversion } from '../../../protocol/table/change.ts';
+import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import { textOfBytes } from '../../../protocol/table/row.ts';
 import { counted } from '../../base/text.ts';
 import { VerifyError } from '../error.ts';

@@ -16,7 +16,7 @@ import { wrongAnswer } from '../../../node/verifier/tables/error.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import { groupLogCodec } from '../../../protocol/table/order-formats.ts';
+import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
 
 /** One batch can have many thousands of messages for a row. */
 const shownCountMax = 20;

@@ -1,10 +1,12 @@
 /** The machines implemented by the ledger itself: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
 
 import { mark } from '../../assert.ts';
+import { minBigInt } from '../../big-integers.ts';
 import { hex, sameBytes, unhex, utf8 } from '../../bytes.ts';
+import { type BuiltInName, builtInAddress } from '../../crypto/built-in-addresses.ts';
 import { hash } from '../../crypto/hash.ts';
 import { adversaryShares, jobId } from '../../job/job.ts';
-import { type BuiltInName, builtInAddress, madeBy } from '../../machine/capability.ts';
+import { madeBy } from '../../machine/capability.ts';
 import {
   asText,
   asTexts,
@@ -16,7 +18,6 @@ import {
   parseFields,
   within,
 } from '../../machine/json.ts';
-import { batchFuelMax } from '../../machine/turn.ts';
 import { depositOf, isReserved, reserveOf } from '../../machine/update.ts';
 import {
   type Batch,
@@ -26,13 +27,12 @@ import {
   keyShape,
   type Message,
   methodsShape,
-  minBigInt,
   plainMessage,
   tagShape,
   valueCapabilityCountMax,
 } from '../../machine/value.ts';
 import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
-import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
+import { batchFuelMax, itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
 import { logAdmin } from '../events.ts';
 import { jobEscrow } from '../jobs/order.ts';
 import { enqueue } from '../tasks/queue.ts';

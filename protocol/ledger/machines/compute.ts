@@ -1,7 +1,7 @@
 /** Orders and ends the two jobs of a call to the built-in `compute` machine. */
-import { utf8 } from '../../bytes.ts';
+import { textOf, utf8 } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
-import { jsonValue, textBytesMax, textOf } from '../../machine/value.ts';
+import { jsonValue, textBytesMax } from '../../machine/value.ts';
 import type { BlockContext } from '../context.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';

@@ -1,7 +1,9 @@
 /** Applies updates, and delivers their batches or returns them to their senders. */
 import { mark } from '../../assert.ts';
+import { minBigInt, total } from '../../big-integers.ts';
 import { hex, sameBytes } from '../../bytes.ts';
-import { allows, type BuiltInName, builtInAt, publicContext } from '../../machine/capability.ts';
+import type { BuiltInName } from '../../crypto/built-in-addresses.ts';
+import { allows, builtInAt, publicContext } from '../../machine/capability.ts';
 import { Unexpected } from '../../machine/json.ts';
 import { accountFor, depositOf, type Received, reserveOf } from '../../machine/update.ts';
 import {
@@ -9,10 +11,8 @@ import {
   type Capability,
   jsonValue,
   type Message,
-  minBigInt,
   type OwnedEntry,
   plainMessage,
-  total,
   type Update,
 } from '../../machine/value.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';

@@ -1,5 +1,5 @@
 /** Ends batches whose handling hit a bug, so that the same bug is not triggered repeatedly. */
-import { total } from '../../machine/value.ts';
+import { total } from '../../big-integers.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
 import { failureOf, giveBack } from './delivery.ts';
 import { removeWaiting } from './inbox.ts';

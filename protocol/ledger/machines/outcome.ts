@@ -1,10 +1,11 @@
 /** Decides whether a batch may join a turn, and applies the batch's outcome. */
 
-import { builtInAddress } from '../../machine/capability.ts';
-import { type BatchOutcome, batchFuelMax, type TurnInput } from '../../machine/turn.ts';
+import { builtInAddress } from '../../crypto/built-in-addresses.ts';
+import type { BatchOutcome, TurnInput } from '../../machine/turn.ts';
 import { costOf, spendable } from '../../machine/update.ts';
 import type { Batch } from '../../machine/value.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { batchFuelMax } from '../../params.ts';
 import { logAdmin } from '../events.ts';
 import { enqueue } from '../tasks/queue.ts';
 import type { TurnTask } from '../tasks/store.ts';

@@ -2,6 +2,7 @@
 
 import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
+import { addressShape, tokensShape } from '../../codec/common.ts';
 import {
   bool,
   extended,
@@ -19,14 +20,7 @@ import { adversaryShares } from '../../job/job.ts';
 import { hintsShape } from '../../machine/shared-lane.ts';
 import { detailShape } from '../../machine/turn.ts';
 import type { Owner } from '../../machine/update.ts';
-import {
-  addressShape,
-  type Batch,
-  batchCodec,
-  methodsShape,
-  ownedEntryCodec,
-  tokensShape,
-} from '../../machine/value.ts';
+import { type Batch, batchCodec, methodsShape, ownedEntryCodec } from '../../machine/value.ts';
 import { digestBytes, heightMax, lossExponentMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { machinePrice } from '../contract-calls.ts';

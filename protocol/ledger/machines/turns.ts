@@ -29,7 +29,7 @@ import {
   sharedBatchCountMax,
   type TurnOutcome,
 } from '../../machine/shared-lane.ts';
-import { batchFuelMax, turnResultCodec } from '../../machine/turn.ts';
+import { turnResultCodec } from '../../machine/turn.ts';
 import type { Batch } from '../../machine/value.ts';
 import {
   batchWeight,
@@ -39,6 +39,7 @@ import {
   updateFee,
   updateWeight,
 } from '../../machine/weight.ts';
+import { batchFuelMax } from '../../params.ts';
 import type { BlockContext } from '../context.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
 import type { JobRecord } from '../job-record.ts';

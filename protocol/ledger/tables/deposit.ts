@@ -1,15 +1,15 @@
 /** The deposit of a table, and the limit on the size of all tables. */
 
 import { mark } from '../../assert.ts';
-import { emptyTableList } from '../../table/paged/page.ts';
 import {
-  formatOf,
+  formatOfSize,
   listEntryCost,
   rowWeight,
   type TableOutcomeSize,
   type TableSize,
   tableBytesMax,
-} from '../../table/round-formats.ts';
+} from '../../table/encoding/rounds.ts';
+import { emptyTableList } from '../../table/legacy/page.ts';
 import { trieBytesMax } from '../../table/trie/node.ts';
 import { defaultTableBytes } from '../genesis.ts';
 import type { TaskLedger } from '../tasks/store.ts';
@@ -28,18 +28,18 @@ export function sizeOf({ root, pages, rows, bytes }: TableSize): TableSize {
 /** Whether the value of a job describes a version of this format. @see spec/protocol/trie.md Z107 */
 export function hasFormat(size: TableOutcomeSize, format: 1 | 2): boolean {
   mark('Z107');
-  const hasFields = formatOf(size) === format && 'patch' in size === (format === 2);
+  const hasFields = formatOfSize(size) === format && 'patch' in size === (format === 2);
   return hasFields && size.bytes <= bytesMaxOf(size);
 }
 
 function bytesMaxOf(size: TableSize): number {
-  return formatOf(size) === 2 ? trieBytesMax : tableBytesMax;
+  return formatOfSize(size) === 2 ? trieBytesMax : tableBytesMax;
 }
 
 /** Empty pages count too, because keys can be chosen to create many of them. */
 function storedBytes(size: TableSize): number {
   const { pages, rows, bytes } = size;
-  if (formatOf(size) === 1) return bytes + listEntryCost * (pages - 1);
+  if (formatOfSize(size) === 1) return bytes + listEntryCost * (pages - 1);
   mark('Z105');
   return bytes + rowWeight * rows;
 }

@@ -6,8 +6,8 @@ import { mark } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { extended, list, nullable, oneOf, type ShapeOf, struct } from '../../codec/schema.ts';
-import { isConversion } from '../../table/change.ts';
-import { cidShape, countShape } from '../../table/round-formats.ts';
+import { isConversion } from '../../table/encoding/change.ts';
+import { cidShape, countShape } from '../../table/encoding/rounds.ts';
 import type { StateCursor } from '../state.ts';
 import { type TransitionRecord, tableStore, transitionCountMax } from './store.ts';
 

@@ -1,13 +1,12 @@
 /** The job of a group: chooses its orders, and applies its result. */
 
 import { mark } from '../../assert.ts';
+import { minBigInt, total } from '../../big-integers.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
-import { minBigInt, total } from '../../machine/value.ts';
 import { slowItemMsMax } from '../../params.ts';
-import { largeOrderLimits } from '../../table/limits.ts';
 import {
   type GroupResult,
   groupOrderCountMax,
@@ -20,8 +19,9 @@ import {
   orderLimitsOf,
   orderMessageCountMax,
   type TableOrder,
-} from '../../table/order-formats.ts';
-import { formatOf } from '../../table/round-formats.ts';
+} from '../../table/encoding/orders.ts';
+import { formatOfSize } from '../../table/encoding/rounds.ts';
+import { largeOrderLimits } from '../../table/limits.ts';
 import type { BlockContext } from '../context.ts';
 import { rulesOfLane } from '../job-record.ts';
 import { planOf } from '../jobs/draw.ts';
@@ -111,7 +111,7 @@ export function orderGroup(
       price,
       rate: price * BigInt(perLane),
       room: roomFor(ledger, head),
-      ...(rules.features.largeOrders && { format: formatOf(head), patch: head.patch ?? null }),
+      ...(rules.features.largeOrders && { format: formatOfSize(head), patch: head.patch ?? null }),
       ...(createdMs !== undefined && { owners: controlOf(head).owners, createdMs }),
     },
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),

@@ -3,9 +3,9 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
+import { orderFuelMax } from '../../table/encoding/orders.ts';
+import { roundCountMax, type TableSize } from '../../table/encoding/rounds.ts';
 import { tableFailure } from '../../table/failure.ts';
-import { orderFuelMax } from '../../table/order-formats.ts';
-import { roundCountMax, type TableSize } from '../../table/round-formats.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { sizeOf, tableDepositOf } from './deposit.ts';
 import { splitGroup } from './group-split.ts';

@@ -1,17 +1,17 @@
 /** Ends orders: settles their budgets, and writes their outcomes and the record of their group. */
 
 import { mark } from '../../assert.ts';
+import { minBigInt, total } from '../../big-integers.ts';
 import { sameBytes } from '../../bytes.ts';
-import { minBigInt, total } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
-import { tableFailure } from '../../table/failure.ts';
 import {
   noSuccessCode,
   notSmallCode,
   type OrderResult,
   orderCharges,
   type TableOrder,
-} from '../../table/order-formats.ts';
+} from '../../table/encoding/orders.ts';
+import { tableFailure } from '../../table/failure.ts';
 import { payTurn } from '../task-payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';

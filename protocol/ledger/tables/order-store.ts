@@ -3,6 +3,7 @@
 import { assert } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
+import { addressShape, tokensShape } from '../../codec/common.ts';
 import {
   bool,
   extendedEither,
@@ -15,9 +16,7 @@ import {
   union,
 } from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
-import { addressShape, tokensShape } from '../../machine/value.ts';
 import { digestBytes, heightMax, seatCountMax, timeMsMax } from '../../params.ts';
-import { largeOrderLimits } from '../../table/limits.ts';
 import {
   batchTagShape,
   type GroupLog,
@@ -30,8 +29,9 @@ import {
   orderShape,
   outcomesField,
   type TableOrder,
-} from '../../table/order-formats.ts';
-import { countShape } from '../../table/round-formats.ts';
+} from '../../table/encoding/orders.ts';
+import { countShape } from '../../table/encoding/rounds.ts';
+import { largeOrderLimits } from '../../table/limits.ts';
 import type { StateCursor } from '../state.ts';
 import { uint64Big } from '../state.ts';
 import { queuedCountMax, transitionShape } from './store.ts';

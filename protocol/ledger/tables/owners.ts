@@ -8,17 +8,17 @@
 import { code, mark } from '../../assert.ts';
 import { concatBytes, hex, sameBytes, utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
+import { addressShape } from '../../codec/common.ts';
 import { list, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { hash } from '../../crypto/hash.ts';
-import { addressShape } from '../../machine/value.ts';
 import { timeMsMax } from '../../params.ts';
 import {
   isConversion,
   ownerCountMax,
   type TableChangeOf,
   tableChangeShape,
-} from '../../table/change.ts';
-import { formatOf } from '../../table/round-formats.ts';
+} from '../../table/encoding/change.ts';
+import { formatOfSize } from '../../table/encoding/rounds.ts';
 import { logAdmin } from '../events.ts';
 import type { StateCursor } from '../state.ts';
 import type { TaskLedger } from '../tasks/store.ts';
@@ -89,7 +89,7 @@ export function bulkFault(
 }
 
 export function conversionFault(head: TableHead, request: TransitionRequest): string | null {
-  return isConversion(request) && formatOf(head) === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
+  return isConversion(request) && formatOfSize(head) === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
 }
 
 /** Identifies everything that `configure` can replace. @see spec/protocol/table.md Z166 */

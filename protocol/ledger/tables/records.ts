@@ -1,7 +1,7 @@
 /** Writes the records of transitions, and the heads of the versions that they make. */
 
 import { mark } from '../../assert.ts';
-import type { TableSize } from '../../table/round-formats.ts';
+import type { TableSize } from '../../table/encoding/rounds.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { resize, sizeOf } from './deposit.ts';
 import { advanceEras } from './eras.ts';

@@ -1,14 +1,14 @@
 /** What the seats of one lane compute for a gather, a step or a group. */
 
 import { mark } from '../../assert.ts';
-import { minBigInt, total } from '../../machine/value.ts';
+import { minBigInt, total } from '../../big-integers.ts';
+import { type GroupLog, groupResultCodec } from '../../table/encoding/orders.ts';
+import { callBaseFuel, gatheredCodec } from '../../table/encoding/rounds.ts';
 import { gather, stepParts } from '../../table/format.ts';
 import { runGroup } from '../../table/group.ts';
 import type { TableWork } from '../../table/host.ts';
 import { unlessFailed } from '../../table/host.ts';
-import { type GroupLog, groupResultCodec } from '../../table/order-formats.ts';
-import { type PageLimits, pageLimits } from '../../table/paged/page.ts';
-import { callBaseFuel, gatheredCodec } from '../../table/round-formats.ts';
+import { type PageLimits, pageLimits } from '../../table/legacy/page.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
 import { groupLogOf } from './order-store.ts';

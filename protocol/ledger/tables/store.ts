@@ -1,6 +1,7 @@
 /** What the state stores about tables, and under which keys. */
 import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
+import { addressShape, tokensShape } from '../../codec/common.ts';
 import {
   bool,
   extended,
@@ -13,7 +14,6 @@ import {
   union,
 } from '../../codec/schema.ts';
 import { uint64 } from '../../crypto/hash.ts';
-import { addressShape, tokensShape } from '../../machine/value.ts';
 import { heightMax, seatCountMax, timeMsMax } from '../../params.ts';
 import {
   tableBatchFields,
@@ -22,7 +22,7 @@ import {
   tableSettingFields,
   tableTermFields,
   transitionRequestFields,
-} from '../../table/change.ts';
+} from '../../table/encoding/change.ts';
 import {
   cidShape,
   countShape,
@@ -30,7 +30,7 @@ import {
   roundCountMax,
   tableFailureShape,
   tableSizeFields,
-} from '../../table/round-formats.ts';
+} from '../../table/encoding/rounds.ts';
 import { separatorShape } from '../../table/trie/path.ts';
 import type { StateCursor } from '../state.ts';
 

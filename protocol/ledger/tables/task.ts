@@ -1,24 +1,23 @@
 /** The jobs of a transition, with their fuel limits and deadlines. */
 
 import { mark } from '../../assert.ts';
+import { minBigInt } from '../../big-integers.ts';
 import type { Job } from '../../job/job.ts';
-import { batchFuelMax } from '../../machine/turn.ts';
-import { minBigInt } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
-import { fuelMax, slowItemMsMax, tableRewriterVersion } from '../../params.ts';
-import { isConversion } from '../../table/change.ts';
-import { byteFuel } from '../../table/limits.ts';
-import { groupLimits, largeGroupLimits } from '../../table/order-formats.ts';
+import { batchFuelMax, fuelMax, slowItemMsMax, tableRewriterVersion } from '../../params.ts';
+import { isConversion } from '../../table/encoding/change.ts';
+import { groupLimits, largeGroupLimits } from '../../table/encoding/orders.ts';
 import {
   callBaseFuel,
-  formatOf,
+  formatOfSize,
   type Gathered,
   type GatherInput,
   listEntryCost,
   pageCountMax,
   partCountMax,
   roundBytesMax,
-} from '../../table/round-formats.ts';
+} from '../../table/encoding/rounds.ts';
+import { byteFuel } from '../../table/limits.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
 import type { TableHead, TableRun, TransitionRequest } from './store.ts';
@@ -55,7 +54,7 @@ type BulkRequest = Pick<TransitionRequest, 'batch' | 'each' | 'isEdit' | 'fuel'>
 
 /** The format of the version that a bulk batch makes. */
 export function formatAfter(head: TableHead, request: BulkRequest): 1 | 2 {
-  return isConversion(request) ? 2 : formatOf(head);
+  return isConversion(request) ? 2 : formatOfSize(head);
 }
 
 /** The further input of each gather of a transition that makes format 2. */
@@ -107,7 +106,7 @@ export function stepTask(
   const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
   const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
   const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };
-  const trie = formatOf(gathered) === 2 && { root };
+  const trie = formatOfSize(gathered) === 2 && { root };
   return { kind: 'step', job, table, input: { ...input, ...trie }, parts };
 }
 

@@ -13,11 +13,16 @@
  * here depends on the ledger's code for machines or tables.
  */
 import { mark } from '../../assert.ts';
+import { builtInAddress } from '../../crypto/built-in-addresses.ts';
 import { zeroDigest } from '../../crypto/hash.ts';
 import type { Job } from '../../job/job.ts';
-import { builtInAddress } from '../../machine/capability.ts';
-import { batchFuelMax } from '../../machine/turn.ts';
-import { costTableVersion, protocolVersion, rewriterVersion, waveCountMin } from '../../params.ts';
+import {
+  batchFuelMax,
+  costTableVersion,
+  protocolVersion,
+  rewriterVersion,
+  waveCountMin,
+} from '../../params.ts';
 import { featuresOf } from '../../versions.ts';
 import type { BlockContext } from '../context.ts';
 import type { TaskLedger } from './store.ts';

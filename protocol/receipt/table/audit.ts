@@ -31,10 +31,10 @@ import {
 } from '../../ledger/tables/store.ts';
 import { blobCid, cidDigest, isCid } from '../../merkle/blob.ts';
 import { verifyInclusion } from '../../merkle/list.ts';
-import { tableAddress } from '../../table/change.ts';
+import { tableAddress } from '../../table/encoding/change.ts';
+import { formatOf } from '../../table/encoding/format.ts';
 import { pathOf } from '../../table/holders.ts';
-import { isUnder, pageCodec, rowInPage } from '../../table/paged/page.ts';
-import { formatOf } from '../../table/round-formats.ts';
+import { isUnder, pageCodec, rowInPage } from '../../table/legacy/page.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {

@@ -1,7 +1,7 @@
 /** The format of a table's history: the evidence of how each version after a given one was made. */
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, extended, list, type ShapeOf, text, uint } from '../../codec/schema.ts';
-import { cidShape, countShape } from '../../table/round-formats.ts';
+import { cidShape, countShape } from '../../table/encoding/rounds.ts';
 import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 

@@ -17,7 +17,7 @@ import {
 } from '../../ledger/tables/eras.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
-import { isConversion } from '../../table/change.ts';
+import { isConversion } from '../../table/encoding/change.ts';
 import { frontVersion } from '../magic.ts';
 import { auditStateProof, type StateAudit, type StateAuditOptions } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';

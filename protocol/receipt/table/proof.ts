@@ -1,10 +1,10 @@
 /** The format that proves a row of a table or its absence, a range, a transition, an order, or one outcome. */
 import { type Codec, codec } from '../../codec/codec.ts';
+import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
-import { sizedText } from '../../machine/value.ts';
 import { inclusionProof, listProofShape } from '../../merkle/list.ts';
-import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/paged/page.ts';
-import { pageCountMax } from '../../table/round-formats.ts';
+import { pageCountMax } from '../../table/encoding/rounds.ts';
+import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/legacy/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { type OrderOutcomes, outcomeLeaves } from '../../table/transact/outcomes.ts';
 import { frontVersion } from '../magic.ts';

@@ -1,7 +1,7 @@
 /** Reads a range of rows from the witness in a proof, and finds out whether further rows follow. */
 import { mark } from '../../assert.ts';
+import { sizedText } from '../../codec/common.ts';
 import { bool, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
-import { sizedText } from '../../machine/value.ts';
 import { rowKeyBytesMax, textAt } from '../../table/row.ts';
 import { rangeSpan } from '../../table/trie/path.ts';
 import { grains, pathQuery, select, spanQuery, type TrieQuery } from '../../table/trie/view.ts';

@@ -6,20 +6,20 @@ import { isGroup } from '../../ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../ledger/tables/store.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
-import { type TableFailure, tableFailure } from '../../table/failure.ts';
-import { runGroup } from '../../table/group.ts';
-import { type TableWork, unlessFailed } from '../../table/host.ts';
+import { formatOf } from '../../table/encoding/format.ts';
 import {
   type GroupLog,
   type GroupResult,
   groupLogCodec,
   noSuccessCode,
   orderBytesMax,
-} from '../../table/order-formats.ts';
-import { type PageLimits, pageLimits } from '../../table/paged/page.ts';
-import { tableBytesMax } from '../../table/round-formats.ts';
+} from '../../table/encoding/orders.ts';
+import { tableBytesMax } from '../../table/encoding/rounds.ts';
+import { type TableFailure, tableFailure } from '../../table/failure.ts';
+import { runGroup } from '../../table/group.ts';
+import { type TableWork, unlessFailed } from '../../table/host.ts';
+import { type PageLimits, pageLimits } from '../../table/legacy/page.ts';
 import { runTransition, type TransitionResult } from '../../table/table.ts';
-import { isTrieRoot } from '../../table/trie/node.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { ProvedOrder } from './audit.ts';
 
@@ -61,7 +61,7 @@ export function* rerunRecord(
 
 /** A single order needs no log: prices and room can only cause failures that are not rerun. */
 export function loneOrderLog({ table, record }: RecordedRun, lines: Uint8Array): GroupLog {
-  const trie = isTrieRoot(record.root) && { format: 2, patch: null };
+  const trie = formatOf(record) === 2 && { format: 2, patch: null };
   return {
     terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax, ...trie },
     orders: [{ ...record, lines, program: record.program!, expected: null, budget: 0n }],

@@ -7,10 +7,11 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
+import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
-import { sizedText } from '../../machine/value.ts';
 import { inclusionProof, listProofShape } from '../../merkle/list.ts';
+import { countShape, pageCountMax } from '../../table/encoding/rounds.ts';
 import { pathOf } from '../../table/holders.ts';
 import {
   isUnder,
@@ -19,8 +20,7 @@ import {
   pageLimits,
   pageShape,
   type TablePage,
-} from '../../table/paged/page.ts';
-import { countShape, pageCountMax } from '../../table/round-formats.ts';
+} from '../../table/legacy/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {

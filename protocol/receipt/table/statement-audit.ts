@@ -5,7 +5,7 @@ import { tryDecode } from '../../codec/codec.ts';
 import { quorum } from '../../consensus/seats.ts';
 import { portableSuite } from '../../crypto/signature.ts';
 import { verifyInclusion } from '../../merkle/list.ts';
-import { tableAddress } from '../../table/change.ts';
+import { tableAddress } from '../../table/encoding/change.ts';
 import { InvalidRow, keyText, linesOfBytes, parseJsonText, valueText } from '../../table/row.ts';
 import { checkFinality, checkNetwork, type Finality, type Network } from '../finality.ts';
 import { frontVersion } from '../magic.ts';

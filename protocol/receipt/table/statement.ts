@@ -8,6 +8,7 @@
 import { mark } from '../../assert.ts';
 import { compareBytes, concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
+import { addressShape, sizedText } from '../../codec/common.ts';
 import {
   bool,
   bytesUpTo,
@@ -24,7 +25,6 @@ import { hash } from '../../crypto/hash.ts';
 import { signedMessage } from '../../crypto/signature.ts';
 import { genesisCodec } from '../../ledger/genesis.ts';
 import { headerShape } from '../../ledger/header.ts';
-import { addressShape, sizedText } from '../../machine/value.ts';
 import { listProofShape } from '../../merkle/list.ts';
 import { mapProofShape } from '../../merkle/proof.ts';
 import { blobBlockBytes, digestBytes, heightMax, timeMsMax } from '../../params.ts';
@@ -33,9 +33,9 @@ import {
   ownerCountMax,
   tableNameShape,
   tableTermFields,
-} from '../../table/change.ts';
-import { pageLimits } from '../../table/paged/page.ts';
-import { cidShape, countShape, pageCountMax } from '../../table/round-formats.ts';
+} from '../../table/encoding/change.ts';
+import { cidShape, countShape, pageCountMax } from '../../table/encoding/rounds.ts';
+import { pageLimits } from '../../table/legacy/page.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
 import { grains, select, spanQuery } from '../../table/trie/view.ts';
 import { viewOfWitness, witnessRowCount } from '../../table/trie/witness.ts';

@@ -1,7 +1,7 @@
 /** Runs one transaction: answers its reads, checks its output, and prices both. */
 import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
-import type { StepReply } from '../../machine/turn.ts';
+import type { StepReply } from '../../execution/step.ts';
 import { canonicalPair, canonicalValue } from '../canonical.ts';
 import { tableReasonLengthMax } from '../failure.ts';
 import { byteFuel, levelFuel } from '../limits.ts';

@@ -16,17 +16,17 @@
  */
 import { assert, mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
+import type { GroupLog, TableOrder } from '../encoding/orders.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
 import { encodeLines } from '../lines.ts';
-import type { GroupLog, TableOrder } from '../order-formats.ts';
 import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
-import { type KeySample, sharedPatterns } from './look-ahead.ts';
 import { keyBytes, type TransactCost } from './message.ts';
 import { hashOutcomes, isApplied } from './outcomes.ts';
-import { OrderPrefetcher } from './prefetch.ts';
+import { type KeySample, sharedPatterns } from './prefetch/look-ahead.ts';
+import { OrderPrefetcher } from './prefetch/prefetch.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
 import type { PrefetchedRow, SequenceResult } from './sequence.ts';
 

@@ -3,14 +3,6 @@ import { textEnd } from '../../json.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { utf8Length } from '../row.ts';
 import {
-  KeyGuesser,
-  type KeySample,
-  lookAheadCount,
-  Scout,
-  type ScoutingRun,
-  sampledKeyCountMax,
-} from './look-ahead.ts';
-import {
   type MessageRows,
   type MessageRun,
   type RangeQuery,
@@ -21,6 +13,14 @@ import {
   type TransactCall,
   type TransactCost,
 } from './message.ts';
+import {
+  KeyGuesser,
+  type KeySample,
+  lookAheadCount,
+  Scout,
+  type ScoutingRun,
+  sampledKeyCountMax,
+} from './prefetch/look-ahead.ts';
 
 export type SequenceTask = {
   /** The fields that the inputs of all messages share, as JSON without braces. */

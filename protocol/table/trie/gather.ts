@@ -1,7 +1,24 @@
 /** Gathers on a table of format 2: divide a round's work by paths, or build the trie after the last round. */
 import { mark } from '../../assert.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy } from '../../pace.ts';
+import { formatOf } from '../encoding/format.ts';
+import {
+  type Gathered,
+  type GatherInput,
+  listEntryCost,
+  partBytesMax,
+  partCountMax,
+  roundBytesMax,
+} from '../encoding/rounds.ts';
+import {
+  type PartChanges,
+  partChangesCodec,
+  rowWorkBytes,
+  steppedTrieCodec,
+  triePartCodec,
+} from '../encoding/trie-rounds.ts';
 import { blobsOf, type TableWork } from '../host.ts';
+import { readPageList } from '../legacy/page.ts';
 import { byteFuel } from '../limits.ts';
 import { encodeLines } from '../lines.ts';
 import {
@@ -12,17 +29,8 @@ import {
   sum,
   tooLarge,
 } from '../messages.ts';
-import { readPageList } from '../paged/page.ts';
-import {
-  type Gathered,
-  type GatherInput,
-  listEntryCost,
-  partBytesMax,
-  partCountMax,
-  roundBytesMax,
-} from '../round-formats.ts';
 import { InvalidRow, textAt, utf8Length } from '../row.ts';
-import { hashedTrieOf, isTrieRoot, stubsOf, type TrieNode, trieBytesMax } from './node.ts';
+import { hashedTrieOf, stubsOf, type TrieNode, trieBytesMax } from './node.ts';
 import {
   type ChangeList,
   checkListCount,
@@ -33,13 +41,6 @@ import {
   trieSize,
 } from './patch.ts';
 import { inPathOrder, prefixOfBitText, trimmedPath } from './path.ts';
-import {
-  type PartChanges,
-  partChangesCodec,
-  rowWorkBytes,
-  steppedTrieCodec,
-  triePartCodec,
-} from './round-formats.ts';
 import { grains, spanQuery, TrieView } from './view.ts';
 
 /** What a row costs a step apart from its program, in fuel. It only serves to balance the parts. */
@@ -61,7 +62,7 @@ export type TrieGatherInput = Required<GatherInput>;
 /** @see spec/protocol/trie.md Z109, Z113 */
 export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWork<Gathered> {
   const done = yield* readRound(input.values, steppedTrieCodec);
-  const isConversion = !isTrieRoot(input.root);
+  const isConversion = formatOf(input) === 1;
   const root = isConversion ? emptyTrieRoot : input.root;
   const changes = yield* readPartChanges(done.map((part) => part.changes));
   const lists = isConversion

@@ -2,7 +2,7 @@
 import { mark } from '../../assert.ts';
 import { byteText, utf8 } from '../../bytes.ts';
 import { sha256OfParts, sha256Text } from '../../crypto/hash.ts';
-import { type Cid, cidCodec, rawCid, rawCodec } from '../../merkle/cid.ts';
+import { type Cid, rawCid } from '../../merkle/cid.ts';
 import { isDue, type Paced, pause, unpaced } from '../../pace.ts';
 import { digestBytes } from '../../params.ts';
 import { InvalidRow, rowValueBytesMax, utf8Length } from '../row.ts';
@@ -252,9 +252,4 @@ export function trieRoot(separator: string | null, top: TrieSummary | null): Cid
   const text = utf8(separator ?? '');
   const summary = summariesOf(top === null ? [] : [top]);
   return rawCid(sha256OfParts(Uint8Array.of(trieTags.root, text.length), text, summary));
-}
-
-/** Whether a root is that of a table of format 2. */
-export function isTrieRoot(root: Uint8Array): boolean {
-  return cidCodec(root as Cid) === rawCodec;
 }

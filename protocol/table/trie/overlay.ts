@@ -1,11 +1,11 @@
 /** The rows of a group on a table of format 2. Changes stay in memory until the group ends. */
 import { assert, mark } from '../../assert.ts';
-import { minBigInt } from '../../machine/value.ts';
+import { minBigInt } from '../../big-integers.ts';
 import { groupPaced, isDue, mapPaced, type Paced, pause, sortedBy } from '../../pace.ts';
+import { rowWeight, type TableOutcomeSize } from '../encoding/rounds.ts';
 import type { GroupRow, GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
-import { rowWeight, type TableOutcomeSize } from '../round-formats.ts';
 import { quoted } from '../row.ts';
 import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
 import type { TrieNode } from './node.ts';

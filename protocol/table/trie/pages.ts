@@ -6,7 +6,7 @@ import { bytesUpTo, struct } from '../../codec/schema.ts';
 import { type Cid, cidDigest, rawCid } from '../../merkle/cid.ts';
 import type { Paced } from '../../pace.ts';
 import { bucketBits } from '../holders.ts';
-import type { TablePage } from '../paged/page.ts';
+import type { TablePage } from '../legacy/page.ts';
 import { bytesOfLines } from '../row.ts';
 import { TrieNode } from './node.ts';
 import { bitText, pathBytes, prefixOfBitText, separatorShape, spanOf } from './path.ts';

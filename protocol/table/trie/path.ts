@@ -6,9 +6,9 @@
  */
 import { mark } from '../../assert.ts';
 import { byteText, concatBytes, utf8 } from '../../bytes.ts';
+import { sizedText } from '../../codec/common.ts';
 import { nullable, type Shape } from '../../codec/schema.ts';
 import { domainPrefix, sha256Text } from '../../crypto/hash.ts';
-import { sizedText } from '../../machine/value.ts';
 import { digestBytes } from '../../params.ts';
 import { bucketBits, pathOf } from '../holders.ts';
 import { rowKeyBytesMax } from '../row.ts';

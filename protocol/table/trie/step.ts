@@ -2,25 +2,25 @@
 import { mark } from '../../assert.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import { blobsOf, type TableWork } from '../host.ts';
-import { levelFuel } from '../limits.ts';
-import { decodeLines } from '../lines.ts';
-import { sortedBySender, withoutKey } from '../messages.ts';
-import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
-import { partBytesMax, type RoundInput } from '../round-formats.ts';
-import { InvalidRow, quoted, textAt, utf8Length } from '../row.ts';
-import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
-import { hashedTrieOf, nodeWork, summariesOf, TrieNode } from './node.ts';
-import { valueOfLine } from './overlay.ts';
-import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
-import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
+import { partBytesMax, type RoundInput } from '../encoding/rounds.ts';
 import {
   partChangesCodec,
   rowWorkBytes,
   type SteppedTriePart,
   type TriePart,
   triePartCodec,
-} from './round-formats.ts';
+} from '../encoding/trie-rounds.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { levelFuel } from '../limits.ts';
+import { decodeLines } from '../lines.ts';
+import { sortedBySender, withoutKey } from '../messages.ts';
+import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
+import { InvalidRow, quoted, textAt, utf8Length } from '../row.ts';
+import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
+import { hashedTrieOf, nodeWork, summariesOf, TrieNode } from './node.ts';
+import { valueOfLine } from './overlay.ts';
+import { type ChangeList, ChangeWriter, openTrie, readChanges, segmentsOf } from './patch.ts';
+import { inPathOrder, isBefore, type PathSpan, spanOf, triePathOf } from './path.ts';
 import {
   type FoundTrieRow,
   grains,

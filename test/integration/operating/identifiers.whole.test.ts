@@ -33,7 +33,7 @@ import { jsonValue } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount, devSeatKeys, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { buildMachine } from '../../support/machines/programs.ts';

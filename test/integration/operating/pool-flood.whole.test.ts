@@ -19,7 +19,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { pooledTransactionCountMax } from '../../../protocol/replica/transaction-pool.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { createMemoryNetworks } from '../../support/network/memory-network.ts';

@@ -13,7 +13,7 @@ import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import {

@@ -19,7 +19,7 @@ import {
 import { openWriter, type TableWriter } from '../../../node/client/tables/writer/writer.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
-import type { TableChange } from '../../../protocol/table/change.ts';
+import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { budgets } from '../../support/budgets.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';

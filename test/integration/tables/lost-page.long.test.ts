@@ -10,7 +10,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import { bucketBits, bucketOf, pathOf } from '../../../protocol/table/holders.ts';
-import { pageFinder } from '../../../protocol/table/paged/page.ts';
+import { pageFinder } from '../../../protocol/table/legacy/page.ts';
 import { bucketIndexOf } from '../../../protocol/table/trie/path.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';

@@ -21,7 +21,7 @@ import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
-import type { TableChange } from '../../../protocol/table/change.ts';
+import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
 import { withoutMemory } from '../../support/nodes/client-answers.ts';

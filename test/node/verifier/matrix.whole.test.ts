@@ -35,7 +35,7 @@ import {
 } from '../../../protocol/receipt/table/statement.ts';
 import { devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { pagesOfList } from '../../../protocol/table/paged/page.ts';
+import { pagesOfList } from '../../../protocol/table/legacy/page.ts';
 import { unpackRelease } from '../../fixtures/release-0.2-second/unpack.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { devWorld } from '../../support/ledger/world.ts';

@@ -59,16 +59,16 @@ import {
 import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.ts';
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
 import * as limit from '../../../protocol/params.ts';
-import { ownerCountMax, writerCountMax } from '../../../protocol/table/change.ts';
-import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { orderGrowthMax } from '../../../protocol/table/order-formats.ts';
+import { ownerCountMax, writerCountMax } from '../../../protocol/table/encoding/change.ts';
+import { orderGrowthMax } from '../../../protocol/table/encoding/orders.ts';
 import {
   eachBytesMax,
   messageFuelMax,
   pageCountMax,
   roundBytesMax,
   tableBytesMax,
-} from '../../../protocol/table/round-formats.ts';
+} from '../../../protocol/table/encoding/rounds.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 import { projectFiles } from '../../support/project-files.ts';
 

@@ -18,7 +18,7 @@ import {
 } from '../../../protocol/receipt/table/proof.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
-import { bitOf, pageCodec } from '../../../protocol/table/paged/page.ts';
+import { bitOf, pageCodec } from '../../../protocol/table/legacy/page.ts';
 import { proofOf } from '../../support/receipt/state-proof-scene.ts';
 import { TableWorld } from '../../support/tables/world.ts';
 

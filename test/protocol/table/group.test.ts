@@ -5,13 +5,13 @@ import { expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
 import {
   groupResultCodec,
   orderFuelMax,
   type TableOrder,
-} from '../../../protocol/table/order-formats.ts';
-import { emptyTableList } from '../../../protocol/table/paged/page.ts';
+} from '../../../protocol/table/encoding/orders.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { rounds } from '../../support/effort.ts';
 import {

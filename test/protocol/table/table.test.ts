@@ -22,7 +22,11 @@ import {
   type Policy,
 } from '../../../protocol/receipt/trust/trust.ts';
 import { bucketOf, holdersOf } from '../../../protocol/table/holders.ts';
-import { emptyTableList, type PageLimits, pageLimits } from '../../../protocol/table/paged/page.ts';
+import {
+  emptyTableList,
+  type PageLimits,
+  pageLimits,
+} from '../../../protocol/table/legacy/page.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import { fakeKeys } from '../../support/ledger/world.ts';

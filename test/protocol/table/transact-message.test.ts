@@ -4,12 +4,12 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { KeyGuesser } from '../../../protocol/table/transact/look-ahead.ts';
 import {
   type MessageRows,
   runMessage,
   type TransactCall,
 } from '../../../protocol/table/transact/message.ts';
+import { KeyGuesser } from '../../../protocol/table/transact/prefetch/look-ahead.ts';
 import {
   type RowChannel,
   type RowWrite,

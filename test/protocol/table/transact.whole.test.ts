@@ -13,14 +13,14 @@ import { stream } from '../../../protocol/crypto/stream.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { ledgerValueBytesMax } from '../../../protocol/params.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
-import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
   type GroupLog,
   groupLogCodec,
   groupResultCodec,
   type TableOrder,
-} from '../../../protocol/table/order-formats.ts';
+} from '../../../protocol/table/encoding/orders.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { TrieNode } from '../../../protocol/table/trie/node.ts';
 import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';

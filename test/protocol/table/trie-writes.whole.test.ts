@@ -7,25 +7,25 @@ import { describe, expect, test } from 'vitest';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { gather, stepParts } from '../../../protocol/table/format.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
-import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import {
   type GroupLog,
   groupResultCodec,
   type TableOrder,
-} from '../../../protocol/table/order-formats.ts';
-import { emptyTableList, pageLimits } from '../../../protocol/table/paged/page.ts';
-import { type Gathered, messageFuelMax } from '../../../protocol/table/round-formats.ts';
-import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
-import { TrieNode } from '../../../protocol/table/trie/node.ts';
-import { emptyTrieRoot, patchCodec } from '../../../protocol/table/trie/patch.ts';
-import { trimmedPath } from '../../../protocol/table/trie/path.ts';
+} from '../../../protocol/table/encoding/orders.ts';
+import { type Gathered, messageFuelMax } from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
   steppedTrieCodec,
   triePartCodec,
-} from '../../../protocol/table/trie/round-formats.ts';
+} from '../../../protocol/table/encoding/trie-rounds.ts';
+import { gather, stepParts } from '../../../protocol/table/format.ts';
+import { runGroup } from '../../../protocol/table/group.ts';
+import { emptyTableList, pageLimits } from '../../../protocol/table/legacy/page.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
+import { TrieNode } from '../../../protocol/table/trie/node.ts';
+import { emptyTrieRoot, patchCodec } from '../../../protocol/table/trie/patch.ts';
+import { trimmedPath } from '../../../protocol/table/trie/path.ts';
 import { grains, spanQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { isLong, rounds } from '../../support/effort.ts';

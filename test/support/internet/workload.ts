@@ -15,7 +15,7 @@ import {
 } from '../../../node/client/index.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
-import { orderMessageCountMax } from '../../../protocol/table/order-formats.ts';
+import { orderMessageCountMax } from '../../../protocol/table/encoding/orders.ts';
 import { until } from '../until.ts';
 import { type DeployedNode, type Deployment, heightOf, outputOf } from './deployment.ts';
 import { type History, type Operation, operationKinds } from './history.ts';

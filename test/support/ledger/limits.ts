@@ -4,9 +4,11 @@
 import { expect } from 'vitest';
 import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { type Action, signedTransactionCodec } from '../../../protocol/account/transaction.ts';
+import { total } from '../../../protocol/big-integers.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
 import { voteCodec, voteMessage } from '../../../protocol/consensus/message.ts';
+import { builtInNames } from '../../../protocol/crypto/built-in-addresses.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { signedStatementCodec } from '../../../protocol/job/statement.ts';
@@ -17,7 +19,6 @@ import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
 import { laneInput, readLane } from '../../../protocol/ledger/machines/turns.ts';
 import {
   builtInAt,
-  builtInNames,
   madeBy,
   narrowed,
   publicCapability,
@@ -25,7 +26,6 @@ import {
 import { laneResultCodec } from '../../../protocol/machine/shared-lane.ts';
 import {
   type BatchOutcome,
-  batchFuelMax,
   type TurnInput,
   turnResultCodec,
 } from '../../../protocol/machine/turn.ts';
@@ -35,11 +35,10 @@ import {
   emptyUpdate,
   heldIn,
   type Message,
-  total,
   type Update,
 } from '../../../protocol/machine/value.ts';
 import { formatCid, listCid } from '../../../protocol/merkle/cid.ts';
-import { ledgerValueBytesMax } from '../../../protocol/params.ts';
+import { batchFuelMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
 import { chance } from '../../simulation/random.ts';
 import { builtIn, idle, MachineWorld, type Step } from '../machines/world.ts';
 import { join, keyOf, rekey } from './changing-world.ts';

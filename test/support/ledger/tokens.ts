@@ -1,7 +1,9 @@
 /** Counts the tokens in a state: balances, bonds, escrows, budgets and deposits. */
 
+import { total } from '../../../protocol/big-integers.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
+import { tokensShape } from '../../../protocol/codec/common.ts';
 import {
   changesCodec,
   heldBondsCodec,
@@ -13,12 +15,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { readStateKey, type StateKey } from '../../../protocol/ledger/state-entry.ts';
 import { orderEntryCodec } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
-import {
-  batchCodec,
-  ownedEntryCodec,
-  tokensShape,
-  total,
-} from '../../../protocol/machine/value.ts';
+import { batchCodec, ownedEntryCodec } from '../../../protocol/machine/value.ts';
 import { emptyMap, mapChanges, mapGet, type StateMap } from '../../../protocol/merkle/map.ts';
 
 type Count = (value: Uint8Array, name: Uint8Array, map: StateMap) => bigint;

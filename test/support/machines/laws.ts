@@ -1,12 +1,8 @@
 /** Seeded worlds of machines, each checked against the laws of conservation, order and atomicity. */
 import { expect } from 'vitest';
+import { builtInNames } from '../../../protocol/crypto/built-in-addresses.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import {
-  builtInNames,
-  madeBy,
-  narrowed,
-  publicCapability,
-} from '../../../protocol/machine/capability.ts';
+import { madeBy, narrowed, publicCapability } from '../../../protocol/machine/capability.ts';
 import type { encodedTurns } from '../../../protocol/machine/shared-lane.ts';
 import {
   type Capability,

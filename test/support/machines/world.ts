@@ -5,8 +5,11 @@ import { replyTo, unpacking } from '../../../node/program/machine.ts';
 import { createMachineIndex } from '../../../node/validator/runtime/machines/catalog.ts';
 import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
-import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { total } from '../../../protocol/big-integers.ts';
+import { hex, textOf, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
+import { tokensShape } from '../../../protocol/codec/common.ts';
+import { type BuiltInName, builtInAddress } from '../../../protocol/crypto/built-in-addresses.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import { rulesOnParent } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
@@ -15,11 +18,7 @@ import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
 import { type MachineStore, machineCodec } from '../../../protocol/ledger/machines/store.ts';
 import { laneInput, turnsOf } from '../../../protocol/ledger/machines/turns.ts';
 import { readyMessage, readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
-import {
-  type BuiltInName,
-  builtInAddress,
-  publicCapability,
-} from '../../../protocol/machine/capability.ts';
+import { publicCapability } from '../../../protocol/machine/capability.ts';
 import { encodedTurns, laneResultCodec } from '../../../protocol/machine/shared-lane.ts';
 import {
   type BatchOutcome,
@@ -36,9 +35,6 @@ import {
   type OwnedEntry,
   ownedEntryCodec,
   plainMessage,
-  textOf,
-  tokensShape,
-  total,
   type Update,
 } from '../../../protocol/machine/value.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';

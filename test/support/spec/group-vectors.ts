@@ -2,8 +2,8 @@
 import { openProgram, transact } from '../../../node/sandbox/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { groupLogCodec, type TableOrder } from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
-import { groupLogCodec, type TableOrder } from '../../../protocol/table/order-formats.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
 import { op } from '../../fixtures/programs/assemble.ts';
 import { answeringProgram, transactProgram } from '../../fixtures/programs/transact.ts';

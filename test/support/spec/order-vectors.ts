@@ -30,7 +30,7 @@ import {
   conversionRequest,
   type TableChange,
   tableChangeShape,
-} from '../../../protocol/table/change.ts';
+} from '../../../protocol/table/encoding/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { fakeWorld } from '../ledger/world.ts';
 import { trieTypes } from './table-cases.ts';

@@ -16,23 +16,23 @@ import {
   tableProofCodec,
   tableProofMagic,
 } from '../../../protocol/receipt/table/proof.ts';
-import type { TableChange } from '../../../protocol/table/change.ts';
-import { groupLogCodec, groupResultCodec } from '../../../protocol/table/order-formats.ts';
-import { pageCodec } from '../../../protocol/table/paged/page.ts';
+import type { TableChange } from '../../../protocol/table/encoding/change.ts';
+import { groupLogCodec, groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
 import {
   type Gathered,
   gatheredCodec,
   roundPartCodec,
   type SteppedPart,
   steppedCodec,
-} from '../../../protocol/table/round-formats.ts';
-import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
-import { patchCodec } from '../../../protocol/table/trie/patch.ts';
+} from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
   steppedTrieCodec,
   triePartCodec,
-} from '../../../protocol/table/trie/round-formats.ts';
+} from '../../../protocol/table/encoding/trie-rounds.ts';
+import { pageCodec } from '../../../protocol/table/legacy/page.ts';
+import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
+import { patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { type Draw, inSix, job, type WireType, wireType } from './wire-cases.ts';
 

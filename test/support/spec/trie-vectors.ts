@@ -2,8 +2,8 @@
 import { checkOutcome } from '../../../protocol/receipt/table/outcome.ts';
 import { checkRange } from '../../../protocol/receipt/table/range.ts';
 import { checkTrieRows } from '../../../protocol/receipt/table/trie-rows.ts';
+import type { Gathered } from '../../../protocol/table/encoding/rounds.ts';
 import { gather } from '../../../protocol/table/format.ts';
-import type { Gathered } from '../../../protocol/table/round-formats.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
 import { summariesOf } from '../../../protocol/table/trie/node.ts';

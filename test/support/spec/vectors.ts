@@ -52,9 +52,9 @@ import { laneTable, tableRisk } from '../../../protocol/sampling/accept-table.ts
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
 import { drawId, drawSeats } from '../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../protocol/sampling/plan.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { bucketOf, holdersOf } from '../../../protocol/table/holders.ts';
-import { emptyTableList } from '../../../protocol/table/paged/page.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
 import { subtaskWork } from '../lane/work-commitments.ts';

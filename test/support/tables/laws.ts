@@ -7,7 +7,7 @@ import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import type { TableChange } from '../../../protocol/table/change.ts';
+import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { type Asked, centsOf, drawAsked, drawRows, interpret, type Rows, rootOf } from './model.ts';
 import { endOf, smallPages, TableWorld } from './world.ts';

@@ -4,8 +4,9 @@ import { LocalTries } from '../../../node/program/local-tries.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
-import type { StepReply } from '../../../protocol/machine/turn.ts';
+import type { StepReply } from '../../../protocol/execution/step.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import type { TableWork, TransactRequest, TrieRequest } from '../../../protocol/table/host.ts';
 import {
   emptyTableList,
@@ -13,11 +14,10 @@ import {
   pageCodec,
   pagesOfList,
   type TablePage,
-} from '../../../protocol/table/paged/page.ts';
+} from '../../../protocol/table/legacy/page.ts';
 import type { TransactCall } from '../../../protocol/table/transact/message.ts';
 import { runSequence, type SequenceResult } from '../../../protocol/table/transact/sequence.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
-import { isTrieRoot } from '../../../protocol/table/trie/node.ts';
 import { changesIn, patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { allPaths } from '../../../protocol/table/trie/path.ts';
 import { grains, spanQuery, type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
@@ -180,7 +180,7 @@ export class TableHost {
   }
 
   rows(root: Uint8Array): Rows {
-    if (isTrieRoot(root)) {
+    if (formatOf({ root }) === 2) {
       const rows = this.tries.get(root)!.pieces(spanQuery(grains.rows));
       return new Map(rows.map(({ line }) => JSON.parse(line!)));
     }

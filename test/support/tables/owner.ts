@@ -9,8 +9,8 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type TransitionRecord, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { type TableChange, tableAddress } from '../../../protocol/table/change.ts';
-import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/paged/page.ts';
+import { type TableChange, tableAddress } from '../../../protocol/table/encoding/change.ts';
+import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/legacy/page.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { until } from '../until.ts';
 

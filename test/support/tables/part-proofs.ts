@@ -17,7 +17,7 @@ import {
   tableProofMagic,
 } from '../../../protocol/receipt/table/proof.ts';
 import { type KeyRange, rangeQuery } from '../../../protocol/receipt/table/range.ts';
-import { groupLogCodec } from '../../../protocol/table/order-formats.ts';
+import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
 import { TrieNode } from '../../../protocol/table/trie/node.ts';
 import { grains, spanQuery, type TrieView } from '../../../protocol/table/trie/view.ts';
 import { encodeWitness, witnessOf } from '../../../protocol/table/trie/witness.ts';

@@ -9,8 +9,8 @@ import {
   issueTransitionReceipt,
 } from '../../../protocol/receipt/table/proof.ts';
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
-import type { TableChangeOf } from '../../../protocol/table/change.ts';
-import { groupLogCodec } from '../../../protocol/table/order-formats.ts';
+import type { TableChangeOf } from '../../../protocol/table/encoding/change.ts';
+import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
 import { devWorld } from '../ledger/world.ts';
 import { proofOf } from '../receipt/state-proof-scene.ts';
 import { linesOf } from './model.ts';

@@ -21,10 +21,10 @@ import {
   type RowsProofPieces,
   rowsProofCodec,
 } from '../../../protocol/receipt/table/rows-proof.ts';
-import { tableAddress } from '../../../protocol/table/change.ts';
+import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
-import { pageFinder } from '../../../protocol/table/paged/page.ts';
+import { pageFinder } from '../../../protocol/table/legacy/page.ts';
 import { devWorld } from '../ledger/world.ts';
 import { piecesOf } from '../receipt/state-proof-scene.ts';
 import { drawRows, linesOf } from './model.ts';

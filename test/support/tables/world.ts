@@ -3,8 +3,10 @@
 import { taskOutcome } from '../../../node/validator/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
+import { total } from '../../../protocol/big-integers.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
+import { tokensShape } from '../../../protocol/codec/common.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { growingWaves } from '../../../protocol/lane/phases.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
@@ -31,7 +33,6 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
-import { tokensShape, total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { mapEntries } from '../../../protocol/merkle/map.ts';
 import { waveCountMin } from '../../../protocol/params.ts';
@@ -39,12 +40,13 @@ import {
   type TableChange,
   type TableChangeOf,
   tableAddress,
-} from '../../../protocol/table/change.ts';
+} from '../../../protocol/table/encoding/change.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
+import { gatheredCodec, steppedCodec } from '../../../protocol/table/encoding/rounds.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
-import { groupResultCodec } from '../../../protocol/table/order-formats.ts';
-import type { PageLimits } from '../../../protocol/table/paged/page.ts';
-import { formatOf, gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
+import type { PageLimits } from '../../../protocol/table/legacy/page.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';

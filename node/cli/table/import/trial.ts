@@ -1,9 +1,9 @@
 /** Runs rows through the installed import on this computer, which costs nothing and changes nothing. */
 import { unhex } from '../../../../protocol/bytes.ts';
 import { type AddressedRow, runRows } from '../../../../protocol/table/call.ts';
+import { messageFuelMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { TableFault } from '../../../../protocol/table/failure.ts';
 import { newPartTally } from '../../../../protocol/table/part.ts';
-import { messageFuelMax } from '../../../../protocol/table/round-formats.ts';
 import { failureError } from '../../../client/tables/write/result.ts';
 import type { TableAccess } from '../../../client/typed/access.ts';
 import type { ImportedRow, PreparedImport } from '../../../client/typed/bulk-calls.ts';

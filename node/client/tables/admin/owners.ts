@@ -12,7 +12,7 @@ import {
   tableKeys,
   tableStore,
 } from '../../../../protocol/ledger/tables/store.ts';
-import { ownerCountMax } from '../../../../protocol/table/change.ts';
+import { ownerCountMax } from '../../../../protocol/table/encoding/change.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';

@@ -2,10 +2,10 @@
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { blobCid, listBlob } from '../../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../../protocol/merkle/cid.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
-import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { bytesOfLines, compareKeys } from '../../../../protocol/table/row.ts';
-import { isTrieRoot } from '../../../../protocol/table/trie/node.ts';
 import { boundedWork } from '../../../base/async.ts';
 import {
   checkedKey,
@@ -146,7 +146,7 @@ export async function restoreTable(
   const live = await liveTable(session, table);
   const root = parseCid(live.root);
   if (root === null) throw wrongAnswer('a root that is not a content id');
-  const head = isTrieRoot(root) ? await latestHead(session, table) : null;
+  const head = formatOf({ root }) === 2 ? await latestHead(session, table) : null;
   const { version } = head ?? live;
   const tasks =
     head === null

@@ -4,9 +4,12 @@ import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import {
+  groupOrderCountMax,
+  largeGroupLimits,
+} from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
-import { groupOrderCountMax, largeGroupLimits } from '../../../../protocol/table/order-formats.ts';
-import { pageFinder, pagesOfList } from '../../../../protocol/table/paged/page.ts';
+import { pageFinder, pagesOfList } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { sizeView } from '../../../api-schema/table-views.ts';
 import { transactionFuel } from '../../../base/defaults.ts';

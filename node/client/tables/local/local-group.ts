@@ -2,10 +2,10 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import type { GroupLog, GroupResult } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { runGroup } from '../../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
-import type { GroupLog, GroupResult } from '../../../../protocol/table/order-formats.ts';
 import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';

@@ -12,11 +12,11 @@ import {
   type TransitionEnd,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
-import { noSuccessCode } from '../../../../protocol/table/order-formats.ts';
-import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
-import { isTrieRoot } from '../../../../protocol/table/trie/node.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
 import {
@@ -153,7 +153,7 @@ export async function runOnVersion<End>(
     blobs.get(cid) ?? fetchBlob(rerun, what, cid, bytesMax);
   if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
   const module = program && (await blobOf('program', program, programBytesMax));
-  const start = isTrieRoot(input.root) ? trieStart : pagedStart;
+  const start = formatOf(input) === 2 ? trieStart : pagedStart;
   const { before, ...rows } = await start(tableEndpoints(node, { signal }), table, input, blobs);
   const programPath = module && (await files.write(module));
   const sandbox = programPath === null ? null : { executor, programPath, signal };

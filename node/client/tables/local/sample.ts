@@ -3,13 +3,13 @@
 import { textEnd } from '../../../../protocol/json.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { runRows, type StepTally } from '../../../../protocol/table/call.ts';
-import { TableFault } from '../../../../protocol/table/failure.ts';
-import { byteFuel } from '../../../../protocol/table/limits.ts';
 import {
   callBaseFuel,
   messageFuelMax,
   type RoundInput,
-} from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/rounds.ts';
+import { TableFault } from '../../../../protocol/table/failure.ts';
+import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';

@@ -6,8 +6,8 @@
  * of that group, the group runs again up to them. All of this is limited, and no error of it is reported.
  */
 import { assert } from '../../../../protocol/assert.ts';
-import { minBigInt } from '../../../../protocol/machine/value.ts';
-import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
+import { minBigInt } from '../../../../protocol/big-integers.ts';
+import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import { bytesOfLines, linesOfBytes } from '../../../../protocol/table/row.ts';
 import { isApplied } from '../../../../protocol/table/transact/outcomes.ts';
 import { abortable } from '../../../base/async.ts';

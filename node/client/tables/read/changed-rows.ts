@@ -3,10 +3,10 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { parseJson, textEnd } from '../../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../../protocol/lru.ts';
-import { isConversion } from '../../../../protocol/table/change.ts';
+import { isConversion } from '../../../../protocol/table/encoding/change.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
-import { isTrieRoot } from '../../../../protocol/table/trie/node.ts';
 import { fetchBlob } from '../local/reexecute.ts';
 import type { TableSession } from '../session.ts';
 import { nullIfUnavailable } from './read.ts';
@@ -52,7 +52,7 @@ async function compareVersions(
   after: VersionName,
 ): Promise<ChangedRows> {
   const trie = (name: VersionName) => remoteTrie(session.ask, table, name);
-  if (isTrieRoot(before.root)) return firstChanges(differingRows(trie(before), trie(after)));
+  if (formatOf(before) === 2) return firstChanges(differingRows(trie(before), trie(after)));
   const paged = (name: VersionName) => openVersion(session, table, name);
   return changedRows(...(await Promise.all([paged(before), paged(after)])));
 }

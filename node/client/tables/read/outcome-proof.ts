@@ -6,7 +6,7 @@ import { parseJson } from '../../../../protocol/json.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { issueOutcomeProof } from '../../../../protocol/receipt/table/proof.ts';
 import type { SignedOutcome } from '../../../../protocol/receipt/table/signed-outcome.ts';
-import { groupLogCodec } from '../../../../protocol/table/order-formats.ts';
+import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { ApiError } from '../../http/error.ts';

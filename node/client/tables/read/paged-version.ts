@@ -4,7 +4,7 @@ import { recent } from '../../../../protocol/lru.ts';
 import { blobCid, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
 import { issueRowsProof, pagesOfKeys } from '../../../../protocol/receipt/table/rows-proof.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
-import { pageFinder, pagesOfList, rowInPage } from '../../../../protocol/table/paged/page.ts';
+import { pageFinder, pagesOfList, rowInPage } from '../../../../protocol/table/legacy/page.ts';
 import { InvalidRow, linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { mapLimit } from '../../../base/async.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';

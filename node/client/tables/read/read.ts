@@ -18,7 +18,7 @@ import {
   type ProvedOfTable,
   type ProvedOrder,
 } from '../../../../protocol/receipt/table/audit.ts';
-import { tableAddress } from '../../../../protocol/table/change.ts';
+import { tableAddress } from '../../../../protocol/table/encoding/change.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import type { Freshness } from '../../../api-schema/freshness.ts';

@@ -20,7 +20,7 @@ import {
   statementWitnessBytesMax,
 } from '../../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../../protocol/receipt/table/statement-audit.ts';
-import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { pageQuery } from '../../../../protocol/table/trie/pages.ts';
 import { witnessOf } from '../../../../protocol/table/trie/witness.ts';
 import { routes } from '../../../api-schema/routes/routes.ts';

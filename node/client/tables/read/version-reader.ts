@@ -1,7 +1,7 @@
 /** What both table formats provide for reading one version. */
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { RowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
-import type { TablePage } from '../../../../protocol/table/paged/page.ts';
+import type { TablePage } from '../../../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 
 /**

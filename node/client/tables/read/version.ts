@@ -1,5 +1,5 @@
 /** Opens one version of a table in either format. Everything that it returns is checked against the root. */
-import { isTrieRoot } from '../../../../protocol/table/trie/node.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import type { TableSession } from '../session.ts';
 import { pagedVersion, remotePages } from './paged-version.ts';
@@ -16,9 +16,10 @@ export async function openVersion(
   table: Uint8Array,
   name: VersionName,
 ): Promise<TableVersion> {
-  const pages = isTrieRoot(name.root)
-    ? await trieVersion(remoteTrie(ask, table, name))
-    : pagedVersion(await remotePages(ask, table, name));
+  const pages =
+    formatOf(name) === 2
+      ? await trieVersion(remoteTrie(ask, table, name))
+      : pagedVersion(await remotePages(ask, table, name));
   return { ...pages, version: name.version, root: cidView(name.root) };
 }
 
@@ -28,6 +29,6 @@ export async function openRows(
   table: Uint8Array,
   name: VersionName,
 ): Promise<VersionRows> {
-  if (isTrieRoot(name.root)) return trieRows(remoteTrie(session.ask, table, name));
+  if (formatOf(name) === 2) return trieRows(remoteTrie(session.ask, table, name));
   return openVersion(session, table, name);
 }

@@ -6,7 +6,7 @@
  * proof, because the ledger accepts a tag once.
  */
 import { assert, unreachable } from '../../../../protocol/assert.ts';
-import { notSmallCode } from '../../../../protocol/table/order-formats.ts';
+import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 
 /** How often one call sends a batch again after a failure that its messages did not cause. */
 export const resendCountMax = 3;

@@ -1,5 +1,6 @@
 /** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
 
+import { minBigInt } from '../../../../protocol/big-integers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { contractsOf, machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
@@ -9,26 +10,25 @@ import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
-import { minBigInt } from '../../../../protocol/machine/value.ts';
-import { byteFuel } from '../../../../protocol/table/limits.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import {
   orderCharges,
   orderGrowthMax,
   orderLimitsOf,
   type TableOrder,
-} from '../../../../protocol/table/order-formats.ts';
-import { pageLimits } from '../../../../protocol/table/paged/page.ts';
+} from '../../../../protocol/table/encoding/orders.ts';
 import {
   callBaseFuel,
-  formatOf,
   listEntryCost,
   messageFuelMax,
   partCountMax,
   roundBytesMax,
   type TableSize,
-} from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/rounds.ts';
+import { rowWorkBytes } from '../../../../protocol/table/encoding/trie-rounds.ts';
+import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
+import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { partCostMin, rowCost } from '../../../../protocol/table/trie/gather.ts';
-import { rowWorkBytes } from '../../../../protocol/table/trie/round-formats.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import type { TransitionForecast } from '../local/sample.ts';
 import type { OrderBasis, TableSession } from '../session.ts';

@@ -8,7 +8,7 @@ import {
   type TransitionRequest,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
-import { roundCountMax } from '../../../../protocol/table/round-formats.ts';
+import { roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { warnOfEdit } from '../admin/definitions.ts';

@@ -2,8 +2,8 @@
 import { hex } from '../../../../protocol/bytes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { formatOf } from '../../../../protocol/table/round-formats.ts';
 import { readModule } from '../../../../protocol/wasm/sections.ts';
 import { abortable } from '../../../base/async.ts';
 import { remembered } from '../../../base/cache/memo.ts';

@@ -17,14 +17,14 @@ import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { isDevGenesis } from '../../../../protocol/receipt/trust/trust.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import {
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
-} from '../../../../protocol/table/order-formats.ts';
-import { formatOf } from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/orders.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { wait } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';

@@ -4,7 +4,7 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import {
   notSmallCode,
   orderBytesMax,
@@ -12,12 +12,9 @@ import {
   orderMessageCountMax,
   rateFuel,
   type TableOrder,
-} from '../../../../protocol/table/order-formats.ts';
-import {
-  formatOf,
-  messageFuelMax,
-  roundCountMax,
-} from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/orders.ts';
+import { messageFuelMax, roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { lifeMs } from '../../../api-schema/bids.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { wait } from '../../../base/async.ts';

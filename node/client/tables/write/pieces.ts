@@ -5,9 +5,9 @@
  * that was sent last. A rerun therefore knows that all earlier lines were applied, and asks only about that piece.
  */
 import { assert } from '../../../../protocol/assert.ts';
-import { total } from '../../../../protocol/machine/value.ts';
+import { total } from '../../../../protocol/big-integers.ts';
+import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { notSmallCode } from '../../../../protocol/table/order-formats.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import type { TableSession } from '../session.ts';

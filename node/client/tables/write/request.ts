@@ -6,7 +6,7 @@ import {
   eachBytesMax,
   messageFuelMax,
   roundCountMax,
-} from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/rounds.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import { checkedValue, type TableBatch } from '../../../verifier/tables/batch.ts';

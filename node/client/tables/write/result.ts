@@ -4,8 +4,8 @@ import {
   requestField,
   type SignedOutcome,
 } from '../../../../protocol/receipt/table/signed-outcome.ts';
+import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
-import { notSmallCode } from '../../../../protocol/table/order-formats.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { parseOutcome } from '../../../../protocol/table/transact/outcomes.ts';
 import { type TransitionView, transitionView } from '../../../api-schema/table-views.ts';

@@ -4,13 +4,13 @@
  * Too little fuel fails an order. Too much lengthens the deadline of its group, and is all charged if a
  * message traps or loops. A writer therefore declares twice the fuel that its recent messages have used.
  */
-import { minBigInt } from '../../../../protocol/machine/value.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { minBigInt } from '../../../../protocol/big-integers.ts';
 import {
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
-} from '../../../../protocol/table/order-formats.ts';
+} from '../../../../protocol/table/encoding/orders.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { type OrderSize, orderSize } from './order-size.ts';
 

@@ -7,7 +7,7 @@
  * has fitted. The first trial is as large as possible. After a failure, trials double from two messages.
  */
 import { assert } from '../../../../protocol/assert.ts';
-import { orderMessageCountMax } from '../../../../protocol/table/order-formats.ts';
+import { orderMessageCountMax } from '../../../../protocol/table/encoding/orders.ts';
 
 /** The number of recent orders among which the highest fan-out counts. */
 const rememberedCount = 32;

@@ -8,7 +8,7 @@
  * The writer is *overloaded* from a refusal until its queue is empty, and whenever the queue is longer than
  * a saturated table can run within that wait. Messages then wait much less, so their callers learn of it early.
  */
-import { orderBytesMax } from '../../../../protocol/table/order-formats.ts';
+import { orderBytesMax } from '../../../../protocol/table/encoding/orders.ts';
 import { backlogBytesMin } from './backlog.ts';
 
 /** The share of its timeout for which a message may wait. */

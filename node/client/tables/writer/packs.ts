@@ -22,12 +22,12 @@ import {
   requestField,
   type SignedOutcome,
 } from '../../../../protocol/receipt/table/signed-outcome.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import {
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
-} from '../../../../protocol/table/order-formats.ts';
+} from '../../../../protocol/table/encoding/orders.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { textAt, textOfBytes } from '../../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import { wait } from '../../../base/async.ts';

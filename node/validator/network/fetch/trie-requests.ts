@@ -2,10 +2,10 @@
 import { mark } from '../../../../protocol/assert.ts';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../../protocol/codec/codec.ts';
+import { addressShape } from '../../../../protocol/codec/common.ts';
 import { bool, list, type ShapeOf, struct } from '../../../../protocol/codec/schema.ts';
-import { addressShape } from '../../../../protocol/machine/value.ts';
+import { cidShape, countShape } from '../../../../protocol/table/encoding/rounds.ts';
 import { bucketCount } from '../../../../protocol/table/holders.ts';
-import { cidShape, countShape } from '../../../../protocol/table/round-formats.ts';
 import type { TrieQuery } from '../../../../protocol/table/trie/view.ts';
 import { queriesShape, queryCountMax } from '../../../../protocol/table/trie/witness.ts';
 import { requestBytesMax } from '../limits.ts';

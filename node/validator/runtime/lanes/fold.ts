@@ -1,10 +1,10 @@
 /** Folds the values of a lane's subtasks as they arrive, and counts the fuel for the lane's claim. */
 import { mark } from '../../../../protocol/assert.ts';
+import { minBigInt } from '../../../../protocol/big-integers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { combineLimit } from '../../../../protocol/execution/evaluate.ts';
 import { unpaidFuelMax } from '../../../../protocol/execution/fuel.ts';
 import { foldFuelOf, paysCombines } from '../../../../protocol/job/paid-fuel.ts';
-import { minBigInt } from '../../../../protocol/machine/value.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { Executor } from '../../../base/interfaces.ts';
 import type { DoneOutcome } from '../../storage/lane-journal.ts';

@@ -8,7 +8,7 @@
  * @see spec/protocol/storage.md B21, B22
  */
 import { mark } from '../../../../protocol/assert.ts';
-import { concatBytes, hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { concatBytes, hex, sameBytes, textOf, utf8 } from '../../../../protocol/bytes.ts';
 import type { ChainState } from '../../../../protocol/ledger/chain.ts';
 import { recordCodec } from '../../../../protocol/ledger/job-record.ts';
 import {
@@ -17,7 +17,7 @@ import {
   machineStore,
 } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { heldIn, ownedEntryCodec, textOf } from '../../../../protocol/machine/value.ts';
+import { heldIn, ownedEntryCodec } from '../../../../protocol/machine/value.ts';
 import {
   emptyMap,
   type MapChange,

@@ -4,7 +4,7 @@
  * The counts are kept in memory. Changed counts are written in the same batch as their final block, so a
  * crash cannot cause a job to be counted twice or skipped. The protocol never reads them.
  */
-import { concatBytes, hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { concatBytes, hex, sameBytes, textOf, utf8 } from '../../../../protocol/bytes.ts';
 import { codec } from '../../../../protocol/codec/codec.ts';
 import { struct, uint } from '../../../../protocol/codec/schema.ts';
 import { acceptedClaim } from '../../../../protocol/lane/lane.ts';
@@ -17,7 +17,6 @@ import { jobFaultCode } from '../../../../protocol/ledger/item-fault.ts';
 import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { textOf } from '../../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../../protocol/merkle/cid.ts';
 import { seatCountMax } from '../../../../protocol/params.ts';
 import type { SealedBlock } from '../../../../protocol/replica/wire.ts';

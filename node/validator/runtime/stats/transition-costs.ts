@@ -1,9 +1,10 @@
 /** Adds up what the writers of recent table transitions paid. The sums are kept in memory only. */
+
+import { total } from '../../../../protocol/big-integers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import type { LedgerEvent } from '../../../../protocol/ledger/events.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { recent } from '../../../../protocol/lru.ts';
-import { total } from '../../../../protocol/machine/value.ts';
 import type { TransitionCostView } from '../../../api-schema/table-views.ts';
 
 /** Maximum number of remembered batches. A writer asks as soon as its batch has ended. */

@@ -20,8 +20,9 @@ import { type TableHead, tableStore } from '../../../../protocol/ledger/tables/s
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
-import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
-import { formatOf, type TableSize } from '../../../../protocol/table/round-formats.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import type { TableSize } from '../../../../protocol/table/encoding/rounds.ts';
+import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
 import { leaseName } from '../../storage/pages/page-leases.ts';
 import type { TrieStore } from '../../storage/trie/trie-store.ts';
 import { scheduleTables } from './schedule.ts';

@@ -16,9 +16,9 @@ import { type Cid, cidCodec, rawCodec } from '../../../../protocol/merkle/cid.ts
 import { inlineValueBytesMax } from '../../../../protocol/params.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
+import { gatheredCodec } from '../../../../protocol/table/encoding/rounds.ts';
 import type { TableReply, TableRequest, TrieRequest } from '../../../../protocol/table/host.ts';
-import { pageLimits } from '../../../../protocol/table/paged/page.ts';
-import { gatheredCodec } from '../../../../protocol/table/round-formats.ts';
+import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
 import { LostSubtree } from '../../../../protocol/table/trie/view.ts';
 import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../../base/async.ts';
 import { tuneHeapForStreaming } from '../../../base/heap.ts';

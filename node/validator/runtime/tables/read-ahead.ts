@@ -1,7 +1,7 @@
 /** Reads the parts of a step and their pages in large batches, because a part has only a few pages. */
 import type { Hex } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
-import { roundPartCodec } from '../../../../protocol/table/round-formats.ts';
+import { roundPartCodec } from '../../../../protocol/table/encoding/rounds.ts';
 import { askedPageCountMax } from '../../network/fetch/page-requests.ts';
 import { leaseName } from '../../storage/pages/page-leases.ts';
 import type { WantedPage } from './supply.ts';

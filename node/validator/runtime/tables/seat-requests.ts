@@ -1,7 +1,7 @@
 /** Sends requests about tables to seats by their keys, and asks all of them what they hold. */
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../../protocol/crypto/suite.ts';
-import { formatOf } from '../../../../protocol/table/round-formats.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { Network } from '../../../base/interfaces.ts';
 import type { PeerKeys } from '../../network/peers/seat-peers.ts';
 import { isSilentPeer, shortAnswer, transfer } from '../../network/requests/silence.ts';

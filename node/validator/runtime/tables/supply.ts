@@ -11,7 +11,7 @@ import {
   emptyTableList,
   pageCodec,
   type TablePage,
-} from '../../../../protocol/table/paged/page.ts';
+} from '../../../../protocol/table/legacy/page.ts';
 import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../../base/async.ts';
 import type { PageFetch, PageFetcher } from '../../network/fetch/page-fetch.ts';
 import { askedPageCountMax, type PageBases } from '../../network/fetch/page-requests.ts';

@@ -1,6 +1,7 @@
 /** The index of the jobs that the ledger has ordered for tables, from the blocks that this node applied. */
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { codec } from '../../../../protocol/codec/codec.ts';
+import { addressShape } from '../../../../protocol/codec/common.ts';
 import { type ShapeOf, struct, uint } from '../../../../protocol/codec/schema.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';
 import type { ChainState } from '../../../../protocol/ledger/chain.ts';
@@ -8,12 +9,11 @@ import type { LedgerEvent } from '../../../../protocol/ledger/events.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { taskBytesMax, taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
-import { addressShape } from '../../../../protocol/machine/value.ts';
 import { mapGet } from '../../../../protocol/merkle/map.ts';
 import { proveKey } from '../../../../protocol/merkle/proof.ts';
 import { digestBytes, timeMsMax } from '../../../../protocol/params.ts';
 import { taskProofShape } from '../../../../protocol/receipt/job/lane-proof.ts';
-import { countShape } from '../../../../protocol/table/round-formats.ts';
+import { countShape } from '../../../../protocol/table/encoding/rounds.ts';
 import { transitionJobCountMax } from '../../../api-schema/lane-views.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
 import { keyAfterPrefix, readUint64 } from './records.ts';

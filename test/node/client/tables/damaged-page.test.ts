@@ -5,7 +5,7 @@ import { openVersion } from '../../../../node/client/tables/read/read.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid, listBlob } from '../../../../protocol/merkle/blob.ts';
-import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 
 async function read(page: Uint8Array) {
   const entry = { prefix: '', rows: 1, bytes: page.length, cid: blobCid(page) };

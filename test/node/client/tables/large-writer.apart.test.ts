@@ -6,8 +6,8 @@ import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts
 import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
+import { orderLimitsOf } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { orderLimitsOf } from '../../../../protocol/table/order-formats.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
 

@@ -7,7 +7,7 @@ import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
 import { versionOfRows } from '../../../../node/verifier/tables/input.ts';
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { blobCid, formatCid, listBlob } from '../../../../protocol/merkle/blob.ts';
-import { pageCodec } from '../../../../protocol/table/paged/page.ts';
+import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 
 /** The rows of the keys from `first` on, in the order of an export. */

@@ -4,8 +4,8 @@
 // with and without the limit.
 import { expect, test } from 'vitest';
 import { writerBacklog } from '../../../../node/client/tables/writer/backlog.ts';
+import { largeGroupLimits } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { largeGroupLimits } from '../../../../protocol/table/order-formats.ts';
 
 const groupOrderCount = Math.floor(largeGroupLimits.lineBytes / largeOrderLimits.bytes);
 const placedOrderCount = 12;

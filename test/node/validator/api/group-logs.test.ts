@@ -2,7 +2,7 @@
 // Method: call the reader with a journal that the test holds back, and the responder with large logs.
 import { expect, test, vi } from 'vitest';
 import { batchResponder, groupLogReader } from '../../../../node/validator/api/group-logs.ts';
-import { logBytesMax } from '../../../../protocol/table/order-formats.ts';
+import { logBytesMax } from '../../../../protocol/table/encoding/orders.ts';
 
 test('reads count until they end, even if their requests are gone', async () => {
   const gate = Promise.withResolvers<Uint8Array>();

@@ -25,7 +25,7 @@ import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { tableAddress } from '../../../../protocol/table/change.ts';
+import { tableAddress } from '../../../../protocol/table/encoding/change.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { isLong } from '../../../support/effort.ts';
 import { createMemoryNetworks } from '../../../support/network/memory-network.ts';

@@ -2,11 +2,11 @@
 // Method: use a bare ledger whose seats claim arbitrary fuel, with seeded jobs and a version 1 job as
 // control.
 import { expect, test } from 'vitest';
+import { total } from '../../../../protocol/big-integers.ts';
 import { type Job, jobId } from '../../../../protocol/job/job.ts';
 import { laneItemCount, laneSubtasks } from '../../../../protocol/job/split.ts';
 import { jobEscrow } from '../../../../protocol/ledger/jobs/order.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { total } from '../../../../protocol/machine/value.ts';
 import { fuelCallMax } from '../../../../protocol/params.ts';
 import { auditReceipt } from '../../../../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../../../../protocol/receipt/job/issue.ts';

@@ -4,6 +4,7 @@
 
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../../protocol/bytes.ts';
+import { builtInAddress } from '../../../../protocol/crypto/built-in-addresses.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
@@ -12,10 +13,9 @@ import { runTableLane } from '../../../../protocol/ledger/tables/run-lane.ts';
 import { type TableRun, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { noteStored } from '../../../../protocol/ledger/tables/storing.ts';
 import { stepTask } from '../../../../protocol/ledger/tables/task.ts';
-import { builtInAddress } from '../../../../protocol/machine/capability.ts';
 import { sortedBy } from '../../../../protocol/pace.ts';
 import { gather } from '../../../../protocol/table/format.ts';
-import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
+import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { TableWorld } from '../../../support/tables/world.ts';

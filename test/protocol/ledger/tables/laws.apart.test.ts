@@ -2,12 +2,12 @@
 // Method: plant a bug in the rules, and run seeded table lifetimes until one breaks the law.
 import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { steppedCodec } from '../../../../protocol/table/encoding/rounds.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
 import { gather } from '../../../../protocol/table/format.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
+import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
 import { readRound } from '../../../../protocol/table/messages.ts';
-import { emptyTableList } from '../../../../protocol/table/paged/page.ts';
-import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
 import { TableHost } from '../../../support/tables/model.ts';
@@ -33,8 +33,8 @@ vi.mock('../../../../protocol/ledger/tables/lifecycle.ts', async (original) => {
   };
   return { ...real, goOn };
 });
-vi.mock('../../../../protocol/table/paged/page.ts', async (original) => {
-  const real = await original<typeof import('../../../../protocol/table/paged/page.ts')>();
+vi.mock('../../../../protocol/table/legacy/page.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/table/legacy/page.ts')>();
   const planJoins: typeof real.planJoins = (pages, limits) =>
     real.planJoins(pages, planted.bug === 'pages are not joined' ? { rows: -1, bytes: 0 } : limits);
   return { ...real, planJoins };

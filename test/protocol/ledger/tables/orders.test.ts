@@ -19,7 +19,7 @@ import {
 import { groupWriter, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
 import { changeTable } from '../../../../protocol/ledger/tables/tables.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import type { TableChangeOf } from '../../../../protocol/table/change.ts';
+import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';

@@ -24,7 +24,7 @@ import {
   mapUpdate,
   type StateMap,
 } from '../../../../protocol/merkle/map.ts';
-import type { TableChangeOf } from '../../../../protocol/table/change.ts';
+import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { sortedAccounts } from '../../../../node/client/tables/admin/owners.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { approvalLifeMs, approvalsOf } from '../../../../protocol/ledger/tables/owners.ts';
-import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';
+import type { TableChange, TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { bankId, endOf, type RequestChanges, TableWorld } from '../../../support/tables/world.ts';

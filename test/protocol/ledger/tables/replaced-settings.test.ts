@@ -10,7 +10,7 @@ import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { approvalsOf, controlOf, settingsId } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';
+import type { TableChange, TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';

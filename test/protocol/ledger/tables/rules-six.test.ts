@@ -25,14 +25,14 @@ import {
   rerunInput,
   rerunRecord,
 } from '../../../../protocol/receipt/table/rerun.ts';
-import type { TableChange, TableChangeOf } from '../../../../protocol/table/change.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { groupLogCodec, groupResultCodec } from '../../../../protocol/table/order-formats.ts';
+import type { TableChange, TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
+import { groupLogCodec, groupResultCodec } from '../../../../protocol/table/encoding/orders.ts';
 import {
   type Gathered,
   gatheredCodec,
   pageCountMax,
-} from '../../../../protocol/table/round-formats.ts';
+} from '../../../../protocol/table/encoding/rounds.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { outcomesRoot } from '../../../../protocol/table/transact/outcomes.ts';
 import { patchCodec } from '../../../../protocol/table/trie/patch.ts';

@@ -12,7 +12,7 @@ import {
   type TableChange,
   type TableChangeOf,
   tableAddress,
-} from '../../../../protocol/table/change.ts';
+} from '../../../../protocol/table/encoding/change.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { queriesCodec } from '../../../../protocol/table/trie/witness.ts';
 import { i32, i64, op, program, unsigned } from '../../../fixtures/programs/assemble.ts';

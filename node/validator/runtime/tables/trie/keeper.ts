@@ -16,8 +16,9 @@ import {
 } from '../../../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../../../protocol/ledger/tables/storing.ts';
 import { seatIndex } from '../../../../../protocol/replica/epoch.ts';
+import { formatOf } from '../../../../../protocol/table/encoding/format.ts';
+import type { TableOutcomeSize } from '../../../../../protocol/table/encoding/rounds.ts';
 import { bucketCount } from '../../../../../protocol/table/holders.ts';
-import { formatOf, type TableOutcomeSize } from '../../../../../protocol/table/round-formats.ts';
 import { TrieNode, trieRoot } from '../../../../../protocol/table/trie/node.ts';
 import {
   grains,

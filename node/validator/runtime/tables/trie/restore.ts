@@ -8,7 +8,7 @@ import { mark } from '../../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../../../../protocol/bytes.ts';
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { type TableStore, tableStore } from '../../../../../protocol/ledger/tables/store.ts';
-import { formatOf } from '../../../../../protocol/table/round-formats.ts';
+import { formatOf } from '../../../../../protocol/table/encoding/format.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../../../../protocol/table/trie/node.ts';
 import { bucketPageGrain, readOffer } from '../../../../../protocol/table/trie/pages.ts';
 import { bucketIndexOf, spanOf } from '../../../../../protocol/table/trie/path.ts';

@@ -9,8 +9,8 @@ import { type Hex, hex, sameBytes, unhex } from '../../../../../protocol/bytes.t
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { type TableHead, tableStore } from '../../../../../protocol/ledger/tables/store.ts';
 import { seatIndex } from '../../../../../protocol/replica/epoch.ts';
+import { formatOf } from '../../../../../protocol/table/encoding/format.ts';
 import { sum } from '../../../../../protocol/table/messages.ts';
-import { formatOf } from '../../../../../protocol/table/round-formats.ts';
 import { bucketIndexOf } from '../../../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../../../protocol/table/trie/view.ts';
 import { poll, wait } from '../../../../base/async.ts';

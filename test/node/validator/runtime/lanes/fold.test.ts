@@ -7,8 +7,8 @@ import type { Executor } from '../../../../../node/base/interfaces.ts';
 import { laneFold } from '../../../../../node/validator/runtime/lanes/fold.ts';
 import { Abstention } from '../../../../../node/validator/runtime/lanes/supply.ts';
 import type { DoneOutcome } from '../../../../../node/validator/storage/lane-journal.ts';
+import { total } from '../../../../../protocol/big-integers.ts';
 import { foldValues, type Step } from '../../../../../protocol/execution/evaluate.ts';
-import { total } from '../../../../../protocol/machine/value.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../../protocol/params.ts';
 import { chance } from '../../../../simulation/random.ts';
 

@@ -9,12 +9,12 @@ import {
   createMachineIndex,
   type MachineLists,
 } from '../../../../../node/validator/runtime/machines/catalog.ts';
-import { hex } from '../../../../../protocol/bytes.ts';
+import { hex, textOf } from '../../../../../protocol/bytes.ts';
 import type { ChainState } from '../../../../../protocol/ledger/chain.ts';
 import { recordCodec } from '../../../../../protocol/ledger/job-record.ts';
 import { machineCodec } from '../../../../../protocol/ledger/machines/store.ts';
 import { readStateKey } from '../../../../../protocol/ledger/state-entry.ts';
-import { heldIn, ownedEntryCodec, textOf } from '../../../../../protocol/machine/value.ts';
+import { heldIn, ownedEntryCodec } from '../../../../../protocol/machine/value.ts';
 import { mapEntries } from '../../../../../protocol/merkle/map.ts';
 import { logging, MachineWorld } from '../../../../support/machines/world.ts';
 import { openMemoryStore } from '../../../../support/storage/memory-store.ts';

@@ -7,9 +7,9 @@ import { transactInSandbox } from '../../../../../node/program/transact-host.ts'
 import { runTableTask } from '../../../../../node/validator/runtime/tables/lane.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { pause, unpaced } from '../../../../../protocol/pace.ts';
+import type { TableOutcomeSize } from '../../../../../protocol/table/encoding/rounds.ts';
 import { runGroup } from '../../../../../protocol/table/group.ts';
 import type { TableReply, TableRequest, TableWork } from '../../../../../protocol/table/host.ts';
-import type { TableOutcomeSize } from '../../../../../protocol/table/round-formats.ts';
 import { runTransition } from '../../../../../protocol/table/table.ts';
 import { applyChanges } from '../../../../../protocol/table/trie/changes.ts';
 import { trieRoot } from '../../../../../protocol/table/trie/node.ts';

@@ -2,6 +2,8 @@
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, union } from '../../codec/schema.ts';
 import { valueBytesMax } from '../../params.ts';
+import { changeListCountMax, changeListsShape, patchBytesMax } from '../trie/patch.ts';
+import { spanFields } from '../trie/witness.ts';
 import {
   cidShape,
   failedPartShape,
@@ -9,9 +11,7 @@ import {
   partCountMax,
   partNumberShape,
   partOutputFields,
-} from '../round-formats.ts';
-import { changeListCountMax, changeListsShape, patchBytesMax } from './patch.ts';
-import { spanFields } from './witness.ts';
+} from './rounds.ts';
 
 /** What a bulk batch pays for finding and hashing a row, as a number of bytes. */
 export const rowWorkBytes = 2_048;

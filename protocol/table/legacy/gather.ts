@@ -2,17 +2,6 @@
 
 import { mark } from '../../assert.ts';
 import { groupPaced, isDue, pause } from '../../pace.ts';
-import { pathOf } from '../holders.ts';
-import { blobsOf, type TableWork } from '../host.ts';
-import { encodeLines } from '../lines.ts';
-import {
-  type GatherMeter,
-  gatherRefusals,
-  readMessages,
-  readRound,
-  sum,
-  tooLarge,
-} from '../messages.ts';
 import {
   type Gathered,
   type GatherInput,
@@ -25,7 +14,18 @@ import {
   roundPartCodec,
   steppedCodec,
   tableBytesMax,
-} from '../round-formats.ts';
+} from '../encoding/rounds.ts';
+import { pathOf } from '../holders.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { encodeLines } from '../lines.ts';
+import {
+  type GatherMeter,
+  gatherRefusals,
+  readMessages,
+  readRound,
+  sum,
+  tooLarge,
+} from '../messages.ts';
 import { InvalidRow, textAt } from '../row.ts';
 import {
   indexPages,

@@ -1,5 +1,6 @@
 /** The formats of orders, and the input and result of the job that runs a group of them. */
-import { type Codec, codec } from '../codec/codec.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { addressShape, tokensShape } from '../../codec/common.ts';
 import {
   bigUint,
   bytesUpTo,
@@ -12,10 +13,10 @@ import {
   type ShapeOf,
   struct,
   uint,
-} from '../codec/schema.ts';
-import { addressShape, tokensShape } from '../machine/value.ts';
-import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../params.ts';
-import { largeOrderLimits } from './limits.ts';
+} from '../../codec/schema.ts';
+import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../../params.ts';
+import { largeOrderLimits } from '../limits.ts';
+import { rowValueBytesMax } from '../row.ts';
 import {
   cidShape,
   countShape,
@@ -24,8 +25,7 @@ import {
   roundCountMax,
   tableFailureShape,
   tableSizeFields,
-} from './round-formats.ts';
-import { rowValueBytesMax } from './row.ts';
+} from './rounds.ts';
 
 /** The limits of a small order. Messages and fuel are counted over all of its rounds. */
 export const orderBytesMax = 2_048;

@@ -1,5 +1,6 @@
 /** What a transaction can do to a table. */
 
+import { addressShape, sizedText, tokensShape } from '../../codec/common.ts';
 import {
   bigUint,
   bool,
@@ -14,18 +15,18 @@ import {
   struct,
   uint,
   union,
-} from '../codec/schema.ts';
-import { hash } from '../crypto/hash.ts';
-import { adversaryWords } from '../job/job.ts';
-import { addressShape, sizedText, tokensShape } from '../machine/value.ts';
-import { digestBytes, lossExponentMax } from '../params.ts';
+} from '../../codec/schema.ts';
+import { hash } from '../../crypto/hash.ts';
+import { adversaryWords } from '../../job/job.ts';
+import { digestBytes, lossExponentMax } from '../../params.ts';
+import { separatorShape } from '../trie/path.ts';
 import {
   batchTagShape,
   entryField,
   largeOrderField,
   orderFields,
   ownerCountMax,
-} from './order-formats.ts';
+} from './orders.ts';
 import {
   cidShape,
   countShape,
@@ -33,8 +34,7 @@ import {
   messageFuelMax,
   roundBytesMax,
   roundCountMax,
-} from './round-formats.ts';
-import { separatorShape } from './trie/path.ts';
+} from './rounds.ts';
 
 export const tableNameShape = sizedText(72, 1);
 export const writerCountMax = 64;

@@ -3,12 +3,12 @@
  *
  * A host may do any part of that work, or none. The order does the rest itself, so no result depends on it.
  */
-import { isDue, type Paced, pause } from '../../pace.ts';
-import { TableFault } from '../failure.ts';
-import { numberedLines } from '../messages.ts';
-import type { TableOrder } from '../order-formats.ts';
-import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
-import { levelWork } from '../trie/view.ts';
+import { isDue, type Paced, pause } from '../../../pace.ts';
+import type { TableOrder } from '../../encoding/orders.ts';
+import { TableFault } from '../../failure.ts';
+import { numberedLines } from '../../messages.ts';
+import type { TrieOverlay, TrieRow } from '../../trie/overlay.ts';
+import { levelWork } from '../../trie/view.ts';
 import { type KeyPattern, keysOfLine, lookAheadCount } from './look-ahead.ts';
 
 /**

@@ -1,5 +1,6 @@
 /** The inputs and outputs of the jobs that make up a transition. */
-import { type Codec, codec } from '../codec/codec.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { addressShape, sizedText } from '../../codec/common.ts';
 import {
   bigUint,
   bool,
@@ -13,11 +14,10 @@ import {
   text,
   uint,
   union,
-} from '../codec/schema.ts';
-import { addressShape, sizedText } from '../machine/value.ts';
-import { cidBytes, jobLaneCountMax, timeMsMax, valueBytesMax } from '../params.ts';
-import { type TableFailure, tableReasonLengthMax } from './failure.ts';
-import { pageShape } from './paged/page.ts';
+} from '../../codec/schema.ts';
+import { cidBytes, jobLaneCountMax, timeMsMax, valueBytesMax } from '../../params.ts';
+import { type TableFailure, tableReasonLengthMax } from '../failure.ts';
+import { pageShape } from '../legacy/page.ts';
 
 export const tableFailureShape = struct<TableFailure>({
   code: text(64),
@@ -153,7 +153,7 @@ export type TableSize = {
 export const patchField = { patch: nullable(cidShape) };
 export type TableOutcomeSize = TableSize & { readonly patch?: Uint8Array | null };
 
-export function formatOf({ pages }: Pick<TableSize, 'pages'>): 1 | 2 {
+export function formatOfSize({ pages }: Pick<TableSize, 'pages'>): 1 | 2 {
   return pages === 0 ? 2 : 1;
 }
 

@@ -4,17 +4,17 @@ import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { isDue, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import { blobsOf, type TableWork } from '../host.ts';
-import { decodeLines } from '../lines.ts';
-import { sortedBySender, withoutKey } from '../messages.ts';
-import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import {
   type PartOutput,
   partBytesMax,
   type RoundInput,
   type RoundPart,
   roundPartCodec,
-} from '../round-formats.ts';
+} from '../encoding/rounds.ts';
+import { blobsOf, type TableWork } from '../host.ts';
+import { decodeLines } from '../lines.ts';
+import { sortedBySender, withoutKey } from '../messages.ts';
+import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
 import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
 import {
   type DraftPage,

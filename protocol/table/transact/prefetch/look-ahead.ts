@@ -2,7 +2,7 @@
  * Finds the rows that an order's later messages will read, so that the host reads or fetches them together.
  * No result depends on this file.
  */
-import { isKey, textAt } from '../row.ts';
+import { isKey, textAt } from '../../row.ts';
 
 /** The number of later messages whose keys are guessed or scouted at once. */
 export const lookAheadCount = 512;

@@ -1,13 +1,13 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
 import { groupBy } from '../../group-by.ts';
 import { groupPaced, isDue, pause, sortedBy } from '../../pace.ts';
+import { listEntryCost, pageCountMax, type TableSize } from '../encoding/rounds.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import { pathOf } from '../holders.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel } from '../limits.ts';
 import { sum } from '../messages.ts';
-import { listEntryCost, pageCountMax, type TableSize } from '../round-formats.ts';
 import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
 import { replacePages } from './gather.ts';
 import {
