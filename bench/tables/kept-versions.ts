@@ -1,7 +1,7 @@
 /** Counts how many earlier versions of a large table a checkout's page store keeps in a given space. */
 import { createHash, randomInt } from 'node:crypto';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
-import type { NamedPage, TableShelf } from '../../node/validator/storage/pages/page-store.ts';
+import type { NamedPage, TableShelf } from '../../node/validator/tables/shelf/shelf.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { rawCid } from '../../protocol/merkle/blob.ts';
 import { importFrom } from '../support/import-from.ts';
@@ -12,10 +12,7 @@ const retiredBytesMax = 256 * 1024 * 1024;
 const lineBytes = 30;
 
 export async function keptVersions(checkout: string): Promise<number> {
-  const { openTableShelf } = await importFrom(
-    checkout,
-    'node/validator/storage/pages/page-store.ts',
-  );
+  const { openTableShelf } = await importFrom(checkout, 'node/validator/tables/shelf/shelf.ts');
   const directory = temporaryFolder('versions');
   const blobs = { claim: () => {}, release: () => {} };
   const shelf: TableShelf = await openTableShelf({

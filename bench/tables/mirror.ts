@@ -7,7 +7,7 @@ import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { TableRow } from '../../node/client/index.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
-import { openTableJournal } from '../../node/validator/storage/table-journal.ts';
+import { openTableJournal } from '../../node/validator/tables/journal/journal.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import {

@@ -24,9 +24,13 @@ import { type FeedSource, fetchTop, gapError } from '../client/feed/source.ts';
 import { wrongAnswer } from '../client/tables/read/read.ts';
 import type { VersionName } from '../client/tables/read/version.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../program/local-table.ts';
-import { VersionDraft } from '../validator/runtime/tables/trie/draft.ts';
-import { type Chunks, placeOfStub } from '../validator/storage/trie/chunks.ts';
-import { type Buckets, bucketsOf, type TrieVersions } from '../validator/storage/trie/versions.ts';
+import { VersionDraft } from '../validator/tables/trie/draft.ts';
+import { type Chunks, placeOfStub } from '../validator/tables/trie/store/chunks.ts';
+import {
+  type Buckets,
+  bucketsOf,
+  type TrieVersions,
+} from '../validator/tables/trie/store/versions.ts';
 import { allBuckets, type FoundTrie, type StoredTries } from './stored-tries.ts';
 
 /** A version is fetched in *sections*, each of which fits into one answer of a node. */

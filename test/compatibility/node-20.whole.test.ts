@@ -36,7 +36,5 @@ test.each([
 );
 
 test('the search finds such functions in code for Node 22', async () => {
-  expect(await linesWithNewerFunctions('node/validator/storage/pages/page-files.ts')).not.toEqual(
-    [],
-  );
+  expect(await linesWithNewerFunctions('node/validator/tables/shelf/files.ts')).not.toEqual([]);
 });

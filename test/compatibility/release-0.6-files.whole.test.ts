@@ -14,7 +14,7 @@ import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
 import { examineEngine } from '../../node/sandbox/executor/engine-vectors.ts';
-import { openTrieStore } from '../../node/validator/storage/trie/trie-store.ts';
+import { openTrieStore } from '../../node/validator/tables/trie/store/trie-store.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
 import { grains, spanQuery } from '../../protocol/table/trie/view.ts';

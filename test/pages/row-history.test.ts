@@ -8,7 +8,7 @@ import type { TableEndpoints } from '../../node/client/tables/endpoints.ts';
 import type { ApiParts } from '../../node/validator/api/dependencies.ts';
 import { searchRowChanges } from '../../node/validator/api/row-changes.ts';
 import { tableReader } from '../../node/validator/api/table-pages.ts';
-import type { NodeTables } from '../../node/validator/runtime/tables/node-tables.ts';
+import type { NodeTables } from '../../node/validator/tables/node-tables.ts';
 import { type RowPosition, rowHistory } from '../../pages/explorer/workers/row-history.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { transitionCountMax } from '../../protocol/ledger/tables/store.ts';

@@ -12,7 +12,7 @@ import { nodeSource } from '../../node/client/feed/source.ts';
 import type { TableEndpoints } from '../../node/client/tables/endpoints.ts';
 import type { TableSession } from '../../node/client/tables/session.ts';
 import { searchRowMessages } from '../../node/validator/api/row-messages.ts';
-import { openTableJournal } from '../../node/validator/storage/table-journal.ts';
+import { openTableJournal } from '../../node/validator/tables/journal/journal.ts';
 import { rowMessages } from '../../pages/explorer/workers/row-messages.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { groupWriter } from '../../protocol/ledger/tables/order-store.ts';

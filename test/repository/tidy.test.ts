@@ -225,7 +225,8 @@ const rules = {
     // These use real time only for what expires, or works in a peer's favor.
     const realTime =
       /\/(address-book|ban-and-repair|dial-peers|expiring-peer-list|gossip[^/]*|pacer|requests|discovery)\.ts$/;
-    if (!path.startsWith('node/validator/network/')) return [];
+    if (!/^node\/validator\/(network\/|tables\/(ask-holders|shelf\/fetch)\.ts)/.test(path))
+      return [];
     const found = /\bAbortSignal\.timeout\b|\bdeadline\(|\bperformance\.now\b/g;
     return (codeOf(text).match(found) ?? [])
       .filter((call) => call !== 'performance.now' || !realTime.test(path))

@@ -19,7 +19,7 @@ import { urlOf } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { type AccountView, cborType, type TransactionView } from '../../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
+import { batchMissingCode } from '../tables/batch-gate.ts';
 import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';

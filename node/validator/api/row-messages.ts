@@ -9,7 +9,7 @@ import {
   searchedInputBytesMax,
 } from '../../api-schema/routes/tables.ts';
 import { runInSlices } from '../../base/async.ts';
-import type { NodeTables } from '../runtime/tables/node-tables.ts';
+import type { NodeTables } from '../tables/node-tables.ts';
 import { type RowSearch, searchLimits } from './row-changes.ts';
 
 /** The start of a JSON array with a string, up to the string's end or its first escape. */

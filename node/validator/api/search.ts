@@ -10,7 +10,7 @@ import { routes } from '../../api-schema/routes/routes.ts';
 import { safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import type { ListedTable } from '../runtime/tables/catalog.ts';
+import type { ListedTable } from '../tables/catalog.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { json, type Route, route } from './route.ts';

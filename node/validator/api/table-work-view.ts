@@ -12,7 +12,7 @@ import {
 import { type TableRun, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { requestView, type TableView } from '../../api-schema/table-views.ts';
-import type { NodeTables } from '../runtime/tables/node-tables.ts';
+import type { NodeTables } from '../tables/node-tables.ts';
 import { roundProgress } from './round-progress.ts';
 
 /** Further waiting orders are only counted, because clients poll the status. */

@@ -19,7 +19,7 @@ import {
 } from '../../../protocol/replica/transaction-pool.ts';
 import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { type TokenBucket, tokenBucket } from '../../base/token-bucket.ts';
-import { type BatchGate, batchMissingCode } from './tables/batch-gate.ts';
+import { type BatchGate, batchMissingCode } from '../tables/batch-gate.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
 

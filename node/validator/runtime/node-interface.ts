@@ -24,6 +24,7 @@ import type { AdminLog } from '../storage/chain/admin-log.ts';
 import type { JobPage, Submission } from '../storage/chain/jobs.ts';
 import type { TableJob, TransitionSpan } from '../storage/chain/table-jobs.ts';
 import type { IdKind, IndexedTransaction } from '../storage/chain/transaction-index.ts';
+import type { NodeTables } from '../tables/node-tables.ts';
 import type { DamageCounts } from './damage.ts';
 import type { ExpiryAnswer } from './expiry.ts';
 import type { HaltWatch } from './halt-watch.ts';
@@ -34,7 +35,6 @@ import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
 import type { ChainLag } from './stats/chain-lag.ts';
 import type { TransitionCosts } from './stats/transition-costs.ts';
-import type { NodeTables } from './tables/node-tables.ts';
 import type { UplinkMeter } from './uplink.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */

@@ -49,7 +49,6 @@ import { featuresOf, latestRules, versionAt } from '../../../protocol/versions.t
 import { awakeMs } from '../../base/awake.ts';
 import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
 import { answerBlob } from '../network/fetch/blob-fetch.ts';
-import { isTableRequest } from '../network/fetch/page-requests.ts';
 import { judging } from '../network/gossip/gossip-judge.ts';
 import { isReportRequest } from '../network/vote-reports.ts';
 import { prune, pruneStep } from '../storage/blobs/retention.ts';
@@ -65,6 +64,7 @@ import { readKept, refuseOtherKey } from '../storage/chain/recovery.ts';
 import { tableJobChanges } from '../storage/chain/table-jobs.ts';
 import { transactionChanges } from '../storage/chain/transaction-index.ts';
 import { StorageError } from '../storage/error.ts';
+import { isTableRequest } from '../tables/shelf/requests.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
 import { answerForget } from './forget.ts';

@@ -28,6 +28,9 @@ import { type JobPins, jobPins } from '../storage/blobs/retention.ts';
 import { type AdminLog, createAdminLog } from '../storage/chain/admin-log.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
+import { type BatchGate, createBatchGate } from '../tables/batch-gate.ts';
+import { openTables, type TableKeeping } from '../tables/tables.ts';
+import type { TrieLimits } from '../tables/trie/tries.ts';
 import { type DamageWatch, watchDamage } from './damage.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import { createJobData, type JobData, type SweepHost, withRecordedUses } from './job-data.ts';
@@ -47,9 +50,6 @@ import { type FaultName, faultyNetwork } from './simulated-faults.ts';
 import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
 import { createTransitionCosts, type TransitionCosts } from './stats/transition-costs.ts';
-import { type BatchGate, createBatchGate } from './tables/batch-gate.ts';
-import { openTables, type TableKeeping } from './tables/tables.ts';
-import type { TrieLimits } from './tables/trie/tries.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */

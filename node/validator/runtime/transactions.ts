@@ -18,9 +18,9 @@ import {
   tryTransaction,
 } from '../../../protocol/replica/transaction-pool.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
+import { batchMissingCode } from '../tables/batch-gate.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
-import { batchMissingCode } from './tables/batch-gate.ts';
 
 /** Maximum number of remembered transactions, separately for local submissions and final blocks. */
 const knownCountMax = 4_096;

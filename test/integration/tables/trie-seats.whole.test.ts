@@ -5,13 +5,13 @@
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { requestedPageCount } from '../../../node/validator/network/fetch/page-requests.ts';
+import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
+import { requestedPageCount } from '../../../node/validator/tables/shelf/requests.ts';
 import {
   answerTrieRequest,
   isTrieRequest,
   isWitnessRequest,
-} from '../../../node/validator/network/fetch/trie-requests.ts';
-import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
+} from '../../../node/validator/tables/trie/requests.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';

@@ -1,11 +1,11 @@
 /** The real store and keeper of format 2 for a single seat, whose peers and state are a model in memory. */
 import { immediate } from '../../../node/base/async.ts';
-import type { HolderAsker } from '../../../node/validator/network/fetch/ask-holders.ts';
-import { answerTrieRequest } from '../../../node/validator/network/fetch/trie-requests.ts';
-import { startTrieKeeper } from '../../../node/validator/runtime/tables/trie/keeper.ts';
-import { trieReader } from '../../../node/validator/runtime/tables/trie/reader.ts';
-import { startTrieSurveyor } from '../../../node/validator/runtime/tables/trie/survey.ts';
-import { openTrieStore } from '../../../node/validator/storage/trie/trie-store.ts';
+import type { HolderAsker } from '../../../node/validator/tables/ask-holders.ts';
+import { startTrieKeeper } from '../../../node/validator/tables/trie/keeper.ts';
+import { trieReader } from '../../../node/validator/tables/trie/reader.ts';
+import { answerTrieRequest } from '../../../node/validator/tables/trie/requests.ts';
+import { openTrieStore } from '../../../node/validator/tables/trie/store/trie-store.ts';
+import { startTrieSurveyor } from '../../../node/validator/tables/trie/survey.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

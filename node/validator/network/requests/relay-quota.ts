@@ -7,10 +7,10 @@
  */
 import { blobBlockBytes } from '../../../../protocol/params.ts';
 import type { StreamProtocol } from '../../../base/interfaces.ts';
+import { askedPageCountMax, requestedPageCount } from '../../tables/shelf/requests.ts';
+import { isWitnessRequest } from '../../tables/trie/requests.ts';
 import { NetworkError } from '../error.ts';
 import { isBatchRequest } from '../fetch/blob-batch.ts';
-import { askedPageCountMax, requestedPageCount } from '../fetch/page-requests.ts';
-import { isWitnessRequest } from '../fetch/trie-requests.ts';
 import { answerCountMax, answerCountPerPeerMax } from '../limits.ts';
 
 const mebibyte = 1024 * 1024;

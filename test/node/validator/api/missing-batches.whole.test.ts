@@ -1,7 +1,7 @@
 // Goal: requests that wait for a batch that nobody has do not keep other clients out of a node.
 // Method: the real routes and backlog, over a node whose fetches of batches never succeed.
 import { expect, test } from 'vitest';
-import { batchMissingCode } from '../../../../node/validator/runtime/tables/batch-gate.ts';
+import { batchMissingCode } from '../../../../node/validator/tables/batch-gate.ts';
 import { signedTransactionCodec } from '../../../../protocol/account/transaction.ts';
 import { reject } from '../../../../protocol/errors.ts';
 import { ask, testApi } from '../../../support/nodes/api.ts';

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { retentionText } from '../../../../node/api-schema/table-views.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { retentionOf } from '../../../../node/validator/api/table-pages.ts';
-import { openTableShelf, retiredMs } from '../../../../node/validator/storage/pages/page-store.ts';
+import { openTableShelf, retiredMs } from '../../../../node/validator/tables/shelf/shelf.ts';
 import { type TableStore, transitionCountMax } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 

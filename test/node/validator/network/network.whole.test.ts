@@ -43,10 +43,7 @@ const judgeLines = [
   ['W42', 'test/node/validator/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/validator/network/blob-batch.test.ts']),
   ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/object-store/']),
-  ...['W73', 'W74', 'W75'].map((line) => [
-    line,
-    'test/node/validator/runtime/tables/pages.test.ts',
-  ]),
+  ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/validator/tables/shelf/pages.test.ts']),
   ...[96, 97, 98].map((line) => [`W${line}`, 'test/node/validator/network/name-exchange.test.ts']),
   ['W99', 'test/node/verifier/name-review.test.ts'],
   ...[100, 101, 102, 103, 104, 105].map((line) => [
@@ -59,9 +56,9 @@ const judgeLines = [
     `W${line}`,
     'test/node/validator/network/peer-budget.apart.test.ts',
   ]),
-  ['W119', 'test/node/validator/runtime/tables/trie-survey.apart.test.ts'],
+  ['W119', 'test/node/validator/tables/trie/survey.apart.test.ts'],
   ['W110', 'test/node/validator/runtime/forget.whole.test.ts'],
-  ['W95', 'test/node/validator/network/page-delta.test.ts'],
+  ['W95', 'test/node/validator/tables/legacy/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [
     line,
     'test/node/validator/network/gossip-direct.whole.test.ts',

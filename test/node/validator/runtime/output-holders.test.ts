@@ -8,7 +8,6 @@ import {
   blobRequestCodec,
   encodeBlobAnswer,
 } from '../../../../node/validator/network/fetch/blob-codec.ts';
-import { seatRequest } from '../../../../node/validator/network/fetch/page-requests.ts';
 import {
   peerKeys,
   peerSeats,
@@ -17,6 +16,7 @@ import {
 import { targetOf } from '../../../../node/validator/network/requests/route.ts';
 import { nodeOutputs } from '../../../../node/validator/runtime/outputs.ts';
 import { outputTag } from '../../../../node/validator/storage/blobs/kept-outputs.ts';
+import { seatRequest } from '../../../../node/validator/tables/shelf/requests.ts';
 import { publicSeat } from '../../../../protocol/account/seat.ts';
 import { concatBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';

@@ -10,7 +10,7 @@ import { systemError } from '../../../../node/base/system-error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { findingsOf } from '../../../../node/validator/operator/health-checks.ts';
 import { openFolder } from '../../../../node/validator/storage/blobs/blob-files.ts';
-import { openTableShelf } from '../../../../node/validator/storage/pages/page-store.ts';
+import { openTableShelf } from '../../../../node/validator/tables/shelf/shelf.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
 import { hiddenWorld } from '../../../support/ledger/world.ts';

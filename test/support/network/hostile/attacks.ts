@@ -8,7 +8,6 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { wait } from '../../../../node/base/async.ts';
 import type { StreamProtocol } from '../../../../node/base/interfaces.ts';
 import { blobRequestCodec } from '../../../../node/validator/network/fetch/blob-codec.ts';
-import { seatRequest } from '../../../../node/validator/network/fetch/page-requests.ts';
 import { messageId } from '../../../../node/validator/network/gossip/gossip.ts';
 import {
   controlCountMax,
@@ -18,6 +17,7 @@ import {
   streamProtocols,
   tickBytes,
 } from '../../../../node/validator/network/limits.ts';
+import { seatRequest } from '../../../../node/validator/tables/shelf/requests.ts';
 import type { Cid } from '../../../../protocol/merkle/blob.ts';
 import { directCodec } from '../../../../protocol/replica/routes.ts';
 import { syncRequestCodec } from '../../../../protocol/replica/wire.ts';

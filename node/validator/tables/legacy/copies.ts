@@ -1,0 +1,94 @@
+/** Asks the holders of a table which of their pages they have. */
+import { randomInt } from 'node:crypto';
+import { type Hex, hex } from '../../../../protocol/bytes.ts';
+import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
+import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
+import { shareOf } from '../share.ts';
+import { askedPageCountMax, encodePageRequest, readPageAnswer } from '../shelf/requests.ts';
+import type { HeldTable, ListedPage } from '../supply.ts';
+
+/** Sends a request to the seat with this key. Null if the seat does not answer. */
+export type AskSeat = (key: Hex, body: Uint8Array) => Promise<Uint8Array | null>;
+
+/** In format 2, these count buckets instead of pages. */
+export type PageCensus = {
+  /** Pages that at least one of their holders lacks, or does not answer for. */
+  underreplicated: number;
+  /** Those of them that no holder has, or whose list is unavailable. */
+  unavailable: number;
+  /** Pages that this node keeps only until their holders have them. */
+  handingOver: number;
+};
+
+/** How much of a table's current version one seat holds. Empty pages do not count. Format 2 counts buckets. */
+export type TableHolding = {
+  readonly seat: number;
+  /** The number of pages in the seat's buckets. */
+  readonly due: number;
+  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
+  readonly held: number | null;
+};
+
+export type SeatCopies = {
+  /** The pages in the seat's buckets. */
+  readonly due: readonly ListedPage[];
+  /** Those that it claims to have; none if it fails to send the sample; null if it does not answer. */
+  readonly held: readonly ListedPage[] | null;
+};
+
+export type CopySurvey = HeldTable & {
+  readonly pages: readonly ListedPage[];
+  readonly rules: LedgerRules;
+  readonly ask: AskSeat;
+  /** Whether each seat must also send a few of the pages that it claims to have. */
+  readonly isSampled: boolean;
+};
+
+const sampleCount = 4;
+
+/** Returns one entry for each seat. */
+export function surveyCopies(survey: CopySurvey): Promise<readonly SeatCopies[]> {
+  const { table, pages, rules } = survey;
+  const holders = tableHolders(survey, rules);
+  return Promise.all(
+    rules.seats.map(async ({ publicKey }, seat) => {
+      const due = shareOf(table, holders, seat, pages);
+      return { due, held: await claimedPages(survey, hex(publicKey), due) };
+    }),
+  );
+}
+
+async function claimedPages(
+  { table, ask, isSampled }: CopySurvey,
+  key: Hex,
+  due: readonly ListedPage[],
+): Promise<readonly ListedPage[] | null> {
+  const claimed: ListedPage[] = [];
+  for (let at = 0; at < due.length; at += askedPageCountMax.presence) {
+    const asked = due.slice(at, at + askedPageCountMax.presence);
+    const cids = asked.map(({ cid }) => cid);
+    const has = await ask(key, encodePageRequest('presence', table, cids));
+    if (has === null) return null;
+    claimed.push(...asked.filter((_, index) => has[index] === 1));
+  }
+  if (claimed.length === 0 || !isSampled) return claimed;
+  const sample = Array.from({ length: sampleCount }, () => claimed[randomInt(claimed.length)]!.cid);
+  const answer = await ask(key, encodePageRequest('pages', table, sample));
+  if (answer === null) return null;
+  const sent = readPageAnswer(sample, answer);
+  return sent === null || sent.includes(null) ? [] : claimed;
+}
+
+/** Divides the pages by whether all, only some, or none of their holders have them. */
+export async function classifyPages(
+  survey: CopySurvey,
+): Promise<Partial<Record<'all' | 'some' | 'none', readonly ListedPage[]>>> {
+  const holderCount = tableHolders(survey, survey.rules)[0]!.length;
+  const copies = new Map<ListedPage, number>();
+  for (const { held } of await surveyCopies(survey))
+    for (const page of held ?? []) copies.set(page, (copies.get(page) ?? 0) + 1);
+  return Object.groupBy(survey.pages, (page) => {
+    if (!copies.has(page)) return 'none';
+    return copies.get(page) === holderCount ? 'all' : 'some';
+  });
+}

@@ -1,0 +1,82 @@
+/** Sends requests about tables to seats by their keys, and asks all of them what they hold. */
+import { type Hex, hex } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import type { Network } from '../../base/interfaces.ts';
+import type { PeerKeys } from '../network/peers/seat-peers.ts';
+import { isSilentPeer, shortAnswer, transfer } from '../network/requests/silence.ts';
+import { type AskSeat, surveyCopies, type TableHolding } from './legacy/copies.ts';
+import type { MaintenanceParts } from './maintenance.ts';
+import { readTimeoutMs } from './supply.ts';
+import type { NodeTries } from './trie/tries.ts';
+
+/** Timeout in milliseconds for a seat to list its pages. */
+const holdingMsMax = 5_000;
+
+type SeatRequests = {
+  /** The peer id of each connected seat, including our own, by its key. */
+  readonly peers: (recheck?: boolean) => Promise<ReadonlyMap<Hex | null, string>>;
+  readonly asker: (signal: AbortSignal) => AskSeat;
+};
+
+/** @param answer - Answers the requests to our own seat. */
+export function seatRequests(
+  { network, keys }: { readonly network: Network; readonly keys: SeatKeys | null },
+  keysOf: PeerKeys,
+  answer: (body: Uint8Array) => Promise<Uint8Array>,
+): SeatRequests {
+  const peers: SeatRequests['peers'] = async (recheck) => {
+    const found = new Map(
+      [...(await keysOf(holdingMsMax, recheck))].map(([peer, key]) => [key, peer]),
+    );
+    return keys === null ? found : found.set(hex(keys.publicKey), network.self);
+  };
+  return {
+    peers,
+    asker: (signal) => async (key, body) => {
+      const peer = (await peers()).get(key);
+      if (peer === undefined || isSilentPeer(network, peer)) return null;
+      const limits = shortAnswer(holdingMsMax, signal);
+      const sent =
+        peer === network.self ? answer(body) : transfer(network, peer, 'blob', body, limits);
+      return sent.catch(() => null);
+    },
+  };
+}
+
+export async function holdingsOf(
+  {
+    index,
+    supply,
+    tries,
+    final,
+  }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'> & {
+    readonly tries: NodeTries;
+  },
+  seats: SeatRequests,
+  table: Uint8Array,
+  signal: AbortSignal,
+): Promise<readonly TableHolding[] | null> {
+  const { rules } = final();
+  const head = index.store().head(table).get();
+  if (head !== null && formatOf(head) === 2) {
+    await seats.peers(true);
+    return tries.holdings(table, seats.asker(signal));
+  }
+  const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
+  if (head === null || listing === null) return null;
+  const peers = await seats.peers(true);
+  const copies = await surveyCopies({
+    table,
+    adversary: head.adversary,
+    pages: listing.pages,
+    rules,
+    ask: seats.asker(signal),
+    isSampled: true,
+  });
+  return copies.map(({ due, held }, seat) => ({
+    seat,
+    due: due.length,
+    held: held !== null && peers.has(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
+  }));
+}

@@ -1,0 +1,272 @@
+/**
+ * Keeps a node's buckets of the tables in format 2, and opens their versions for lanes, clients and peers.
+ *
+ * - `follower.ts` applies the patch of each new version, and `draft.ts` writes its buckets.
+ * - `copy.ts` fetches a bucket that no patch leads to.
+ * - `reader.ts` fetches the parts of a version that this node does not keep.
+ * - `survey.ts` asks the holders what they have, before a node gives up patches or buckets.
+ * - `store/trie-store.ts` stores the buckets.
+ */
+import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import { StateCursor } from '../../../../protocol/ledger/state.ts';
+import {
+  type TableHead,
+  type TableStore,
+  tableStore,
+} from '../../../../protocol/ledger/tables/store.ts';
+import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
+import { seatIndex } from '../../../../protocol/replica/epoch.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import type { TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
+import { bucketCount } from '../../../../protocol/table/holders.ts';
+import { TrieNode, trieRoot } from '../../../../protocol/table/trie/node.ts';
+import {
+  grains,
+  spanQuery,
+  type TrieQuery,
+  TrieView,
+} from '../../../../protocol/table/trie/view.ts';
+import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
+import { abortable, runInSlices } from '../../../base/async.ts';
+import { scheduleTables } from '../schedule.ts';
+import { isReplicated, type ShareParts, storingOf } from '../share.ts';
+import type { FetchTimeouts } from '../supply.ts';
+import { copyBucket } from './copy.ts';
+import { type Following, trieFollower } from './follower.ts';
+import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
+import type { TrieAnswers } from './requests.ts';
+import type { TrieStore } from './store/trie-store.ts';
+import { bucketsOf, type TrieVersions } from './store/versions.ts';
+
+/** Milliseconds that one attempt keeps asking peers that do not have something. */
+const fetchTimeoutMs = 1_000;
+const allBuckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
+
+export type TrieKeeperParts = ShareParts & {
+  readonly store: TrieStore;
+  readonly reader: TrieReader;
+  /** All seats keep a table below this size if it has recent groups, or if most seats hold each bucket. */
+  readonly replicatedBytesMax: number;
+  /** Called when a bucket has been copied. */
+  readonly copied: (table: Uint8Array) => void;
+  readonly signal: AbortSignal;
+};
+
+/** A version to open. `state` may be ahead of the final state, and names the latest patch. */
+export type TrieRead = FetchTimeouts & {
+  readonly table: Uint8Array;
+  readonly root: Uint8Array;
+  readonly state: TableStore;
+  /** Set if the caller can handle `LostSubtree`. The view then has shortcuts. */
+  readonly isLane?: true;
+};
+
+export type TrieKeeper = TrieAnswers & {
+  /** The buckets that this node is responsible for in the final state. */
+  readonly share: (table: Uint8Array) => readonly number[];
+  /**
+   * Brings this node's buckets to a version of the final state: the head, or one that waits for `stored`.
+   * The latter is also flushed. Returns whether it has those that it is a holder of. Missing ones are
+   * copied in the background.
+   */
+  readonly hold: (table: Uint8Array, size: TableOutcomeSize) => Promise<boolean>;
+  /** A view without gaps for the queries; null if nobody provides it. `known` is reused if it is given. */
+  readonly open: (
+    read: TrieRead,
+    queries: readonly TrieQuery[],
+    known?: TrieView,
+  ) => Promise<TrieView | null>;
+  /** A witness for a client, which may answer only a part of the queries. */
+  readonly answer: (read: TrieRead, queries: readonly TrieQuery[]) => Promise<Uint8Array | null>;
+  /** Moves some old chunks of the head, if they keep much garbage on the disk. Returns whether it has. */
+  readonly compact: (table: Uint8Array) => Promise<boolean>;
+  /** Those of the table in the final state. No other state may decide what is stored. */
+  readonly versionsOf: (table: Uint8Array) => Promise<TrieVersions>;
+  readonly drained: () => Promise<unknown>;
+};
+
+export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
+  const { store, reader, keys, final, failed, signal } = parts;
+  const follower = trieFollower(parts.supply, failed);
+  const finalState = (): TableStore => tableStore(new StateCursor(final().chain.map));
+  const headOf = (table: Uint8Array): TableHead => finalState().head(table).get()!;
+  /** The last final version whose patches have been applied. */
+  const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
+  const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
+    const versions = await store.open(table, headOf(table).separator ?? null);
+    const sizes = [headOf(table), storingOf(final(), table), reached.get(versions)];
+    versions.needed = sizes.flatMap((size) => size?.root ?? []);
+    return versions;
+  };
+
+  const ownBuckets = (table: Uint8Array): readonly number[] => {
+    const { rules } = final();
+    const seat = seatIndex(rules.seats, keys);
+    return holdersOfIndex({ ...headOf(table), table }, rules).flatMap((seats, bucket) =>
+      seat !== null && seats.includes(seat) ? bucket : [],
+    );
+  };
+  const share: TrieKeeper['share'] = (table) => {
+    const { rules } = final();
+    const head = headOf(table);
+    // Fetching a third of the rows as witnesses costs a lane more than keeping them.
+    const isWidelyHeld = 2 * tableHolders(head, rules)[0]!.length > rules.seats.length;
+    const keepsAll =
+      seatIndex(rules.seats, keys) !== null &&
+      head.bytes < parts.replicatedBytesMax &&
+      (isWidelyHeld || isReplicated(finalState(), table, head, parts.replicatedBytesMax));
+    return keepsAll ? allBuckets : ownBuckets(table);
+  };
+  /** A node also follows the buckets that it has yet to hand over. */
+  const following = async (table: Uint8Array): Promise<Following> => {
+    const versions = await versionsOf(table);
+    const own = share(table);
+    versions.keep(own);
+    const wanted = allBuckets.filter((one) => versions.copies[one] !== null || own.includes(one));
+    const limits = { signal, fetchTimeoutMs, waitsForPeers: true };
+    return { table, adversary: headOf(table).adversary, versions, wanted, ...limits };
+  };
+  const lacking = ({ versions, wanted }: Following, root: Uint8Array): readonly number[] =>
+    wanted.filter((bucket) => !versions.has(versions.get(root), bucket));
+
+  /** Returns false if some bucket is unavailable. */
+  const copyVersion = async (of: Following, size: TableOutcomeSize): Promise<boolean> => {
+    const { table, versions } = of;
+    const source = { ...of, root: size.root };
+    await follower.reach(of, size);
+    if (lacking(of, size.root).length === 0) return true;
+    if (versions.get(size.root) === null) {
+      const query = spanQuery(grains.buckets);
+      const view = await reader.first(source, query);
+      if (view?.separator === versions.separator && (await reader.fill(source, view, [query])))
+        versions.put(size.root, bucketsOf(view.pieces(query).map((one) => TrieNode.stub(one))));
+    }
+    const own = ownBuckets(table);
+    const ownFirst = (a: number, b: number) => Number(own.includes(b)) - Number(own.includes(a));
+    for (const bucket of lacking(of, size.root).toSorted(ownFirst)) {
+      const version = versions.get(size.root);
+      if (version === null || versions.has(version, bucket)) continue;
+      if (await versions.pinned(() => copyBucket(reader, source, versions, version, bucket))) {
+        parts.copied(table);
+        // The holders keep earlier versions only for a while, so the next bucket comes from the latest.
+        const latest = [headOf(table), storingOf(final(), table)];
+        const isOld = !latest.some((one) => one !== null && sameBytes(one.root, size.root));
+        if (isOld && source.fetchTimeoutMs > 0) return true;
+      }
+      // The timeout applies once, to all buckets together.
+      else source.fetchTimeoutMs = 0;
+    }
+    await follower.reach(of, size, true);
+    return lacking(of, size.root).length === 0;
+  };
+  const copyTable = async (table: Uint8Array): Promise<boolean> => {
+    let isComplete = true;
+    for (const sizeOf of [() => headOf(table), () => storingOf(final(), table)]) {
+      const size = sizeOf();
+      if (size === null || formatOf(size) === 1) continue;
+      const of = await following(table);
+      const stateOf = () => `${of.versions.get(size.root) === null} ${lacking(of, size.root)}`;
+      const before = stateOf();
+      if (!(await copyVersion(of, size))) isComplete = false;
+      // Without progress, the holder would at once ask for another attempt.
+      if (stateOf() !== before || lacking(of, size.root).length === 0) parts.copied(table);
+    }
+    return isComplete;
+  };
+  const copier = scheduleTables(signal, {
+    isUrgent: (name) => storingOf(final(), unhex(name)!) !== null,
+    run: (name) =>
+      copyTable(unhex(name)!).catch((reason: unknown) => {
+        if (!signal.aborted) failed(reason);
+        return false;
+      }),
+  });
+
+  const hold: TrieKeeper['hold'] = async (table, size) => {
+    const head = headOf(table);
+    const own = ownBuckets(table);
+    const of = await following(table);
+    const { versions } = of;
+    if (of.wanted.length === 0) return true;
+    await follower.reach(of, size);
+    // Taken before the flush, so that a bucket that arrives during it does not count.
+    const version = versions.get(size.root);
+    const isHead = sameBytes(size.root, head.root);
+    if (!isHead) await store.flush(table, final().chain.header.timeMs);
+    else if (version !== null) {
+      versions.renew(version);
+      const last = reached.get(versions);
+      // The lanes of a failed transition leave garbage, and no new version would free its space.
+      const hasEndedUnchanged =
+        last !== undefined &&
+        last.transitions < head.transitions &&
+        sameBytes(last.root, head.root);
+      if (hasEndedUnchanged) follower.relocateLater(of, head.root);
+      reached.set(versions, {
+        version: head.version,
+        root: head.root,
+        transitions: head.transitions,
+      });
+    }
+    if (lacking(of, size.root).length > 0) copier.add(hex(table));
+    if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
+    // The deposit is based on the size in the state, which a compromised gather could falsify.
+    const { rows = 0, bytes = 0 } = version.top ?? {};
+    return isHead || (rows === size.rows && bytes === size.bytes);
+  };
+
+  /** Null unless this node has at least the outline of the version. */
+  const ownView = async ({ table, root, state, isLane }: Omit<TrieRead, keyof FetchTimeouts>) => {
+    const head = state.head(table).get();
+    if (head === null || formatOf(head) === 1) return null;
+    const separator = head.separator ?? null;
+    if (sameBytes(root, trieRoot(separator, null))) return new TrieView(separator, null);
+    // In a lane's state, the address can belong to an earlier or a later table.
+    const stored = finalState().head(table).get();
+    if (stored === null || stored.isDeleted || (stored.separator ?? null) !== separator)
+      return null;
+    const of = await following(table);
+    if (sameBytes(root, head.root) && of.versions.get(root) === null)
+      await follower.reach(of, head);
+    const version = of.versions.get(root);
+    return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
+  };
+  const sourceOf = (read: TrieRead): TrieSource => ({
+    ...read,
+    adversary: read.state.head(read.table).get()!.adversary,
+  });
+  const firstView = async (read: TrieRead, query?: TrieQuery): Promise<TrieView | null> =>
+    (await abortable(ownView(read), read.signal)) ?? reader.first(sourceOf(read), query);
+
+  return {
+    share,
+    hold,
+    open: async (read, queries, known) => {
+      const view = known ?? (await firstView(read, queries[0]));
+      return view !== null && (await reader.fill(sourceOf(read), view, queries)) ? view : null;
+    },
+    answer: async (read, queries) => {
+      const view = await firstView(read, queries[0]);
+      return view && reader.answer(sourceOf(read), view, queries);
+    },
+    witness: async ({ table, root, queries }) => {
+      const view = store.has(table) ? await ownView({ table, root, state: finalState() }) : null;
+      return view && runInSlices(pacedWitness(view, queries, answerBytes), signal);
+    },
+    claim: async (table) => {
+      const head = finalState().head(table).get();
+      if (head === null || formatOf(head) === 1) return null;
+      if (!store.has(table) && share(table).length === 0) return null;
+      const versions = await versionsOf(table);
+      const last = reached.get(versions);
+      if (last === undefined) return null;
+      const version = versions.get(last.root);
+      await store.flush(table, final().chain.header.timeMs);
+      const buckets = versions.copies.map((_, at) => versions.has(version, at));
+      return { version: last.version, buckets };
+    },
+    compact: async (table) => follower.compact(await following(table), headOf(table).root),
+    versionsOf,
+    drained: () => copier.drained().then(follower.drained),
+  };
+}

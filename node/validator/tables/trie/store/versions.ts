@@ -1,0 +1,344 @@
+/**
+ * The versions of one table that this node stores. It has each bucket of a version completely, or not at all.
+ *
+ * A version is stored as a chunk with the stubs of its buckets. Nothing counts references: old chunks that
+ * are still needed are copied to the end, and a segment is *retired* once no needed version reaches it.
+ */
+import { assert } from '../../../../../protocol/assert.ts';
+import { byteText, sameBytes } from '../../../../../protocol/bytes.ts';
+import { recent } from '../../../../../protocol/lru.ts';
+import type { Paced } from '../../../../../protocol/pace.ts';
+import { bucketCount } from '../../../../../protocol/table/holders.ts';
+import { encodeLines } from '../../../../../protocol/table/lines.ts';
+import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../../protocol/table/trie/node.ts';
+import { bucketIndexOf, spanOf } from '../../../../../protocol/table/trie/path.ts';
+import {
+  grains,
+  type RowChange,
+  select,
+  spanQuery,
+  TrieView,
+} from '../../../../../protocol/table/trie/view.ts';
+import { turns } from '../../../../base/async.ts';
+import { Chunks, placeOfStub, unlessLost } from './chunks.ts';
+import { TrieKernel } from './kernel.ts';
+import { LaneUpdates } from './lane-updates.ts';
+import type { Extent, RootEntry, Segments } from './segments.ts';
+
+/** The state has the roots of half as many versions. */
+const indexedCountMax = 16_384;
+const decodedCountMax = 8;
+/** A table is idle if no version was stored, and no earlier one read, for this many milliseconds. */
+export const idleMs = 600_000;
+/** The needed chunks may be spread over this many times their size, plus two segments. */
+const spreadMax = 2;
+/** They fill about this many segments. */
+const segmentCount = 16;
+
+/** For each bucket its stub, which has a place if it is stored here, or null if it is empty. */
+export type Buckets = readonly (TrieNode | null)[];
+export type StoredTrie = {
+  readonly root: Uint8Array;
+  readonly buckets: Buckets;
+  readonly top: TrieNode | null;
+};
+
+export function bucketsOf(pieces: readonly TrieNode[]): Buckets {
+  const buckets = new Array<TrieNode | null>(bucketCount).fill(null);
+  for (const piece of pieces) buckets[bucketIndexOf(piece.prefix)] = piece;
+  return buckets;
+}
+
+const isStub = (stub: TrieNode | null): stub is TrieNode => stub !== null;
+
+export class TrieVersions {
+  readonly separator: string | null;
+  readonly segments: Segments;
+  readonly chunks: Chunks;
+  readonly kernel: TrieKernel;
+  /** Replaced after any damage, because an update may have lost chunks even if its bucket has no copy yet. */
+  laneUpdates = new LaneUpdates();
+  /** The last stored copy of each bucket that this node keeps, from whichever version. */
+  readonly copies = new Array<TrieNode | null>(bucketCount).fill(null);
+  /** The roots that are needed now. Their segments are kept, and so are those of the last flush. */
+  needed: readonly Uint8Array[] = [];
+  /** About how many chunks lanes and patches have written since the last relocation. */
+  changedChunkCount = 0;
+  readonly #segmentBytesMin: number;
+  readonly #damaged: () => void;
+  readonly #empty: StoredTrie;
+  #index = new Map<string, Extent>();
+  #decoded = recent<StoredTrie>(decodedCountMax);
+  /** For each bucket, the offset below which its copies do not count; infinite if it is released. */
+  readonly #trustedFrom = new Array<number>(bucketCount).fill(0);
+  readonly #pins = new Set<{ readonly offset: number }>();
+  readonly #flushes = turns();
+  #unflushed: RootEntry[] = [];
+  #flushedOffset = 0;
+  /** The chain time since which the table is unused; null if it was used after the last check. */
+  #unusedSinceMs: number | null = null;
+  /** While the table is idle, the only roots that the index covers. */
+  #idleRoots: ReadonlySet<string> | null = null;
+
+  /** @param entries - Those that the segments had when they were loaded. */
+  constructor(
+    segments: Segments,
+    separator: string | null,
+    entries: readonly RootEntry[],
+    damaged: () => void,
+  ) {
+    this.separator = separator;
+    this.segments = segments;
+    this.chunks = new Chunks(segments, separator);
+    this.kernel = new TrieKernel(segments, separator, this.chunks);
+    this.#segmentBytesMin = segments.segmentBytes;
+    this.#damaged = damaged;
+    this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
+    for (const entry of entries) this.#noteEntry(entry);
+    const last = entries.slice(-bucketCount).findLast((one) => this.#read(one.root, one) !== null);
+    if (last === undefined) return;
+    // Even a copy that has lost its oldest segment has pages that need not be fetched again.
+    for (const [bucket, stub] of this.#read(last.root, last)!.copies.entries())
+      if (stub?.place) this.copies[bucket] = stub;
+  }
+
+  #noteEntry({ root, offset, length }: RootEntry): void {
+    this.#index.delete(byteText(root));
+    this.#index.set(byteText(root), { offset, length });
+    if (this.#index.size > indexedCountMax) this.#index.delete(this.#index.keys().next().value!);
+  }
+
+  #noteCopies(buckets: Buckets): void {
+    for (const [bucket, stub] of buckets.entries())
+      if (stub !== null && this.isIntact(stub)) this.copies[bucket] = stub;
+  }
+
+  /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */
+  #read(root: Uint8Array, extent: Extent): (StoredTrie & { readonly copies: Buckets }) | null {
+    const chunk = unlessLost(() => this.chunks.read(extent));
+    if (chunk === undefined) return null;
+    const own = chunk.stubs.slice(0, Number(chunk.text));
+    const top = trieOf(own);
+    // The table may have been deleted, and created again with another separator.
+    if (!sameBytes(trieRoot(this.separator, top), root)) return null;
+    return { root, top, buckets: bucketsOf(own), copies: bucketsOf(chunk.stubs) };
+  }
+
+  get(root: Uint8Array): StoredTrie | null {
+    if (sameBytes(root, this.#empty.root)) return this.#empty;
+    const name = byteText(root);
+    const isNeeded = this.needed.some((one) => sameBytes(one, root));
+    if (!isNeeded) this.#unusedSinceMs = null;
+    if (this.#idleRoots?.has(name) === false) this.#reloadIndex();
+    const extent = this.#index.get(name);
+    const version = this.#decoded.get(name) ?? (extent && this.#read(root, extent));
+    if (version) this.#decoded.set(name, version);
+    else if (this.#index.delete(name) && isNeeded) this.#damaged();
+    return version ?? null;
+  }
+
+  /** The number of versions that are indexed in memory. */
+  get indexedCount(): number {
+    return this.#index.size;
+  }
+
+  /** Keeps only the needed versions of an idle table in memory. Peers ask about those in every census. */
+  unloadIfIdle(timeMs: number): void {
+    this.#unusedSinceMs ??= timeMs;
+    const isIdle = timeMs - this.#unusedSinceMs >= idleMs && this.#unflushed.length === 0;
+    if (!isIdle || this.#idleRoots !== null) return;
+    const roots = new Set(this.needed.map((root) => byteText(root)));
+    this.#idleRoots = roots;
+    this.#index = new Map([...this.#index].filter(([name]) => roots.has(name)));
+    this.#decoded = recent(decodedCountMax);
+  }
+
+  #reloadIndex(): void {
+    // A version has a second entry if it was relocated.
+    const entries = [...this.segments.lastEntries(2 * indexedCountMax), ...this.#unflushed];
+    const kept = this.#index;
+    this.#index = new Map();
+    for (const entry of entries) this.#noteEntry(entry);
+    for (const [name, extent] of kept) this.#index.set(name, extent);
+    this.#idleRoots = null;
+    this.#unusedSinceMs = null;
+  }
+
+  /** Whether all rows of a bucket are here, as far as is known. */
+  has(version: StoredTrie | null, bucket: number): boolean {
+    return version !== null && this.isIntact(version.buckets[bucket]!);
+  }
+
+  isIntact(stub: TrieNode | null): boolean {
+    if (stub === null) return true;
+    const place = placeOfStub(stub);
+    if (place === null || place.oldest < this.segments.start) return false;
+    return place.offset >= this.#trustedFrom[bucketIndexOf(stub.prefix)]!;
+  }
+
+  /** Stores a version. A bucket without a place gets an intact copy with the same rows, if there is one. */
+  put(root: Uint8Array, given: Buckets): StoredTrie {
+    const isInPlace = given.every((stub, at) => stub === null || bucketIndexOf(stub.prefix) === at);
+    assert(given.length === bucketCount && isInPlace, 'a version has each bucket at its index');
+    const before = this.get(root)?.buckets;
+    const buckets = given.map((stub, bucket) => {
+      const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
+      const intact = candidates.find((one) => isSameTrie(one, stub) && this.isIntact(one));
+      return stub && (intact ?? TrieNode.stub(stub));
+    });
+    const own = buckets.filter(isStub);
+    const top = trieOf(own);
+    assert(
+      sameBytes(trieRoot(this.separator, top), root),
+      'the buckets of a version have its root',
+    );
+    if (top === null) return this.#empty;
+    this.#noteCopies(given);
+    const others = this.copies.filter((_, bucket) => buckets[bucket]?.place === null);
+    const stubs = [...own, ...others.filter(isStub)];
+    const entry = { root, ...this.chunks.write({ stubs, text: `${own.length}` }) };
+    this.#noteEntry(entry);
+    this.#unflushed.push(entry);
+    this.#unusedSinceMs = null;
+    const version = { root, buckets, top };
+    this.#decoded.set(byteText(root), version);
+    return version;
+  }
+
+  /** Makes a version the latest, even if its root was stored long ago. */
+  renew({ buckets }: StoredTrie): void {
+    this.#noteCopies(buckets);
+    for (const [bucket, stub] of buckets.entries()) if (stub === null) this.copies[bucket] = null;
+  }
+
+  /** Stops keeping buckets until `keep`, whatever running work still stores. */
+  release(version: StoredTrie | null, released: readonly number[]): void {
+    for (const bucket of released) {
+      this.copies[bucket] = null;
+      this.#trustedFrom[bucket] = Infinity;
+    }
+    if (version !== null) this.put(version.root, version.buckets);
+  }
+
+  keep(buckets: readonly number[]): void {
+    for (const bucket of buckets)
+      if (this.#trustedFrom[bucket] === Infinity) this.#trustedFrom[bucket] = this.segments.end;
+  }
+
+  /** Keeps the present copies, and all chunks that some work writes, until it has ended. */
+  async pinned<T>(work: () => Promise<T>): Promise<T> {
+    const pin = { offset: Math.min(...this.#offsetsOf(this.copies)) };
+    this.#pins.add(pin);
+    try {
+      return await work();
+    } finally {
+      this.#pins.delete(pin);
+    }
+  }
+
+  /** Call this when a chunk under a bucket's stub is lost. No copy from before counts any longer. */
+  distrust(stub: TrieNode): void {
+    if (!this.isIntact(stub)) return;
+    this.#trustedFrom[bucketIndexOf(stub.prefix)] = this.segments.end;
+    this.laneUpdates = new LaneUpdates();
+    this.#damaged();
+    this.segments.seal();
+  }
+
+  /** Opens as much of a version as is here, even of a damaged bucket. */
+  view(version: StoredTrie): TrieView {
+    return new TrieView(this.separator, version.top, (stub) => this.#open(version, stub));
+  }
+
+  /** The same with the kernel's shortcuts. A proof has no use for them, because it needs every branch. */
+  laneView(version: StoredTrie): TrieView {
+    return new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
+      find: (stub, path) => this.kernel.find(stub, path),
+      update: (bucket, changes) => this.#update(version.root, bucket, changes),
+    });
+  }
+
+  #open({ root, buckets }: StoredTrie, stub: TrieNode): TrieNode | null {
+    const bucket = bucketIndexOf(stub.prefix);
+    const copy = this.copies[bucket]!;
+    const stored = stub.place === null && isSameTrie(stub, copy) ? copy! : stub;
+    if (stored.place === null) return null;
+    const opened = unlessLost(() => this.chunks.open(this.#relocated(root, stored)));
+    if (opened === undefined)
+      this.distrust(buckets[bucket]?.place ? buckets[bucket] : (copy ?? stub));
+    return opened ?? null;
+  }
+
+  /** Finds a subtree again if its segment was deleted while a view was open. @throws LostChunk */
+  #relocated(root: Uint8Array, stub: TrieNode): TrieNode {
+    if (placeOfStub(stub)!.offset >= this.segments.start) return stub;
+    const bucket = this.get(root)?.buckets[bucketIndexOf(stub.prefix)] ?? null;
+    const query = spanQuery(grains.whole, spanOf(stub));
+    const { pieces } = select(bucket, query, this.chunks.open);
+    return pieces.find((piece) => isSameTrie(piece, stub)) ?? stub;
+  }
+
+  /** Starts from the bucket's present copy, which may have been relocated since the lane opened its view. */
+  *#update(
+    root: Uint8Array,
+    bucket: number,
+    changes: readonly RowChange[],
+  ): Paced<TrieNode | null | undefined> {
+    const base = this.get(root)?.buckets[bucket];
+    if (base === undefined || !this.isIntact(base)) return undefined;
+    // An update that was running during damage must not be remembered after it.
+    const { laneUpdates } = this;
+    const lines = yield* encodeLines(changes.map(({ line }) => line));
+    const { writeCount } = this.chunks;
+    const top = yield* this.kernel.update(base, lines);
+    this.changedChunkCount += this.chunks.writeCount - writeCount;
+    if (top !== undefined) laneUpdates.add(base, lines, { top, from: changes[0]!.path });
+    return top;
+  }
+
+  /** The offset below which chunks should be relocated; 0 if there is little garbage. */
+  relocationOffset(changed: ReadonlyMap<number, TrieNode | null>): number {
+    const latest = this.copies.map((copy, at) => (changed.has(at) ? changed.get(at)! : copy));
+    const total = latest.reduce((sum, stub) => sum + ((stub && placeOfStub(stub)?.total) ?? 0), 0);
+    const oldest = Math.min(...this.#offsetsOf([...changed.values()]));
+    const { segments } = this;
+    segments.segmentBytes = Math.max(this.#segmentBytesMin, total / segmentCount);
+    const spread = segments.end - oldest;
+    // A large step, because the chunks above those that move are written again too.
+    return spread > spreadMax * total + 2 * segments.segmentBytes ? oldest + spread / 4 : 0;
+  }
+
+  /** The end of the segments, and the lowest offset of each stub that has not lost its oldest segment. */
+  #offsetsOf(stubs: Buckets): readonly number[] {
+    const offsets = stubs.flatMap((stub) => (stub && placeOfStub(stub)?.oldest) ?? []);
+    return [this.segments.end, ...offsets.filter((one) => one >= this.segments.start)];
+  }
+
+  #neededOffset(): number {
+    const stubs = this.needed.flatMap((root) => this.get(root)?.buckets ?? []);
+    const extents = this.needed.flatMap((root) => this.#index.get(byteText(root)) ?? []);
+    return Math.min(
+      ...this.#offsetsOf([...this.copies, ...stubs.filter((stub) => this.isIntact(stub))]),
+      ...[...extents, ...this.#pins].map(({ offset }) => offset),
+    );
+  }
+
+  /** The end of the segments that no needed version reaches. */
+  retiredEnd(): number {
+    return this.segments.endBelow(Math.min(this.#flushedOffset, this.#neededOffset()));
+  }
+
+  /** Makes all versions so far survive a power failure. */
+  flush(): Promise<void> {
+    return this.#flushes.exclusive('', async () => {
+      const entries = [...this.#unflushed];
+      const offset = this.#neededOffset();
+      if (!(await this.segments.flush(entries))) {
+        this.laneUpdates = new LaneUpdates();
+        for (const stub of this.copies.filter(isStub)) this.distrust(stub);
+      }
+      this.#unflushed = this.#unflushed.slice(entries.length);
+      this.#flushedOffset = offset;
+    });
+  }
+}

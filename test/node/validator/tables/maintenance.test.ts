@@ -1,0 +1,105 @@
+// Goal: a node finds its damaged pages, releases a page only when all its holders have it, and accepts
+// only lost, genuine pages from clients.
+// Method: the real page store on the state of a bare ledger, with holders that answer from memory.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { restorePage } from '../../../../node/validator/tables/legacy/restore.ts';
+import {
+  type MaintenanceParts,
+  scrubTable,
+  takeCensus,
+} from '../../../../node/validator/tables/maintenance.ts';
+import { answerTableRequest } from '../../../../node/validator/tables/shelf/requests.ts';
+import { openTableShelf } from '../../../../node/validator/tables/shelf/shelf.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
+import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import { bucketOf } from '../../../../protocol/table/holders.ts';
+import { TableWorld } from '../../../support/tables/world.ts';
+
+const world = new TableWorld();
+const table = world.create();
+const bytes = utf8('["a",1]\n');
+const page = { cid: blobCid(bytes), name: hex(blobCid(bytes)), prefix: '', bytes };
+const holders = tableHolders(world.head(table), world.rules)[bucketOf(table, '')]!.map((seat) =>
+  hex(world.rules.seats[seat]!.publicKey),
+);
+
+/** A node that has left its seat and still holds the page. `roles` describes the three new holders. */
+async function formerHolder(roles: readonly string[] = []) {
+  const directory = mkdtempSync(join(tmpdir(), 'anwansi-maintenance-'));
+  const damaged: Uint8Array[] = [];
+  const shelf = await openTableShelf({
+    directory,
+    blobs: { claim: () => {}, release: () => {} },
+    retiredBytesMax: 0,
+    damaged: (address) => damaged.push(address),
+  });
+  onTestFinished(() => shelf.close().then(() => rmSync(directory, { recursive: true })));
+  await shelf.put(table, [page], { isHeld: true });
+  const versions = { own: new Set([]), all: new Set([page.name]) };
+  await shelf.settle(table, { versions, runMs: 0, epoch: 0, timeMs: 0 });
+  let { rules } = world;
+  const parts: MaintenanceParts = {
+    shelf,
+    supply: { blob: async () => null, list: async () => ({ pages: [page] }) } as never,
+    index: { list: () => [{ ...world.head(table), address: table }], store: () => world.store },
+    tries: { has: () => false } as never,
+    keys: null,
+    final: () => ({ chain: world.tip, rules }),
+    ask: async (key, body) => {
+      const role = roles[holders.indexOf(key)];
+      if (role === 'silent') return null;
+      if (role === 'leaves') rules = { ...rules, seatSet: hash('dev', 'other seats') };
+      const disk = {
+        has: () => role !== 'lacks',
+        read: async (_: Uint8Array, cids: readonly Uint8Array[]) =>
+          cids.map(() => (role === 'lies' ? utf8('other') : bytes)),
+      };
+      return answerTableRequest(disk, () => bytes, body);
+    },
+    released: () => {},
+    failed: (reason) => expect.unreachable(`${reason}`),
+    signal: new AbortController().signal,
+  };
+  return { parts, shelf, damaged, directory };
+}
+
+test.each([
+  ['has has has', 0, 0, 0],
+  ['has has lacks', 1, 0, 1],
+  ['has silent has', 1, 0, 1],
+  ['lies has has', 0, 0, 1],
+  ['has has leaves', 0, 0, 1],
+  ['lacks silent lacks', 1, 1, 1],
+])('the census with the holders: %s', async (roles, underreplicated, unavailable, handingOver) => {
+  const { parts, shelf } = await formerHolder(roles.split(' '));
+  expect(await takeCensus(parts)).toEqual({ underreplicated, unavailable, handingOver });
+  await shelf.expire(0);
+  expect(shelf.has(table, page.cid)).toBe(handingOver === 1);
+});
+
+test('the scrub keeps an intact page and reports a damaged one', async () => {
+  const { parts, shelf, damaged, directory } = await formerHolder();
+  await scrubTable(parts, table);
+  writeFileSync(join(directory, 'pages/0000000001.pages'), '["a",2]\n');
+  expect([damaged, shelf.has(table, page.cid)]).toEqual([[], true]);
+  await scrubTable(parts, table);
+  expect([damaged, shelf.has(table, page.cid)]).toEqual([[table], false]);
+});
+
+test.each([
+  ['restored', null, bytes],
+  ['available', bytes, bytes],
+  ['lost', null, utf8('["a",2]\n')],
+])('an offered page is stored only if it is lost and genuine: %s', async (state, atPeers, sent) => {
+  const { parts, shelf } = await formerHolder();
+  await shelf.drop(table);
+  const node = { ...parts, supply: { pages: async () => [atPeers] } } as never;
+  const offered = { ...page, bytes: sent };
+  expect(await restorePage(node, { table, adversary: 'max' }, offered, parts.signal)).toBe(state);
+  expect(shelf.has(table, page.cid)).toBe(state === 'restored');
+});
