@@ -7,7 +7,7 @@
  *
  * - `source.ts` makes the requests, and verifies each response.
  * - `replica.ts` holds the rows, fetches those that a transition reads, and compares two versions. It
- *   uses `paged-replica.ts` for table format 1 and `trie-replica.ts` for format 2.
+ *   uses `trie-replica.ts` for table format 2 and `legacy/paged-replica.ts` for format 1.
  * - `replay.ts` runs a transition, which gives the outcome of each order and the rows that it wrote.
  * - `start.ts` finds the record at which to begin.
  * - `one-version.ts` replays a single version, for `table log` and the explorer.

@@ -13,8 +13,8 @@ import {
   type TextChange,
   type TrieFormatReplica,
 } from './format-replica.ts';
+import { buildPages, PagedReplica } from './legacy/paged-replica.ts';
 import { packedTrieOf } from './packed-trie.ts';
-import { buildPages, PagedReplica } from './paged-replica.ts';
 import type { FeedSource } from './source.ts';
 import { TrieReplica } from './trie-replica.ts';
 

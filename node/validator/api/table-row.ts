@@ -1,6 +1,7 @@
 /** Reads one row of a table for the API, in either format. */
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
-import { issueRowProof, issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { issueRowProof } from '../../../protocol/receipt/table/legacy/issue.ts';
+import { issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';

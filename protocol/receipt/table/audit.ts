@@ -3,8 +3,8 @@
  *
  * All are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
  *
- * - A *row proof* proves the table's head in the state, one page under the head's root, and the lines
- *   of that page, or in format 2 a witness (`trie-rows.ts`). A key belongs to exactly one page, so the same proof can show that a row is absent.
+ * - A *row proof* proves the table's head in the state, and a witness of the row or of its absence under
+ *   the head's root (`trie-rows.ts`). In table format 1, it has the row's page instead (`legacy/pages.ts`).
  * - A *range proof* proves the head, and a witness of the rows with a prefix (`range.ts`).
  * - A *transition receipt* proves the record that the ledger wrote when a batch was applied or failed.
  * - An *order receipt* proves the outcome of one order, which contains a record of its own.
@@ -18,6 +18,7 @@
  *
  * The rules are in spec/protocol/table.md.
  */
+
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
@@ -29,13 +30,8 @@ import {
   tableKeys,
   transitionCodec,
 } from '../../ledger/tables/store.ts';
-import { blobCid, cidDigest, isCid } from '../../merkle/blob.ts';
-import { verifyInclusion } from '../../merkle/list.ts';
 import { tableAddress } from '../../table/encoding/change.ts';
 import { formatOf } from '../../table/encoding/format.ts';
-import { pathOf } from '../../table/holders.ts';
-import { isUnder, pageCodec, rowInPage } from '../../table/legacy/page.ts';
-import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {
   auditStateProof,
@@ -45,7 +41,7 @@ import {
   type StateFinding,
 } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
-import { type ProofTrace, traceHashes } from '../trace.ts';
+import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
@@ -56,6 +52,7 @@ import {
   skips,
   verdictOf,
 } from '../verdict.ts';
+import { checkPage } from './legacy/pages.ts';
 import { checkOutcome, type ProvedMessage } from './outcome.ts';
 import {
   isAboutRow,
@@ -312,51 +309,6 @@ function checkRow(
     ...outcome,
     value: row && { ...shown, value: row.value },
   } as CheckOutcome<ProvedOfTable>;
-}
-
-type RowInPage = Omit<About<'row'>, 'kind'>;
-
-export function checkPageUnder(
-  { root, pages: size }: Pick<TableHead, 'root' | 'pages'>,
-  { page, index, path: proof, lines }: Omit<RowInPage, 'key'>,
-  trace?: ProofTrace,
-): CheckOutcome<true> {
-  const leaf = pageCodec.encode(page);
-  const isListed = (): boolean =>
-    isCid(root) && verifyInclusion({ root: cidDigest(root), size, index, leaf, proof });
-  if (!traceHashes(trace, { name: 'page-list', index, expected: root }, isListed))
-    return fails('AUDIT_ROW', "the page in the proof does not match the table's root hash");
-  const hasRows = (): boolean => sameBytes(blobCid(lines), page.cid);
-  if (!traceHashes(trace, { name: 'page', index, expected: page.cid }, hasRows))
-    return fails('AUDIT_ROW', "the rows in the proof do not match the page's hash");
-  return holds(`page ${index} belongs to the version`, true);
-}
-
-/** Finds the value of a key in a page that must be under a root. */
-export function checkPage(
-  version: Pick<TableHead, 'root' | 'pages'>,
-  about: RowInPage,
-  trace?: ProofTrace,
-): CheckOutcome<{ readonly value: string | null }> {
-  mark('Z52');
-  const { key, page, index, lines } = about;
-  const under = checkPageUnder(version, about, trace);
-  if (under.value === null) return { ...under, value: null };
-  if (!isUnder(pathOf(key), page.prefix))
-    return fails('AUDIT_ROW', 'the key belongs to a different page from the one in the proof');
-  try {
-    const value = rowInPage(lines, key);
-    if (value !== null && valueText(parseJsonText(value)) !== value)
-      throw new InvalidRow('its encoding is not canonical');
-    return holds(
-      `the key belongs to page ${index}, which has ${value === null ? 'no such row' : 'the row'}`,
-      { value },
-    );
-  } catch (error) {
-    if (error instanceof InvalidRow)
-      return fails('AUDIT_ROW', `the page cannot be read: ${error.message}`);
-    throw error;
-  }
 }
 
 /** The error bound of what a file proves. It starts over when a table is deleted and recreated. */

@@ -1,14 +1,15 @@
 /** The format that proves a row of a table or its absence, a range, a transition, an order, or one outcome. */
+
 import { type Codec, codec } from '../../codec/codec.ts';
 import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
-import { inclusionProof, listProofShape } from '../../merkle/list.ts';
-import { pageCountMax } from '../../table/encoding/rounds.ts';
-import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/legacy/page.ts';
+import { inclusionProof } from '../../merkle/list.ts';
+import { pageLimits } from '../../table/legacy/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { type OrderOutcomes, outcomeLeaves } from '../../table/transact/outcomes.ts';
 import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
+import { pageProofFields } from './legacy/pages.ts';
 import { outcomeShape } from './outcome.ts';
 import { type KeyRange, rangeLimits, rangeShape } from './range.ts';
 import { rowWitnessBytesMax } from './trie-rows.ts';
@@ -37,11 +38,7 @@ const tableProofShape = struct({
   about: union({
     row: struct({
       key: sizedText(rowKeyBytesMax, 1),
-      /** The entry in the list of pages, its index and Merkle path in that list, and the whole page. */
-      page: pageShape,
-      index: uint(pageCountMax - 1),
-      path: listProofShape,
-      lines: bytesUpTo(pageLimits.bytes),
+      ...pageProofFields,
     }),
     transition: struct({}),
     order: struct({}),
@@ -65,29 +62,6 @@ export function isTableProof(bytes: Uint8Array): boolean {
 }
 
 const front = { magic: tableProofMagic, version: tableProofVersion };
-
-/**
- * The inputs of a row proof: a state proof of the head, the pages of that head, and the index and bytes
- * of the row's page.
- */
-export type RowProofPieces = {
-  readonly state: Uint8Array;
-  readonly key: string;
-  readonly pages: readonly TablePage[];
-  readonly index: number;
-  readonly lines: Uint8Array;
-};
-
-export function issueRowProof(
-  { state, key, pages, index, lines }: RowProofPieces,
-  path: readonly Uint8Array[] = inclusionProof(pages.map(pageCodec.encode), index),
-): Uint8Array {
-  return tableProofCodec.encode({
-    ...front,
-    state,
-    about: { kind: 'row', key, page: pages[index]!, index, path, lines },
-  });
-}
 
 /** @param witness - Shows the key's row or its absence in the head's version, and no other row. */
 export function issueTrieRowProof(state: Uint8Array, key: string, witness: Uint8Array): Uint8Array {

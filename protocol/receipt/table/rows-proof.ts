@@ -4,23 +4,15 @@
  * It is version 3 of the table proof, or 5 for table format 2. A head proves only the latest version, but a transition's record
  * proves the versions before and after it for as long as somebody keeps its receipt.
  */
+
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
 import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
-import { inclusionProof, listProofShape } from '../../merkle/list.ts';
 import { countShape, pageCountMax } from '../../table/encoding/rounds.ts';
-import { pathOf } from '../../table/holders.ts';
-import {
-  isUnder,
-  pageCodec,
-  pageFinder,
-  pageLimits,
-  pageShape,
-  type TablePage,
-} from '../../table/legacy/page.ts';
+import { pageLimits } from '../../table/legacy/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {
@@ -34,20 +26,14 @@ import { checkTerms, type StateTerms } from '../state/terms.ts';
 import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
-import { checkPage, headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
+import { headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
+import { checkPagedRows, pageProofShape } from './legacy/pages.ts';
 import { tableProofCodec, tableProofMagic } from './proof.ts';
 import { checkTrieRows, rowWitnessBytesMax } from './trie-rows.ts';
 
-const rowsProofVersion = 3;
+export const rowsProofVersion = 3;
 const trieRowsVersion = 5;
 export const provedKeyCountMax = 64;
-
-export const pageProofShape = struct({
-  page: pageShape,
-  index: uint(pageCountMax - 1),
-  path: listProofShape,
-  lines: bytesUpTo(pageLimits.bytes),
-});
 
 const versionFields = {
   /** A state proof of a head or a record that names the root of `tableVersion`. */
@@ -113,36 +99,6 @@ export function otherRowCount(proof: Uint8Array, provedCount: number): number {
   }
   const { about } = tableProofCodec.decode(proof);
   return about.kind === 'row' ? about.page.rows - provedCount : 0;
-}
-
-export type RowsProofPieces = Pick<RowsProof, 'state' | 'later' | 'tableVersion' | 'keys'> & {
-  /** All pages of the version, and the bytes of those that {@link pagesOfKeys} names. */
-  readonly pages: readonly TablePage[];
-  readonly linesOf: (index: number) => Uint8Array;
-};
-
-export function pagesOfKeys(
-  pages: readonly TablePage[],
-  keys: readonly string[],
-): readonly number[] {
-  const find = pageFinder(pages);
-  return [...new Set(keys.map((key) => find(pathOf(key))))];
-}
-
-export function issueRowsProof({ pages, linesOf, ...fields }: RowsProofPieces): Uint8Array {
-  const entries = pages.map(pageCodec.encode);
-  return rowsProofCodec.encode({
-    magic: tableProofMagic,
-    version: rowsProofVersion,
-    ...fields,
-    pageCount: pages.length,
-    pages: pagesOfKeys(pages, fields.keys).map((index) => ({
-      page: pages[index]!,
-      index,
-      path: inclusionProof(entries, index),
-      lines: linesOf(index),
-    })),
-  });
 }
 
 /** What a head or a record shows about one version. A time is null if it does not show it. */
@@ -270,16 +226,5 @@ function checkRows(
   trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedRows['rows']> {
   if ('witness' in file) return checkTrieRows(root, file.witness, file.keys, trace);
-  const { keys, pages, pageCount } = file;
-  mark('Z92');
-  const used = keys.map((key) => pages.find(({ page }) => isUnder(pathOf(key), page.prefix)));
-  if (used.includes(undefined) || new Set(used).size < pages.length)
-    return fails('AUDIT_ROW', 'the pages in the proof are not those of its keys');
-  const rows: ProvedRows['rows'][number][] = [];
-  for (const [at, key] of keys.entries()) {
-    const outcome = checkPage({ root, pages: pageCount }, { ...used[at]!, key }, trace);
-    if (outcome.value === null) return { ...outcome, value: null };
-    rows.push({ key, ...outcome.value });
-  }
-  return holds('each key belongs to a page of that version', rows);
+  return checkPagedRows(root, file, trace);
 }

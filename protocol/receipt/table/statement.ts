@@ -5,6 +5,7 @@
  * checks such a proof, and signs a *claim*: the table, the version, and the root of a tree of salted rows.
  * A file has the claim, the signatures of a quorum, and one leaf. `statement-audit.ts` verifies it.
  */
+
 import { mark } from '../../assert.ts';
 import { compareBytes, concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
@@ -43,8 +44,8 @@ import { handoverCountMax, handoverShape } from '../handover.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import { finalVotesShape } from '../votes.ts';
-import { checkPage, checkPageUnder } from './audit.ts';
-import { checkVersion, type DatedEntry, pageProofShape } from './rows-proof.ts';
+import { checkPage, pageLines, pageProofShape } from './legacy/pages.ts';
+import { checkVersion, type DatedEntry } from './rows-proof.ts';
 import { checkTrieRows } from './trie-rows.ts';
 
 export const statementMagic = 'anwansi-statement';
@@ -266,21 +267,8 @@ function provedLines(
   root: Uint8Array,
   { pageCount: pages, page, key }: Pick<StatementRequest, 'pageCount' | 'page' | 'key'>,
 ): CheckOutcome<readonly Uint8Array[]> {
-  if (key !== null) {
-    const row = checkPage({ root, pages }, { ...page, key });
-    if (row.value === null) return { ...row, value: null };
-    return holds(row.because, [lineOf(key, row.value.value)]);
-  }
-  const under = checkPageUnder({ root, pages }, page);
-  if (under.value === null) return { ...under, value: null };
-  const lines: Uint8Array[] = [];
-  for (
-    let at = 0, end = page.lines.indexOf(10);
-    end >= 0;
-    at = end + 1, end = page.lines.indexOf(10, at)
-  )
-    lines.push(page.lines.subarray(at, end));
-  return lines.length > 0 && lines.length <= pageLimits.rows
-    ? holds(under.because, lines)
-    : fails('AUDIT_ROW', `the page has ${lines.length} rows`);
+  if (key === null) return pageLines({ root, pages }, page);
+  const row = checkPage({ root, pages }, { ...page, key });
+  if (row.value === null) return { ...row, value: null };
+  return holds(row.because, [lineOf(key, row.value.value)]);
 }

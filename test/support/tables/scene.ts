@@ -12,15 +12,12 @@ import { mapUpdate, type StateMap } from '../../../protocol/merkle/map.ts';
 import { issueStateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
   issueRowProof,
-  issueTransitionReceipt,
-  type RowProofPieces,
-} from '../../../protocol/receipt/table/proof.ts';
-import {
   issueRowsProof,
-  type RowsProof,
+  type RowProofPieces,
   type RowsProofPieces,
-  rowsProofCodec,
-} from '../../../protocol/receipt/table/rows-proof.ts';
+} from '../../../protocol/receipt/table/legacy/issue.ts';
+import { issueTransitionReceipt } from '../../../protocol/receipt/table/proof.ts';
+import { type RowsProof, rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
 import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';

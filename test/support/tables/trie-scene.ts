@@ -12,9 +12,9 @@ import {
   issueTableHistory,
   type TableHistoryProof,
 } from '../../../protocol/receipt/table/history-proof.ts';
+import { issueRowProof } from '../../../protocol/receipt/table/legacy/issue.ts';
 import {
   issueOrderReceipt,
-  issueRowProof,
   issueTransitionReceipt,
   issueTrieRowProof,
   tableProofMagic,

@@ -1,12 +1,11 @@
-/** Checks the format that is requested for a table, and says when format 2 would serve it better. */
-import { hex, utf8 } from '../../../../protocol/bytes.ts';
-import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
+/** Checks the format that is requested for a table. */
+import { utf8 } from '../../../../protocol/bytes.ts';
 import { separatorBytesMax } from '../../../../protocol/table/trie/path.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { rulesOf } from '../../http/catch-up.ts';
 import type { Status } from '../../http/http.ts';
-import type { OrderBasis, TableSession } from '../session.ts';
+import type { TableSession } from '../session.ts';
 
 /** How a new table stores its rows. Format 2 needs protocol version 6. */
 export type TableFormatOptions = {
@@ -15,9 +14,6 @@ export type TableFormatOptions = {
   /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
   readonly separator?: string | null | undefined;
 };
-
-/** With this many pages, most messages of a group of orders rewrite a page of their own. */
-const largeTablePageCount = 64;
 
 /** @throws TableError TABLE_FORMAT_UNSUPPORTED */
 export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 'rules'>): void {
@@ -49,18 +45,4 @@ export function chosenFormat(
       'the program exports transact, which needs table format 2; leave out the format',
     );
   return { tableFormat, separator };
-}
-
-/** Call this after an order. The text stays the same for a table, so a session gives it once. */
-export function suggestConversion(
-  { genesis, advise }: Pick<TableSession, 'genesis' | 'advise'>,
-  table: Uint8Array,
-  { head, status }: Pick<OrderBasis, 'head' | 'status'>,
-): void {
-  const isConvertible =
-    featuresOf(rulesOf(status, genesis)).trieTables && controlOf(head).threshold !== null;
-  if (isConvertible && head.pages >= largeTablePageCount)
-    advise?.(
-      `small writes to this large table would be faster and cheaper in format 2; its owners can run \`anwansi table convert ${hex(table)}\``,
-    );
 }

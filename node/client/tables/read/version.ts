@@ -1,8 +1,8 @@
 /** Opens one version of a table in either format. Everything that it returns is checked against the root. */
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
+import { pagedVersion, remotePages } from '../legacy/paged-version.ts';
 import type { TableSession } from '../session.ts';
-import { pagedVersion, remotePages } from './paged-version.ts';
 import { remoteTrie, trieRows, trieVersion } from './trie-version.ts';
 import type { VersionName, VersionPages, VersionRows } from './version-reader.ts';
 

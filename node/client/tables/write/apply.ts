@@ -41,11 +41,11 @@ import { type NamedWork, type SendHooks, sendBulk } from './bulk.ts';
 import { checkFitsOneOrder, entryFor, type TableEntry } from './entry.ts';
 import { WriteFate } from './fate.ts';
 import { type ApplyProgress, type BatchTicket, followBatch } from './follow.ts';
-import { checkIdFits, namesBatch, sendWithId } from './ids.ts';
+import { checkIdFits, sendWithId } from './ids.ts';
 import { callerTerms, failureCodeOf, type OrderRequest, orderOutcome, sendOrder } from './order.ts';
 import { applyInPieces } from './pieces.ts';
 import { checkAccepted, checkedRequest, type TransitionOptions } from './request.ts';
-import { type AppliedBatch, type BatchAttempt, costOf, resultOf } from './result.ts';
+import { type AppliedBatch, type BatchAttempt, costOf, namesBatch, resultOf } from './result.ts';
 import {
   batchName,
   checkNoOtherRequest,

@@ -10,7 +10,7 @@ import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import { formatOf, type TableFormat } from '../../../../protocol/table/encoding/format.ts';
 import {
   orderCharges,
   orderGrowthMax,
@@ -19,17 +19,16 @@ import {
 } from '../../../../protocol/table/encoding/orders.ts';
 import {
   callBaseFuel,
-  listEntryCost,
   messageFuelMax,
   partCountMax,
   roundBytesMax,
   type TableSize,
 } from '../../../../protocol/table/encoding/rounds.ts';
 import { rowWorkBytes } from '../../../../protocol/table/encoding/trie-rounds.ts';
-import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { partCostMin, rowCost } from '../../../../protocol/table/trie/gather.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { listFuelOf, pagedWork } from '../legacy/paged-writes.ts';
 import type { TransitionForecast } from '../local/sample.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
 
@@ -38,8 +37,6 @@ const fuelFactor = 3n;
 /** Minimum fuel for all messages of a round together, because a few messages make a poor sample. */
 const roundFuelMin = 2n ** 29n;
 const messageFuelMin = 2n ** 14n;
-/** Lower bound on the average size of a page after a split, in bytes. */
-const splitPageBytes = 1_024;
 /** The bytes of the shortest row, and those that a line of a part needs for the number of its sender. */
 const rowBytesMin = 8;
 const senderBytes = 10;
@@ -66,11 +63,6 @@ export function affordableBudget(
   return ample > least
     ? minBigInt(ample, least + (tokens - needed) / BigInt(2 * concurrentCount))
     : least;
-}
-
-/** The fuel for the page list, which the orders of a group share. */
-export function listFuelOf({ pages }: TableHead): bigint {
-  return byteFuel * BigInt(listEntryCost * pages);
 }
 
 /** By default, enough for all the fuel that the order may use. @throws TableError TRANSACTION_TOKENS */
@@ -131,16 +123,13 @@ export function budgetFor(
   { rounds, growth }: Omit<TransitionForecast, 'fuel'>,
 ): bigint {
   const { head } = terms;
-  const bytes = head.bytes + growth;
-  const batchBytes = rounds[0]?.bytes ?? 0;
-  if (formatOf(head) === 1) {
-    const grown = { ...head, bytes, pages: head.pages + Math.ceil(growth / splitPageBytes) };
-    return escrowsAndDeposit(terms, batchBytes, pagedRounds(grown, rounds), grown);
-  }
-  const messages = rounds.reduce((sum, round) => sum + round.messages, 0);
-  const rows = head.rows + Math.min(messages, Math.ceil(growth / rowBytesMin));
-  const grown = { ...head, bytes, rows };
-  return escrowsAndDeposit(terms, batchBytes, trieRounds(terms, grown, rounds), grown);
+  const addressed = rounds.map(({ messages, bytes }) => ({
+    messages,
+    bytes: bytes + senderBytes * messages,
+  }));
+  const forecasts: Record<TableFormat, typeof trieWork> = { 1: pagedWork, 2: trieWork };
+  const { grown, work } = forecasts[formatOf(head)](terms, addressed, growth);
+  return escrowsAndDeposit(terms, rounds[0]?.bytes ?? 0, work, grown);
 }
 
 /** The budget that converts a table at its present size to format 2. @see spec/protocol/trie.md Z113 */
@@ -151,29 +140,25 @@ export function conversionBudget(terms: Pick<BudgetTerms, 'genesis' | 'seats' | 
   return escrowsAndDeposit({ ...terms, fuel: 1n, isEdit: true }, 0, [round], converted);
 }
 
-function pagedRounds(grown: TableSize, rounds: ForecastRounds): readonly RoundWork[] {
-  return rounds.map(({ messages, bytes }) => ({
-    parts: Math.min(messages, grown.pages),
-    messages,
-    partBytes: Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + senderBytes * messages,
-  }));
-}
-
-/** Each round also carries the rows that earlier rounds have changed. */
-function trieRounds(
+/** The table after a transition, and the work of its rounds. Each also carries the rows that earlier ones changed. */
+function trieWork(
   { head, fuel, isEdit }: BudgetTerms,
-  grown: TableSize,
   rounds: ForecastRounds,
-): readonly RoundWork[] {
+  growth: number,
+): { readonly grown: TableSize; readonly work: readonly RoundWork[] } {
+  const messageCount = rounds.reduce((sum, round) => sum + round.messages, 0);
+  const added = Math.min(messageCount, Math.ceil(growth / rowBytesMin));
+  const grown = { ...head, bytes: head.bytes + growth, rows: head.rows + added };
   const averageRow = Math.ceil(head.bytes / Math.max(1, head.rows));
   let earlier = 0;
-  return rounds.map(({ messages, bytes }) => {
+  const work = rounds.map(({ messages, bytes }) => {
     const rows = Math.min(earlier, grown.rows);
     const carried = { rows, bytes: rows && rows * averageRow + grown.bytes - head.bytes };
     earlier += messages;
-    const read = bytes + (senderBytes + averageRow) * messages;
+    const read = bytes + averageRow * messages;
     return trieRound(isEdit ? 0n : fuel, { messages, bytes: read }, carried);
   });
+  return { grown, work };
 }
 
 /** @see spec/protocol/trie.md Z109 */

@@ -9,12 +9,11 @@
  *
  * @see spec/protocol/orders.md Z74 to Z76
  */
+
 import { assert, mark } from '../../../../protocol/assert.ts';
-import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
-import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { isDevGenesis } from '../../../../protocol/receipt/trust/trust.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
@@ -25,16 +24,15 @@ import {
   orderMessageCountMax,
 } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
-import { wait } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { awaitChainTime } from '../../http/catch-up.ts';
-import { nullIfUnavailable, type ProvedRecord, provedHead } from '../read/read.ts';
+import { isUnsent, lacksLargeOrders } from '../legacy/long-batch.ts';
+import { provedHead } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import { declaredFuel } from '../writer/large-size.ts';
 import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from './attempts.ts';
-import { findOrder, followOrder, provedAfter } from './follow.ts';
+import { findOrder, followOrder } from './follow.ts';
 import {
   callerTerms,
   failureCodeOf,
@@ -45,14 +43,13 @@ import {
   sendOrder,
   takesLargeOrders,
 } from './order.ts';
+import { namesBatch } from './result.ts';
 
 const idBytesMax = 200;
 /** Chain time can lag, so an order can end this many milliseconds before the clock time of its call. */
 const startMarginMs = 90_000;
 /** How much earlier the first call may have been, if the caller does not say. */
 const idWindowMs = 300_000;
-/** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
-const rulesRetries = { count: 80, ms: 250 };
 
 export type IdRequest = OrderRequest & {
   readonly id: string;
@@ -138,7 +135,7 @@ function tooLongForId({
  * @see spec/protocol/orders.md Z74
  */
 async function checkFitsFormat(session: TableSession, request: IdRequest): Promise<void> {
-  const { table, batch } = request;
+  const { table, id, batch, firstSentMs = Infinity } = request;
   if (fitsOrder(batch, false)) return;
   const beganMs = Date.now();
   const hasLarge = await takesLargeOrders(session, table);
@@ -146,48 +143,18 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
   if (hasLarge && fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
   // A ticket shows that an earlier call has sent this batch, whatever the node says now.
   const hasTicket = request.ticketMs !== undefined;
-  const isProvedUnsent = (): Promise<boolean> =>
-    hasLarge ? isUnsent(session, request, beganMs) : lacksLargeOrders(session, beganMs);
-  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.fate.ruleOutOtherCalls();
-  const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
-  throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
-}
-
-/** A node can hide a switch to later rules, so the rules are proved after the call's start. */
-async function lacksLargeOrders(session: TableSession, beganMs: number): Promise<boolean> {
-  for (let tries = 0; tries < rulesRetries.count; tries++) {
-    const state = await provedAfter(session, beganMs, []).catch(nullIfUnavailable);
-    if (state !== 'open') return state !== null && !featuresOf(state.rules).largeOrders;
-    await wait(rulesRetries.ms, session.signal);
-  }
-  return false;
-}
-
-/**
- * The table may have had format 2 before it was deleted and created again, and a node can serve a head from
- * before a conversion. So both the absence of the order and the format are proved after the call's start.
- */
-async function isUnsent(
-  session: TableSession,
-  { table, id, batch, firstSentMs = Infinity }: IdRequest,
-  beganMs: number,
-): Promise<boolean> {
-  const earlier = await followOrder(session, {
+  const first = {
     table: hex(table),
     tag: `${attemptTag(id, 0)}`,
     since: 0,
     earliestMs: Math.min(firstSentMs, beganMs - idWindowMs) - startMarginMs,
     latestMs: beganMs,
-  });
-  if (earlier !== null) return !namesBatch(earlier, batch);
-  const state = await provedAfter(session, beganMs, [tableKeys.head(table)]);
-  const head = state === 'open' ? null : tableStore(state.cursor).head(table).get();
-  return head !== null && formatOf(head) === 1;
-}
-
-export function namesBatch({ record }: ProvedRecord, { bytes }: TableBatch): boolean {
-  assert(record.batch !== null, 'the record of an order names its lines');
-  return sameBytes(record.batch.cid, blobCid(bytes));
+  };
+  const isProvedUnsent = (): Promise<boolean> =>
+    hasLarge ? isUnsent(session, request, first) : lacksLargeOrders(session, beganMs);
+  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.fate.ruleOutOtherCalls();
+  const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
+  throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
 }
 
 /**

@@ -8,7 +8,7 @@ import { featuresOf } from '../../../../protocol/versions.ts';
 import { abortable } from '../../../base/async.ts';
 import { rulesOf } from '../../http/catch-up.ts';
 import type { Status } from '../../http/http.ts';
-import { suggestConversion } from '../admin/formats.ts';
+import { suggestConversion } from '../legacy/paged-writes.ts';
 import { type AuditedOrder, latestHead } from '../read/read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from '../session.ts';
 

@@ -1,10 +1,10 @@
 /** Sends a batch as an order, and waits for its proved outcome. */
+
 import { assert } from '../../../../protocol/assert.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import {
   notSmallCode,
   orderBytesMax,
@@ -23,6 +23,7 @@ import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, transactOn } from '../../accounts/transaction.ts';
 import { ApiError, isRefusal, nullIfFailed } from '../../http/error.ts';
+import { keepsOrderSmall, listFuelOf } from '../legacy/paged-writes.ts';
 import {
   type AuditedOrder,
   nullIfUnavailable,
@@ -32,7 +33,7 @@ import {
 import type { OrderBasis, TableSession } from '../session.ts';
 import { fuelForTransactions, leanFuel } from '../writer/large-size.ts';
 import { type AttemptOutcome, nextAttempt, type WriteAttempt } from './attempts.ts';
-import { listFuelOf, orderBudget } from './budget.ts';
+import { orderBudget } from './budget.ts';
 import { entryFor, type TableEntry } from './entry.ts';
 import type { WriteFate } from './fate.ts';
 import {
@@ -185,17 +186,13 @@ export async function takesLargeOrders(session: TableSession, table: Uint8Array)
   );
 }
 
-/**
- * On a table of format 1, a batch without an id or a writer goes as in release 0.5: as a small order or in
- * bulk. Its callers may rely on a record that names them, and on long batches staying out of the blocks.
- */
 function allowsLargeOrder(
   session: TableSession,
   { sharedTag, concurrentCount }: OrderRequest,
   { head, status }: OrderBasis,
 ): boolean {
   const isPlainBatch = sharedTag === undefined && concurrentCount === undefined;
-  return hasLargeOrders(session, status) && !(isPlainBatch && formatOf(head) === 1);
+  return hasLargeOrders(session, status) && !keepsOrderSmall(head, isPlainBatch);
 }
 
 /** Repeating a transaction is safe here, because the ledger accepts only one order with the tag. */

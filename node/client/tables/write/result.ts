@@ -1,5 +1,7 @@
 /** Turns the receipt of a batch into its result or its error, with its cost and the outcomes of its messages. */
-import { unhex } from '../../../../protocol/bytes.ts';
+import { assert } from '../../../../protocol/assert.ts';
+import { sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import {
   requestField,
   type SignedOutcome,
@@ -89,6 +91,11 @@ export function isFailure({ cause = 'refused' }: TableRefusal): boolean {
 
 export function isOfTransactions({ order }: ProvedRecord): boolean {
   return order?.outcomes !== undefined;
+}
+
+export function namesBatch({ record }: ProvedRecord, { bytes }: TableBatch): boolean {
+  assert(record.batch !== null, 'the record of an order names its lines');
+  return sameBytes(record.batch.cid, blobCid(bytes));
 }
 
 /** @param notes - Those of a run on this computer. */

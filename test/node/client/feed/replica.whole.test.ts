@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { emptyVersion, type TextChange } from '../../../../node/client/feed/format-replica.ts';
-import { buildPages } from '../../../../node/client/feed/paged-replica.ts';
+import { buildPages } from '../../../../node/client/feed/legacy/paged-replica.ts';
 import { buildVersion, Replica } from '../../../../node/client/feed/replica.ts';
 import type { FeedSource } from '../../../../node/client/feed/source.ts';
 import { StoredReplica } from '../../../../node/mirror/stored-replica.ts';

@@ -3,9 +3,9 @@
 import { expect, test } from 'vitest';
 import {
   chosenFormat,
-  suggestConversion,
   type TableFormatOptions,
 } from '../../../../node/client/tables/admin/formats.ts';
+import { suggestConversion } from '../../../../node/client/tables/legacy/paged-writes.ts';
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 

@@ -1,7 +1,7 @@
 /** A follower's copy of a table of format 1, in memory: fetches its pages, builds them, and compares them. */
-import { hex } from '../../../protocol/bytes.ts';
-import { pathOf } from '../../../protocol/table/holders.ts';
-import type { TableWork } from '../../../protocol/table/host.ts';
+import { hex } from '../../../../protocol/bytes.ts';
+import { pathOf } from '../../../../protocol/table/holders.ts';
+import type { TableWork } from '../../../../protocol/table/host.ts';
 import {
   joinPages,
   pageLimits,
@@ -11,19 +11,19 @@ import {
   type TablePage,
   writePageList,
   writePages,
-} from '../../../protocol/table/legacy/page.ts';
-import { compareKeys, linesOfBytes, textAt } from '../../../protocol/table/row.ts';
-import { mapLimit } from '../../base/async.ts';
-import { driveTable, type TableBlobs, type TableSandbox } from '../../program/local-table.ts';
-import type { VersionName } from '../tables/read/version.ts';
+} from '../../../../protocol/table/legacy/page.ts';
+import { compareKeys, linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
+import { mapLimit } from '../../../base/async.ts';
+import { driveTable, type TableBlobs, type TableSandbox } from '../../../program/local-table.ts';
+import type { VersionName } from '../../tables/read/version.ts';
 import {
   byFirstByte,
   changesBetween,
   type FormatReplica,
   type LineChunks,
   type TextChange,
-} from './format-replica.ts';
-import { type FeedSource, gapError } from './source.ts';
+} from '../format-replica.ts';
+import { type FeedSource, gapError } from '../source.ts';
 
 const concurrentPageCount = 8;
 

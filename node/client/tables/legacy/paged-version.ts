@@ -2,7 +2,7 @@
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { blobCid, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
-import { issueRowsProof, pagesOfKeys } from '../../../../protocol/receipt/table/rows-proof.ts';
+import { issueRowsProof, pagesOfKeys } from '../../../../protocol/receipt/table/legacy/issue.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import { pageFinder, pagesOfList, rowInPage } from '../../../../protocol/table/legacy/page.ts';
 import { InvalidRow, linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
@@ -10,7 +10,7 @@ import { mapLimit } from '../../../base/async.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import type { PageSource } from '../../../verifier/tables/pages.ts';
 import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
-import type { VersionName, VersionPages } from './version-reader.ts';
+import type { VersionName, VersionPages } from '../read/version-reader.ts';
 
 const concurrentPageCount = 8;
 const cachedPageCount = 64;

@@ -1,0 +1,41 @@
+/** Proves that no call has sent a long batch with an id, which format 1 and rules 5 do not allow. */
+
+import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
+import { wait } from '../../../base/async.ts';
+import { nullIfUnavailable } from '../read/read.ts';
+import type { TableSession } from '../session.ts';
+import { type BatchTicket, followOrder, provedAfter } from '../write/follow.ts';
+import type { OrderRequest } from '../write/order.ts';
+import { namesBatch } from '../write/result.ts';
+
+/** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
+const rulesRetries = { count: 80, ms: 250 };
+
+/** A node can hide a switch to later rules, so the rules are proved after the call's start. */
+export async function lacksLargeOrders(session: TableSession, beganMs: number): Promise<boolean> {
+  for (let tries = 0; tries < rulesRetries.count; tries++) {
+    const state = await provedAfter(session, beganMs, []).catch(nullIfUnavailable);
+    if (state !== 'open') return state !== null && !featuresOf(state.rules).largeOrders;
+    await wait(rulesRetries.ms, session.signal);
+  }
+  return false;
+}
+
+/**
+ * The table may have had format 2 before it was deleted and created again, and a node can serve a head from
+ * before a conversion. So both the absence of the order and the format are proved after the call's start.
+ * @param firstAttempt - Its `latestMs` is the start of the call.
+ */
+export async function isUnsent(
+  session: TableSession,
+  { table, batch }: Pick<OrderRequest, 'table' | 'batch'>,
+  firstAttempt: BatchTicket,
+): Promise<boolean> {
+  const earlier = await followOrder(session, firstAttempt);
+  if (earlier !== null) return !namesBatch(earlier, batch);
+  const state = await provedAfter(session, firstAttempt.latestMs, [tableKeys.head(table)]);
+  const head = state === 'open' ? null : tableStore(state.cursor).head(table).get();
+  return head !== null && formatOf(head) === 1;
+}
